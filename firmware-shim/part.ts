@@ -10,6 +10,8 @@ export interface ShimPart {
   /** Gets the whole desired state, and the part of it that is not yet reported. */
   apply?(desired: ShadowState, delta: ShadowState): Promise<Refusal[]> | Refusal[];
   reported?(): ShadowState;
+  /** Its settings from an earlier shadow, which stay in force until the whole desired state is known. */
+  saved?(): ShadowState;
   linkUp?(): void;
   linkDown?(): void;
   /** Called once everything else has started. */

@@ -28,6 +28,7 @@ const settingSchemas = {
     z.strictObject({ scale: z.number().exactOptional(), offset: z.number().exactOptional() }),
   ),
 };
+export const SETTING_NAMES = Object.keys(settingSchemas);
 export type Settings = { [Name in keyof typeof settingSchemas]?: z.infer<(typeof settingSchemas)[Name]> };
 
 export function calibrated(values: Values, { calibration = {} }: Settings): Record<string, MetricValue | null> {

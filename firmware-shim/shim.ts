@@ -9,9 +9,11 @@ import { isTlsUrl } from '../core/net/index.ts';
 import type { ShadowState } from '../core/protocol/index.ts';
 import { type Random, systemRandom } from '../core/random/index.ts';
 import { type Clock, systemClock, waitAtMost } from '../core/time/index.ts';
-import { openShimCalls } from './commands/index.ts';
+import { type AppPart, openApp } from './app/index.ts';
+import { openShimCalls, type ShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';
 import { inputNames } from './inputs/config.ts';
+import type { InputDeps } from './inputs/input.ts';
 import type { OpenPart, ShimPart } from './part.ts';
 import { prepareUplink } from './prepare-uplink.ts';
 import { Sampling } from './sampling.ts';
@@ -99,7 +101,7 @@ export async function startShim(
     areSettingsLost = true;
     logger.warn({ reason }, 'could not read the saved shadow settings; requesting them again');
   });
-  const updater = await openShimUpdates(config, {
+  const updatesDeps = {
     account,
     nodes: uplink.nodes,
     clock,
@@ -109,7 +111,8 @@ export async function startShim(
     tls: config.brokers.every(isTlsUrl) ? tls : undefined,
     acknowledged: () => uplink.counts().acknowledged,
     onChange: () => shadow.report(),
-  });
+  };
+  const updater = await openShimUpdates(config, updatesDeps);
   const sampling = await Sampling.open(config, {
     fs,
     clock,
@@ -117,16 +120,17 @@ export async function startShim(
     recorder,
     settings: () => settings.current,
   });
+  const inputDeps: InputDeps = {
+    clock,
+    log: logger,
+    names: sampling.names,
+    latestMs: () => timestamps.latestMs(),
+    record: (...given) => sampling.recordInput(...given),
+  };
   const inputs =
     inputNames(config).length === 0
       ? undefined
-      : await (await import('./inputs/index.ts')).openInputs(config, {
-          clock,
-          log: logger,
-          names: sampling.names,
-          latestMs: () => timestamps.latestMs(),
-          record: (...given) => sampling.recordInput(...given),
-        });
+      : await (await import('./inputs/index.ts')).openInputs(config, inputDeps);
   const host = {
     clock,
     log: logger,
@@ -137,14 +141,14 @@ export async function startShim(
     restart: deps.restart,
   };
   for (const open of deps.parts ?? []) parts.push(await open(host));
-  const shadow = new ShadowClient({
+  const shadow: ShadowClient = new ShadowClient({
     state: () => ({
       ...(settings.current as ShadowState),
       intervalMs: sampling.intervalMs,
       ...updater?.reported(),
       ...Object.assign({}, ...parts.map((part) => part.reported?.())),
     }),
-    saved: () => settings.saved,
+    saved: () => Object.assign({}, settings.saved, ...parts.map((part) => part.saved?.())),
     apply: async (desired, delta) => {
       const { release } = delta;
       const beforeMs = sampling.intervalMs;
@@ -152,15 +156,16 @@ export async function startShim(
       const others = Object.fromEntries(Object.entries(desired).filter(([name]) => !taken.includes(name)));
       const isForUpdater = updater !== undefined && release !== undefined;
       const refused = await settings.apply(others);
-      for (const part of parts) refused.push(...((await part.apply?.(desired, delta)) ?? []));
       areSettingsLost = false;
       if (sampling.intervalMs !== beforeMs) sampling.start();
-      return isForUpdater ? [...refused, ...updater.desire(release)] : refused;
+      if (isForUpdater) refused.push(...updater.desire(release));
+      for (const part of parts) refused.push(...((await part.apply?.(desired, delta)) ?? []));
+      return refused;
     },
     publish: (kind, payload, options) => link.publish(kind, payload, options),
     onFault: (error) => logger.warn({ code: codeOf(error), err: messageOf(error) }, 'could not apply the shadow'),
   });
-  const calls = await openShimCalls(config, {
+  const calls: ShimCalls = await openShimCalls(config, {
     clock,
     log: logger,
     fs,
@@ -168,9 +173,27 @@ export async function startShim(
     recentLog,
     outputs: inputs?.outputs,
     nowMs: () => timestamps.nowMs(),
-    read: () => sampling.readNow(),
+    read: async () => {
+      await app?.read();
+      return sampling.readNow();
+    },
     answer: uplink.answer,
   });
+  const app: AppPart | undefined =
+    (updater ?? deps.app) === undefined
+      ? undefined
+      : await openApp(config, {
+          ...inputDeps,
+          file: deps.app,
+          updates: updatesDeps,
+          meta,
+          uplink,
+          calls,
+          shadow,
+          intervalMs: () => settings.current.intervalMs,
+          otherSettings: parts.flatMap((part) => [...(part.settings ?? []), ...Object.keys(part.reported?.() ?? {})]),
+        });
+  if (app !== undefined) parts.push(app);
 
   const first = await sampling.readNow();
   const socket =

@@ -12,7 +12,7 @@ const GC_RUNS = 12;
 systemClock.setTimer(GC_DELAY_MS, () => {
   for (let time = 0; time < GC_RUNS; time++) globalThis.gc?.();
 });
-try {
+async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       config: { type: 'string' },
@@ -22,6 +22,10 @@ try {
       'write-sensors': { type: 'string' },
     },
   });
+  if (values.app !== undefined && (values.config === undefined || values.once)) {
+    process.exitCode = await (await import('./app/try-app.ts')).tryApp(values.app, values);
+    return;
+  }
   process.exitCode = await runShim({
     configFile: values.config,
     sysfsRoot: values['sysfs-root'],
@@ -29,9 +33,15 @@ try {
     app: values.app,
     writeSensors: values['write-sensors'],
   });
-} catch (error) {
-  process.stderr.write(`${errorLine(error)}\n`);
-  process.exitCode = exitCodeOf(error);
 }
-// Exits explicitly, so that sockets that are still closing do not delay it.
-process.exit();
+
+// The shim runs the user's program in a second process of this file.
+if (process.argv[2] === '--host-app') await import('./app/host.ts');
+else {
+  await main().catch((error: unknown) => {
+    process.stderr.write(`${errorLine(error)}\n`);
+    process.exitCode = exitCodeOf(error);
+  });
+  // Exits explicitly, so that sockets that are still closing do not delay it.
+  process.exit();
+}

@@ -4,10 +4,12 @@ import { z } from 'zod';
 import { builtInMethods, CallLog, CallServer, method } from '../core/device/calls/index.ts';
 import {
   type Settings as DefinedSettings,
+  type DefinitionRun,
   declareInterval,
   defaultsOf,
   defineDevice,
   faultsOf,
+  runDefinition,
   schemasLike,
   settingSchemasOf,
 } from '../core/device/definition/index.ts';
@@ -33,7 +35,6 @@ import { ConnectionState } from './connection.ts';
 import { configOf } from './device-config.ts';
 import { checkOptions, DEVICE_OPTIONS, invalid, RUN_OPTIONS } from './options.ts';
 import { checkReading } from './reading.ts';
-import { type DefinitionRun, runDefinition } from './run-definition.ts';
 
 /** Exceeds the wait for time sync, so that a program that records one reading and closes gets it sent. */
 const CLOSE_TIMEOUT_MS = 15_000;

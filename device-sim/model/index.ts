@@ -1,4 +1,4 @@
-export { loadDefinition } from './load.ts';
+export { loadDefinition } from '../../core/device/apps/index.ts';
 export {
   declaredBy,
   type ImitatedMessage,

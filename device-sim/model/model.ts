@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { loadDefinition } from '../../core/device/apps/index.ts';
 import {
   DeclaredMetrics,
   type DeviceDefinition,
@@ -17,7 +18,6 @@ import type { Random } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { Agenda } from '../agenda.ts';
 import { boardOf, type Dialect, type Firmware, imitatedFirmware } from '../firmware/index.ts';
-import { loadDefinition } from './load.ts';
 
 const STUCK_AFTER_MS = 10_000;
 const STUCK = `has not returned for ${STUCK_AFTER_MS / 1_000} s. Simulated time stands still until it does, so it cannot wait for clock.after()`;

@@ -1,2 +1,2 @@
 export { LogRing } from './log-ring.ts';
-export { openShimCalls } from './shim-calls.ts';
+export { openShimCalls, type ShimCalls } from './shim-calls.ts';

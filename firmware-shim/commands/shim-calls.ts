@@ -3,8 +3,8 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Logger } from 'pino';
-import { builtInMethods, CallLog, CallServer } from '../../core/device/calls/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
+import { builtInMethods, CallLog, CallServer, type Method } from '../../core/device/calls/index.ts';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { DeviceMeta, DeviceReply, Values } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
@@ -25,7 +25,17 @@ export interface ShimCallsDeps {
   answer: (reply: DeviceReply) => Promise<void>;
 }
 
+/** What the user's program adds. */
+export interface AppCalls {
+  methods: Record<string, Method>;
+  switches: ReadonlyMap<string, (isOn: boolean, pulseMs: number | undefined) => Promise<void>>;
+}
+
 export interface ShimCalls {
+  /** The names of the shim's own outputs. */
+  readonly outputs: string[];
+  /** Replaces the calls of the user's program. */
+  offer(app: AppCalls): void;
   take(payload: Uint8Array): void;
   stop(): Promise<void>;
 }
@@ -36,17 +46,31 @@ export async function openShimCalls(config: ShimConfig, deps: ShimCallsDeps): Pr
   const { rebootCommand, gpio, dataDir } = config;
   const records = await CallLog.open(join(dataDir, 'calls'), clock);
   const outputs = new GpioOutputs({ lines: gpio.outputs, others: deps.outputs, clock });
-  const methods = builtInMethods({
+  const own = [...Object.keys(gpio.outputs), ...(deps.outputs?.keys() ?? [])];
+  const machine = {
     identify: async () => ({ ...meta, host: hostname(), ...(await boardOf(fs)) }),
     read,
     logs: recentLog,
-    ...(Object.keys(gpio.outputs).length === 0 && !deps.outputs?.size
-      ? {}
-      : { setGpio: (output, value, pulseMs) => outputs.set(output, value, pulseMs) }),
     ...(rebootCommand === undefined ? {} : { reboot: () => reboot(rebootCommand, log) }),
-  });
-  const callServer = new CallServer({ methods, records, clock, nowMs, answer });
+  };
+  const options = { methods: {}, records, clock, nowMs, answer };
+  const offer = ({ methods, switches }: AppCalls): void => {
+    const names = [...own, ...switches.keys()];
+    const setGpio = async (name: string, isOn: boolean, pulseMs: number | undefined): Promise<void> => {
+      if (!names.includes(name))
+        throw new LatticeError(
+          'DEVICE_ARGUMENTS_INVALID',
+          `Unknown output "${name}"; configured outputs: ${names.join(', ')}.`,
+        );
+      await (switches.get(name)?.(isOn, pulseMs) ?? outputs.set(name, isOn, pulseMs));
+    };
+    options.methods = Object.assign(builtInMethods({ ...machine, ...(names.length > 0 && { setGpio }) }), methods);
+  };
+  offer({ methods: {}, switches: new Map() });
+  const callServer = new CallServer(options);
   return {
+    outputs: own,
+    offer,
     take: (payload) => void callServer.take(payload),
     async stop() {
       await outputs.stop();

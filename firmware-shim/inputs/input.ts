@@ -38,20 +38,25 @@ export class Input {
     return this.#status === OK;
   }
 
+  /** Undefined, and counted, if there are too many names. */
+  metricOf(field: string): string | undefined {
+    const name = this.deps.names.nameOf(this.#key + field, field);
+    if (name === undefined) this.skip(`${field} exceeds the limit on metric names.`);
+    return name;
+  }
+
+  /** The same values by metric name. */
+  renamed<T>(byField: Readonly<Record<string, T>> = {}): Record<string, T> {
+    const entries = Object.entries(byField).map(([field, value]) => [this.metricOf(field), value]);
+    return Object.fromEntries(entries.filter(([name]) => name !== undefined));
+  }
+
   /** Records a reading. A field whose name another sensor already has gets a number, as in `temperature_2`. */
   take(reading: NormalReading): Promise<void> {
     for (const { field, reason } of reading.issues ?? []) this.skip(`${field} ${reason}.`);
-    const renamed = <T>(byField: Readonly<Record<string, T>> = {}): Record<string, T> =>
-      Object.fromEntries(
-        Object.entries(byField).flatMap(([field, value]) => {
-          const name = this.deps.names.nameOf(this.#key + field, field);
-          if (name === undefined) this.skip(`${field} exceeds the limit on metric names.`);
-          return name === undefined ? [] : [[name, value]];
-        }),
-      );
     const declared = declarationOf(reading);
-    const values = renamed(valuesOf(reading));
-    return this.report(values, undefined, declared && { units: renamed(declared.units) }, reading.tsMs);
+    const values = this.renamed(valuesOf(reading));
+    return this.report(values, undefined, declared && { units: this.renamed(declared.units) }, reading.tsMs);
   }
 
   /** Makes the metrics unavailable, including those from before a restart. `stderr` may hold secrets, and is only logged. */

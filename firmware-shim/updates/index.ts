@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { DeviceLogin, KnownNodes } from '../../core/device/link/index.ts';
 import type { DeviceTls } from '../../core/device/tls/index.ts';
-import { Updater } from '../../core/device/updates/index.ts';
+import { Updater, type UpdaterOptions } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { checkJsonVersion } from '../../core/files/index.ts';
 import { hostOf, portOf } from '../../core/net/index.ts';
@@ -14,7 +14,8 @@ import type { ShimConfig } from '../config.ts';
 import { effectiveState, followLauncher, isRelease, launchRelease } from './launch.ts';
 import { ReleaseFolder } from './release-folder.ts';
 
-export { startAgain } from './launch.ts';
+export { STABLE_MS, startAgain, started } from './launch.ts';
+export { ReleaseFolder } from './release-folder.ts';
 
 type UpdatesConfig = Pick<ShimConfig, 'updates' | 'dataDir' | 'device' | 'brokers'>;
 
@@ -40,25 +41,35 @@ export interface ShimUpdatesDeps {
 
 /** Undefined if updates are off. */
 export async function openShimUpdates(config: UpdatesConfig, deps: ShimUpdatesDeps): Promise<Updater | undefined> {
-  const { updates, device } = config;
-  const { restart, log, ...rest } = deps;
+  const { updates } = config;
+  const { restart, log } = deps;
   if (updates === undefined || restart === undefined) return undefined;
   const folder = folderOf(config, log);
   return Updater.open({
-    ...rest,
+    ...updaterOptions(config, deps),
     program: updates.program,
-    trustedKeys: () => deps.account.releaseKeys,
     gate: updates,
-    hasBroker: () => Promise.any(config.brokers.concat(deps.nodes?.last?.url ?? []).map(probe)).catch(() => false),
     restart,
-    device,
     store: {
       load: async () => effectiveState(await folder.load()),
       save: (state) => folder.save(state),
       begin: (slot, chunks) => folder.begin(slot, chunks),
     },
-    onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'update delayed'),
   });
+}
+
+/** What the updaters of the shim and of the user's program have in common. */
+export function updaterOptions(
+  { device, brokers }: UpdatesConfig,
+  { log, ...rest }: ShimUpdatesDeps,
+): Omit<UpdaterOptions, 'program' | 'store' | 'restart'> {
+  return {
+    ...rest,
+    device,
+    trustedKeys: () => rest.account.releaseKeys,
+    hasBroker: () => Promise.any(brokers.concat(rest.nodes?.last?.url ?? []).map(probe)).catch(() => false),
+    onFault: (error) => log.warn({ code: codeOf(error), reason: messageOf(error) }, 'update delayed'),
+  };
 }
 
 /** Starts the selected release. Resolves with its exit code, or undefined if this program should keep running. */

@@ -17,7 +17,7 @@ const RELEASE_VARIABLE = 'LATTICE_RELEASE';
 /** The launcher's arguments as JSON, so that a release that replaced it can start it again. */
 const LAUNCHER_VARIABLE = 'LATTICE_LAUNCHER';
 /** A release's failure count is reset after it has run this long. It stays up long enough to download a fix, so it needs no rollback. */
-const STABLE_MS = 600_000;
+export const STABLE_MS = 600_000;
 /** systemd's watchdog sends SIGABRT. */
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGABRT'] as const;
 
@@ -110,7 +110,8 @@ export function startAgain(): void {
   process.execve?.(process.execPath, [process.execPath, ...argv], env);
 }
 
-async function started({ folder, onFault }: LaunchOptions): Promise<UpdateState> {
+/** Counts a start of the selected release, and rolls back one that is damaged. */
+export async function started({ folder, onFault }: Pick<LaunchOptions, 'folder' | 'onFault'>): Promise<UpdateState> {
   let { state } = stepUpdate(await folder.load(), { type: 'started' });
   // A save error is only reported, since a full disk must not stop the device from starting.
   await folder.save(state).catch(onFault);

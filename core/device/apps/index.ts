@@ -1,1 +1,2 @@
 export { APP_BYTES_MAX, type AppFile, packApp, unpackApp } from './archive.ts';
+export { loadDefinition } from './load.ts';

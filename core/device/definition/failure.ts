@@ -5,12 +5,21 @@ import { LatticeError, messageOf } from '../../errors/index.ts';
 /** A frame of a V8 stack trace, or the first line of a syntax error's. */
 const FRAME = /^(?:\s+at (?:async )?(?:.*? \()?)?((?:file:\/\/)?\/.+?):(\d+)(?::\d+\)?)?$/gm;
 const NOT_THE_USERS =
-  /\/node_modules\/|\/(?:core\/device\/definition|device-sim)\/[\w/-]+\.ts$|\/dist\/(?:library|chunks)\//;
+  /\/node_modules\/|\/(?:core\/device\/(?:definition|apps)|device-sim|firmware-shim)\/[\w/-]+\.ts$|\/dist\/(?:library|chunks)\//;
+
+let shimFile: string | undefined;
+
+/** Keeps `placeOf` from naming the shim's bundle, whose path may be any. */
+export function ignoreFramesOf(file: string): void {
+  shimFile = file;
+}
 
 /** `FILE:LINE` of the innermost frame in the user's own code. */
 export function placeOf(error: unknown): string | undefined {
-  for (const [, file = '', line] of String((error as Error | undefined)?.stack).matchAll(FRAME))
-    if (!NOT_THE_USERS.test(file)) return `${file.startsWith('file:') ? fileURLToPath(file) : file}:${line}`;
+  for (const [, file = '', line] of String((error as Error | undefined)?.stack).matchAll(FRAME)) {
+    const path = file.startsWith('file:') ? fileURLToPath(file) : file;
+    if (!NOT_THE_USERS.test(file) && path !== shimFile) return `${path}:${line}`;
+  }
   return undefined;
 }
 

@@ -68,6 +68,15 @@ export class RunningDevice {
     return [...this.#switches.keys()];
   }
 
+  get areSwitchesOff(): boolean {
+    return [...this.#switches.values()].every(({ isOn }) => isOn === false);
+  }
+
+  /** The names of the definition's own methods. */
+  get ownMethods(): string[] {
+    return Object.keys(this.#behavior.methods ?? {});
+  }
+
   get imitation(): DeviceBehavior['imitate'] {
     return this.#behavior.imitate;
   }

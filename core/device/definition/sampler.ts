@@ -9,6 +9,8 @@ export interface SamplerOptions {
   /** Reads and records. */
   sample: () => Promise<Values>;
   onFailure: (error: unknown) => void;
+  /** Called when a reading does not end. Default: `onFailure`. */
+  onStuck?: (error: unknown) => void;
 }
 
 const STUCK_AFTER_MS = 30_000;
@@ -38,11 +40,11 @@ export class Sampler {
   }
 
   read(): Promise<Values> {
-    const { name, clock, sample, onFailure } = this.#options;
+    const { name, clock, sample, onFailure, onStuck = onFailure } = this.#options;
     this.#next ??= this.#running.then(() => {
       this.#next = undefined;
       const message = `${name}: read() has not returned for ${STUCK_AFTER_MS / 1_000} s.`;
-      const stuck = clock.setTimer(STUCK_AFTER_MS, () => onFailure(new LatticeError('DEVICE_CODE_FAILED', message)));
+      const stuck = clock.setTimer(STUCK_AFTER_MS, () => onStuck(new LatticeError('DEVICE_CODE_FAILED', message)));
       const sampled = sample().finally(() => stuck.cancel());
       this.#running = sampled.catch(() => {});
       return sampled;

@@ -18,17 +18,14 @@ import {
   type Wanted,
 } from './machine.ts';
 import type { ReleaseStore } from './store.ts';
-import {
-  parseWanted,
-  RELEASE_SETTING,
-  UPDATE_SETTING,
-  type UpdateReport,
-  type WantedRelease,
-} from './wanted-release.ts';
+import { APP_TRACK, FIRMWARE_TRACK, type Track, trackOf } from './tracks.ts';
+import { parseWanted, type UpdateReport, type WantedRelease } from './wanted-release.ts';
 
 export interface UpdaterOptions {
-  /** The only artifact name that this device accepts. */
+  /** The only artifact name that this device accepts, or APP_PREFIX for any of the user's programs. */
   program: string;
+  /** The artifact name of a version, if it is not `program`. */
+  nameOf?: (version: number) => string | undefined;
   /** Public keys; one of them must have signed a release. */
   trustedKeys: readonly string[] | (() => readonly string[]);
   device: string;
@@ -71,6 +68,7 @@ interface Download {
 export class Updater {
   readonly #options: UpdaterOptions;
   readonly #stopped = new AbortController();
+  readonly #track: Track;
   #state: UpdateState;
   /** The shadow's value, raw and parsed. `wanted` is undefined for `keep`. */
   #desired: { raw: Json; wanted: WantedRelease | undefined } | undefined;
@@ -89,6 +87,7 @@ export class Updater {
 
   private constructor(options: UpdaterOptions, state: UpdateState) {
     this.#options = options;
+    this.#track = trackOf(options.program);
     this.#state = state;
   }
 
@@ -134,16 +133,20 @@ export class Updater {
     this.#gate?.linkDown();
   }
 
-  /** Applies the shadow's `release` setting, or returns why it is invalid. Progress is reported separately. */
+  /** Applies the shadow setting that selects the release, or returns why it is invalid. Progress is reported separately. */
   desire(value: Json): Refusal[] {
     const { program } = this.#options;
+    const setting = this.#track.wanted;
     const parsed = parseWanted(value);
     if (parsed === undefined) {
-      return [{ setting: RELEASE_SETTING, reason: 'Expected a list: NAME@VERSION and gateway URLs, or `keep`.' }];
+      return [{ setting, reason: 'Expected a list: NAME@VERSION and gateway URLs, or `keep`.' }];
     }
     const wanted = parsed === 'keep' ? undefined : parsed;
-    if (wanted !== undefined && wanted.name !== program) {
-      return [{ setting: RELEASE_SETTING, reason: `This device runs ${program}, not ${wanted.name}.` }];
+    if (wanted !== undefined && this.#track === FIRMWARE_TRACK && wanted.name !== program) {
+      return [{ setting, reason: `This device runs ${program}, not ${wanted.name}.` }];
+    }
+    if (wanted !== undefined && this.#track === APP_TRACK && trackOf(wanted.name) !== APP_TRACK) {
+      return [{ setting, reason: `${wanted.name} is not a program from \`lattice deploy\`.` }];
     }
     this.#desired = { raw: value, wanted };
     const fetching = this.#fetching;
@@ -151,7 +154,7 @@ export class Updater {
       fetching.superseded.abort();
       this.#fetching = undefined;
     }
-    if (wanted !== undefined) void this.#deliver({ type: 'desired', wanted });
+    if (wanted !== undefined && !this.#stopped.signal.aborted) void this.#deliver({ type: 'desired', wanted });
     return [];
   }
 
@@ -159,19 +162,23 @@ export class Updater {
     const report = this.#report();
     // Reports are merged, so stale fields must be cleared with null.
     const gone = { attempt: null, code: null, reason: null, restarted: null };
-    const update = report === undefined ? null : { ...gone, name: this.#options.program, ...report };
-    return { ...this.#reportedRelease(), [UPDATE_SETTING]: update };
+    const update = report === undefined ? null : { ...gone, name: this.#nameOf(report.version), ...report };
+    return { ...this.#reportedRelease(), [this.#track.report]: update };
+  }
+
+  #nameOf(version: number): string {
+    return this.#options.nameOf?.(version) ?? this.#options.program;
   }
 
   #reportedRelease(): ShadowState {
     const running = runningVersion(this.#state);
-    const actual = { [RELEASE_SETTING]: running === 0 ? null : [`${this.#options.program}@${running}`] };
+    const actual = { [this.#track.wanted]: running === 0 ? null : [`${this.#nameOf(running)}@${running}`] };
     // Until the desired release is known, report nothing, so that the shadow keeps the last reported release. After a rollback that value
     // is out of date, so report the running release.
     if (this.#desired === undefined) return this.#state.failed?.isReturned ? actual : {};
     const { raw, wanted } = this.#desired;
     const isInSync = wanted === undefined || (this.#state.trial === undefined && wanted.version === running);
-    return isInSync ? { [RELEASE_SETTING]: raw } : actual;
+    return isInSync ? { [this.#track.wanted]: raw } : actual;
   }
 
   #report(): UpdateReport | undefined {

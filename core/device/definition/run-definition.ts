@@ -1,9 +1,11 @@
-import type { Method } from '../core/device/calls/index.ts';
-import { type DeviceDefinition, RunningDevice, Sampler, type Settings } from '../core/device/definition/index.ts';
-import type { Values } from '../core/protocol/index.ts';
-import { seededRandom, systemRandom } from '../core/random/index.ts';
-import { systemClock as clock, DAY_MS, HOUR_MS, MINUTE_MS, waitAtMost } from '../core/time/index.ts';
-import type { RunOptions } from './api.d.ts';
+import type { Values } from '../../protocol/index.ts';
+import { seededRandom, systemRandom } from '../../random/index.ts';
+import { systemClock as clock, DAY_MS, HOUR_MS, MINUTE_MS, waitAtMost } from '../../time/index.ts';
+import type { Method } from '../calls/index.ts';
+import { RunningDevice } from './running-device.ts';
+import { Sampler } from './sampler.ts';
+import type { Settings } from './settings.ts';
+import type { DeviceDefinition } from './types.d.ts';
 
 /** How long `close` waits for a reading, and then for the device's own `stop`. */
 const STOP_TIMEOUT_MS = 5_000;
@@ -17,6 +19,8 @@ interface Connected {
   record: (values: Values) => Promise<void>;
   identify: () => Record<string, unknown>;
   warn: (error: unknown) => void;
+  /** Gets the exception of a reading that was skipped. Default: `warn`. */
+  onSkipped?: (error: unknown) => void;
 }
 
 export interface DefinitionRun {
@@ -31,8 +35,12 @@ export interface DefinitionRun {
 /** Starts a definition in real time. Rejects with DEVICE_CODE_FAILED. */
 export async function runDefinition(
   definition: DeviceDefinition,
-  { isSimulated = false, seed }: Pick<RunOptions, 'isSimulated' | 'seed'>,
-  { name, settings, nowMs, record, identify, warn }: Connected,
+  {
+    isSimulated = false,
+    seed,
+    file,
+  }: { isSimulated?: boolean | undefined; seed?: number | string | undefined; file?: string },
+  { name, settings, nowMs, record, identify, warn, onSkipped = warn }: Connected,
 ): Promise<DefinitionRun> {
   let { intervalMs } = settings();
   const sample = async (): Promise<Values> => {
@@ -40,15 +48,24 @@ export async function runDefinition(
     if (Object.keys(values).length > 0) await record(values);
     return values;
   };
-  const sampler = new Sampler({ name, clock, intervalMs: () => intervalMs, sample, onFailure: warn });
+  const sampler = new Sampler({
+    name,
+    clock,
+    intervalMs: () => intervalMs,
+    sample,
+    onFailure: onSkipped,
+    onStuck: warn,
+  });
   const device = await RunningDevice.start(definition, {
     name,
     isSimulated,
+    file,
     clock: {
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => nowMs() ?? clock.wallMs(),
       setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
     },
+    // biome-ignore lint/style/noRestrictedGlobals: looks up the time zone, and reads no clock
     hourAt: (wallMs) => ((wallMs - new Date(wallMs).getTimezoneOffset() * MINUTE_MS) % DAY_MS) / HOUR_MS,
     random: seed === undefined ? systemRandom() : seededRandom(seed).fork(name),
     settings: settings(),

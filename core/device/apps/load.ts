@@ -1,15 +1,20 @@
 import { existsSync, realpathSync } from 'node:fs';
 import module from 'node:module';
 import { pathToFileURL } from 'node:url';
-import { type DeviceDefinition, defineDevice, placeOf } from '../../core/device/definition/index.ts';
-import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
+import { type DeviceDefinition, defineDevice, placeOf } from '../definition/index.ts';
 
 const PACKAGE = 'lattice-mesh';
 /** The URLs of the user's own modules. */
 const own = new Set<string>();
+let library: string | undefined;
 
-/** Imports a definition with Node.js's own type stripping. Throws CONFIG_UNREADABLE or DEVICE_DEFINITION_INVALID. */
-export async function loadDefinition(file: string): Promise<DeviceDefinition> {
+/**
+ * Imports a definition with Node.js's own type stripping. `libraryAs` is the URL of a module that replaces `lattice-mesh`, in npm packages
+ * too. Throws CONFIG_UNREADABLE or DEVICE_DEFINITION_INVALID.
+ */
+export async function loadDefinition(file: string, libraryAs?: string): Promise<DeviceDefinition> {
+  library = libraryAs;
   if (!existsSync(file)) {
     const remedy = 'Check the path. `lattice sim --init` writes an example.';
     throw new LatticeError('CONFIG_UNREADABLE', `${file} does not exist.`, { remedy });
@@ -37,6 +42,7 @@ export async function loadDefinition(file: string): Promise<DeviceDefinition> {
  */
 const resolve: module.ResolveHookSync = (specifier, context, next) => {
   const { parentURL = '' } = context;
+  if (specifier === PACKAGE && library !== undefined) return { url: library, shortCircuit: true };
   if (!own.has(parentURL) && !own.has(specifier)) return next(specifier, context);
   if (specifier === PACKAGE) return { url: libraryUrl(), shortCircuit: true };
   const isRelative = /^\.\.?\//.test(specifier);
@@ -54,6 +60,8 @@ const placeIn = (error: unknown): string | undefined =>
 
 /** A checkout has the library's source, and an installation only its bundle. */
 function libraryUrl(): string {
-  const urls = ['library/index.ts', 'dist/library/index.js'].map((path) => new URL(`../../${path}`, import.meta.url));
+  const urls = ['library/index.ts', 'dist/library/index.js'].map(
+    (path) => new URL(`../../../${path}`, import.meta.url),
+  );
   return String(urls.find((url) => existsSync(url)));
 }

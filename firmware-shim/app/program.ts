@@ -1,0 +1,266 @@
+import { join } from 'node:path';
+import { z } from 'zod';
+import { method } from '../../core/device/calls/index.ts';
+import type { Refusal } from '../../core/device/link/index.ts';
+import { APP_TRACK, FIRMWARE_TRACK } from '../../core/device/updates/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import { makePrivateDirectory } from '../../core/files/index.ts';
+import type { ShadowState, Values } from '../../core/protocol/index.ts';
+import { waitAtMost } from '../../core/time/index.ts';
+import type { ShimConfig } from '../config.ts';
+import { inputNames } from '../inputs/config.ts';
+import { Input, WAITING } from '../inputs/input.ts';
+import { SETTING_NAMES } from '../settings.ts';
+import { AppProcess, type AppProcessOptions, notRunning } from './app-process.ts';
+import type { AppDeps } from './deps.ts';
+import type { Entry } from './entry.ts';
+import type { Description } from './messages.ts';
+import type { AppState } from './state-file.ts';
+
+const SHIM_METHODS = ['ping', 'identify', 'read', 'logs', 'reboot'];
+/** Half of the shim's limit, so that methods that never return cannot block its own, or the switches. */
+const METHODS_IN_FLIGHT_MAX = 8;
+const READ_TIMEOUT_MS = 2_000;
+/** How long a stop or an update waits for the start that turns the switches off. */
+const LAST_START_MS = 5_000;
+const paramsSchema = z.record(z.string(), z.unknown());
+
+/** Makes the user's program a part of the device: its readings, switches, methods and settings. */
+export class Program {
+  readonly #config: ShimConfig;
+  readonly #deps: AppDeps;
+  readonly #state: AppState;
+  readonly #input: Input;
+  readonly #otherInputs: string[];
+  /** Set while the program serves requests. */
+  #child: AppProcess | undefined;
+  /** When this run had its first reading with a value, and the count of acknowledged readings until then. */
+  #first: { atMs: number; acknowledged: number } | undefined;
+  #methodsInFlight = 0;
+
+  constructor(config: ShimConfig, deps: AppDeps, state: AppState) {
+    this.#config = config;
+    this.#deps = deps;
+    this.#state = state;
+    let name = 'app';
+    while (inputNames(config).includes(name)) name += '_';
+    this.#input = new Input(name, deps);
+    this.#otherInputs = deps.meta.inputs ?? [];
+    this.#offer(state.description !== undefined);
+  }
+
+  get settingNames(): string[] {
+    return Object.keys(this.settings);
+  }
+
+  /** The present values, apart from `intervalMs`, which the shim reports. */
+  get settings(): ShadowState {
+    const { intervalMs, ...own } = this.#state.description?.settings ?? {};
+    return own;
+  }
+
+  get saved(): ShadowState {
+    return picked(this.#state.saved, this.settingNames);
+  }
+
+  /** Runs the program until it fails or `ended` resolves, and leaves its switches off. Resolves with the failure, as AppProcess does. */
+  async run(entry: Entry, ended: Promise<void>): Promise<string | undefined> {
+    const { clock, log, uplink, shadow } = this.#deps;
+    const home = join(this.#config.dataDir, 'app', 'home');
+    await makePrivateDirectory(home);
+    const options: AppProcessOptions = {
+      ...entry,
+      home,
+      clock,
+      device: this.#config.device,
+      settings: this.#withInterval(this.#state.saved),
+      nowMs: () => uplink.timestamps.nowMs(),
+      onReading: (values) => this.#record(values),
+      onLine: (line, isError) => log[isError ? 'warn' : 'info']({ source: 'app' }, line),
+      onSkipped: (reason) => this.#input.skip(reason),
+    };
+    const child = new AppProcess(options);
+    const description = await Promise.race([child.started, ended]);
+    const clash = description && this.#clashIn(description);
+    if (clash) child.fail(`has ${clash}, which the shim uses; choose another name`);
+    else if (description) {
+      await this.#adopt(description);
+      this.#child = child;
+      child.ask('run').catch(() => {});
+      // Requests the shadow again, for the settings that only this program knows.
+      shadow.linkUp();
+    }
+    const how = (await Promise.race([child.failed, ended])) ?? undefined;
+    const wasRunning = this.#child !== undefined;
+    this.#child = undefined;
+    let areOff = await child.stop();
+    this.#first = undefined;
+    const switches = this.#state.description?.switches ?? [];
+    if (how !== undefined) await this.showFailure(how, wasRunning && areOff);
+    if (!wasRunning || switches.length === 0) return how;
+    if (!areOff) {
+      // Only the program knows how to turn its switches off, which it does when it starts.
+      const again = new AppProcess({ ...options, onReading: () => {} });
+      await Promise.race([again.started, ended.then(() => waitAtMost(clock, LAST_START_MS, again.started))]);
+      areOff = await again.stop();
+      if (!areOff) log.error({ switches }, 'could not turn off the switches of the program');
+    }
+    await this.#deps.record(this.#all(switches, areOff ? false : null));
+    return how;
+  }
+
+  /** Makes the metrics unavailable, with the reason as the status. */
+  async showFailure(how: string, areSwitchesOff = false): Promise<void> {
+    const { fields = [], switches = [] } = this.#state.description ?? {};
+    this.#offer(true);
+    const values = { ...this.#all(fields, null), ...(areSwitchesOff && this.#all(switches, false)) };
+    await this.#input.report(values, `The program ${how}.`);
+  }
+
+  /** No program runs. `problem` says why, if one should. */
+  async clear(problem: string | undefined): Promise<void> {
+    const hadProgram = this.#state.description !== undefined || this.#deps.meta.inputs?.includes(this.#status);
+    await this.#adopt(undefined, problem !== undefined);
+    if (hadProgram || problem !== undefined) await this.#input.report({}, problem);
+    if (hadProgram) this.#deps.shadow.linkUp();
+  }
+
+  /**
+   * For the health gate of the next run: a function that returns 1 once the run is healthy. It is healthy if a reading of its own was
+   * acknowledged, and `read` still returns `stayMs` later. Otherwise a program could pass before its hang is detected.
+   */
+  healthCheck(stayMs: number): () => number {
+    const { clock, updates } = this.#deps;
+    let [askAtMs, hasRead] = [0, false];
+    return () => {
+      const [child, first, nowMs] = [this.#child, this.#first, clock.monotonicMs()];
+      if (child === undefined || first === undefined) return 0;
+      if (!hasRead && nowMs >= Math.max(askAtMs, first.atMs + stayMs)) {
+        askAtMs = nowMs + READ_TIMEOUT_MS;
+        const onRead = (): void => {
+          hasRead = true;
+        };
+        child.ask('call', 'read', {}).then(onRead, () => {});
+      }
+      return Number(hasRead && updates.acknowledged() > first.acknowledged);
+    };
+  }
+
+  async read(): Promise<void> {
+    await waitAtMost(this.#deps.clock, READ_TIMEOUT_MS, this.#child && this.#callMethod('read', {})).catch(() => {});
+  }
+
+  /** While the program is down, its settings wait for its next start. */
+  async apply(desired: ShadowState): Promise<Refusal[]> {
+    const [child, { settingNames }, { description, saved }] = [this.#child, this, this.#state];
+    const asked = child?.ask('settings', this.#withInterval(picked(desired, settingNames)));
+    const result = await (asked && child?.inTime('onSettings', asked).catch(() => undefined));
+    if (result === undefined || description === undefined || this.#child !== child) return [];
+    // Keeps the previous program's settings too, in case of a rollback while offline.
+    const others = picked(
+      saved,
+      Object.keys(desired).filter((name) => !settingNames.includes(name)),
+    );
+    await this.#state.change({
+      saved: { ...others, ...picked(result.saved, settingNames) },
+      description: { ...description, settings: result.current },
+    });
+    return result.refused;
+  }
+
+  get #status(): string {
+    return `${this.#input.name}_status`;
+  }
+
+  #withInterval(settings: ShadowState): ShadowState {
+    const intervalMs = this.#deps.intervalMs();
+    return intervalMs === undefined ? settings : { ...settings, intervalMs };
+  }
+
+  #all(fields: string[], value: false | null): Values {
+    return this.#input.renamed(Object.fromEntries(fields.map((field) => [field, value])));
+  }
+
+  #record(values: Values): Promise<void> {
+    const { clock, updates } = this.#deps;
+    if (Object.values(values).some((value) => value !== null))
+      this.#first ??= { atMs: clock.monotonicMs(), acknowledged: updates.acknowledged() };
+    const named = this.#input.renamed(values);
+    // The last reading of a failed program does not make its status `ok`.
+    return this.#child === undefined ? this.#deps.record(named) : this.#input.report(named, undefined);
+  }
+
+  #clashIn({ fields, switches, methods, settings }: Description): string | undefined {
+    const { calls, otherSettings } = this.#deps;
+    const among = (kind: string, names: string[], taken: readonly string[]): string[] =>
+      names.filter((name) => taken.includes(name)).map((name) => `a ${kind} named ${name}`);
+    const shimSettings = [...SETTING_NAMES, ...otherSettings, ...[APP_TRACK, FIRMWARE_TRACK].flatMap(Object.values)];
+    return [
+      ...among('switch', switches, calls.outputs),
+      ...among('metric', fields, [...this.#otherInputs, this.#status]),
+      ...among('method', methods, SHIM_METHODS),
+      ...among(
+        'setting',
+        Object.keys(settings),
+        shimSettings.filter((name) => name !== 'intervalMs'),
+      ),
+    ][0];
+  }
+
+  async #adopt(description: Description | undefined, isWatched = true): Promise<void> {
+    const { fields = [], switches = [] } = this.#state.description ?? {};
+    const gone = fields.filter((field) => !description?.fields.includes(field) && !switches.includes(field));
+    await this.#state.change({ description });
+    this.#offer(isWatched);
+    for (const field of description?.fields ?? []) {
+      const metric = this.#input.metricOf(field);
+      if (metric !== field)
+        this.#deps.log.warn({ field, metric }, 'another sensor has the name of a metric of the program');
+    }
+    if (description === undefined) await this.#deps.record(this.#all(gone, null));
+    else await this.#input.report(this.#all(gone, null), this.#input.isOk ? undefined : WAITING);
+  }
+
+  /** Updates the device's methods and its `meta` message. */
+  #offer(isWatched: boolean): void {
+    const { meta, calls, uplink } = this.#deps;
+    const { metrics, switches = [], methods = [] } = this.#state.description ?? {};
+    const setters = this.#input.renamed(
+      Object.fromEntries(switches.map((output) => [output, this.#switch.bind(this, output)])),
+    );
+    const callOf = (name: string) =>
+      method(paramsSchema, (params) => this.#callMethod(name, params), { hasEffect: true });
+    calls.offer({
+      methods: Object.fromEntries(methods.map((name) => [name, callOf(name)])),
+      switches: new Map(Object.entries(setters)),
+    });
+    const before = JSON.stringify(meta);
+    const inputs = isWatched ? [...this.#otherInputs, this.#status] : this.#otherInputs;
+    meta.inputs = inputs.length === 0 ? undefined : inputs;
+    meta.metrics = metrics && this.#input.renamed(metrics);
+    // The site refuses outputs that a list omits, so it includes the shim's own.
+    meta.outputs = switches.length === 0 ? undefined : [...Object.keys(setters), ...calls.outputs];
+    if (JSON.stringify(meta) !== before) uplink.link.publish('meta', JSON.stringify(meta), { qos: 1, retain: true });
+  }
+
+  async #switch(output: string, value: boolean, pulseMs: number | undefined): Promise<void> {
+    if (this.#child === undefined) throw notRunning();
+    await this.#child.inTime(
+      `switching ${output}`,
+      this.#child.ask('call', 'gpio', { output, value, pulseMs }),
+      pulseMs,
+    );
+  }
+
+  async #callMethod(name: string, params: Record<string, unknown>): Promise<unknown> {
+    if (this.#child === undefined) throw notRunning();
+    if (this.#methodsInFlight >= METHODS_IN_FLIGHT_MAX)
+      throw new LatticeError('DEVICE_BUSY', `${METHODS_IN_FLIGHT_MAX} calls of the program have not returned.`);
+    this.#methodsInFlight++;
+    return this.#child.ask('call', name, params).finally(() => this.#methodsInFlight--);
+  }
+}
+
+function picked(state: ShadowState, names: string[]): ShadowState {
+  return Object.fromEntries(Object.entries(state).filter(([name]) => names.includes(name)));
+}
