@@ -36,6 +36,13 @@ export const shimConfigSchema = z
     username: z.string().optional().describe('MQTT username.'),
     password: z.string().optional().describe('MQTT password.'),
     siteKey: z.string().min(1).optional().describe('Site secret to derive the login from, instead of a password.'),
+    enrolment: z
+      .strictObject({
+        token: z.string().min(1).describe('Enrolment token, which `lattice flash --fleet` creates.'),
+        gateways: z.array(z.string().startsWith('https://')).min(1).describe('Gateway URLs.'),
+      })
+      .optional()
+      .describe('Without a login: ask the site for one, and use `pi-SERIAL` in place of `device`.'),
     caFile: z
       .string()
       .optional()

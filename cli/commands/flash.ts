@@ -8,6 +8,9 @@ import type { Command } from '../arguments/lattice-command.ts';
 import { isContext } from '../clients/contexts.ts';
 import type { Audited } from './device/lock-out.ts';
 
+/** The options for a card of another site or broker. */
+const FOREIGN = ['siteKeyFile', 'passwordFile'];
+
 const list = (text: string): string[] => text.split(',').map((part) => part.trim());
 const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
 const duration = (text: string): number => {
@@ -29,6 +32,16 @@ export function addFlashCommand(program: Command, audited: Audited): void {
     )
     .argument('[target]', 'the card (/dev/sdX, /dev/mmcblkN), or a file')
     .option('--name <node>', 'device name and hostname')
+    .addOption(new Option('--label <text>', 'display name of the device').conflicts(FOREIGN))
+    .addOption(new Option('--location <text>', 'location of the devices').conflicts(FOREIGN))
+    .addOption(
+      new Option(
+        '--fleet <name>',
+        'write one image for many Pis, each of which enrols and waits for approval',
+      ).conflicts(['name', 'label', 'labels', 'reprovision', ...FOREIGN]),
+    )
+    .option('--max-devices <n>', 'with --fleet: how many Pis may enrol (default: 25)', whole(1, 1_000))
+    .option('--ttl <duration>', 'with --fleet: how long Pis may enrol, up to 365d (default: 30d)', duration)
     .option('--count <n>', 'number of cards, named NAME-1, NAME-2 …', whole(1, 1_000), 1)
     .option('--labels <file>', 'write printable QR code labels (HTML)')
     .option('--sensors <list>', 'sensors, with @ADDRESS or @GPIO: bme280,sht3x@0x45,dht22@17 …, or none', list)
@@ -78,8 +91,12 @@ lattice-status.txt on its boot partition. --reprovision keeps a card's sensors, 
 ones; --serial none removes all inputs. Raspberry Pi Imager's user, SSH keys and Wi-Fi are kept: --ssh-key adds keys to
 that user, and --wifi-ssid replaces that network.
 
+--fleet, --label and --location need the site to be running. A fleet's card holds a revocable enrolment token instead of
+credentials, and can be copied; see \`lattice device waiting\` and \`lattice token list\`.
+
 Examples:
-  $ lattice flash /Volumes/bootfs --name kitchen --sensors bme280
+  $ lattice flash /Volumes/bootfs --name kitchen --sensors bme280 --label 'Kitchen shelf' --location Kitchen
+  $ lattice flash raspios-lite.img.xz greenhouse.img --fleet greenhouse --max-devices 40 --ttl 14d --sensors bme280
   $ lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 --dry-run
   $ sudo lattice flash raspios-lite.img.xz /dev/sdb --name kitchen --sensors bme280 --broker mqtt://192.168.1.10:1883 \\
       --wifi-ssid Home --wifi-country DE --ssh-key ~/.ssh/id_ed25519.pub
@@ -108,10 +125,15 @@ Examples:
           `${given}Specify an image and a target, or a card's mounted boot partition.${found}`,
         );
       }
-      if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name.');
+      const isFleet = options.fleet !== undefined;
+      if (!isFleet && (options.maxDevices ?? options.ttl) !== undefined)
+        throw new LatticeError('USAGE', '--max-devices and --ttl need --fleet.');
+      options.name ??= options.fleet;
+      if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name, or use --fleet.');
       const { lockOut } = await import('./device/lock-out.ts');
       const { ownName } = await import('../clients/device-names.ts');
-      const isOneOfSite = options.count === 1 && (options.siteKeyFile ?? options.passwordFile) === undefined;
+      const isOneOfSite =
+        !isFleet && options.count === 1 && (options.siteKeyFile ?? options.passwordFile) === undefined;
       const own = isOneOfSite ? await ownName(options, options.name, true) : options.name;
       const all: FlashOptions = {
         ...options,
@@ -125,7 +147,11 @@ Examples:
           own !== options.name && { name: own, presentName: options.name, checkNames: async () => {} }),
         lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),
       };
-      if (isMounted) return flashing.flashFolder(image, all);
-      return isWithoutImage ? flashing.reprovision(image, all) : flashing.flash(image, target, all);
+      const write = (given: FlashOptions): Promise<number> => {
+        if (isMounted) return flashing.flashFolder(image, given);
+        return isWithoutImage ? flashing.reprovision(image, given) : flashing.flash(image, target, given);
+      };
+      if ((options.fleet ?? options.label ?? options.location) === undefined) return write(all);
+      return (await import('./flash-site.ts')).flashAtSite(all, write);
     });
 }

@@ -725,6 +725,10 @@ export const ERROR_CODES = {
     what: 'A backup or restore did not finish.',
     remedy: 'Check the disk space, the permissions and the connection, then repeat it.',
   },
+  ENROLMENT_REFUSED: {
+    what: 'The site does not let this Pi enrol: its token is revoked, expired, used up or void, or an operator rejected it.',
+    remedy: 'Write its card again with `lattice flash --fleet`.',
+  },
   TOKEN_INVALID: {
     what: 'The join token is malformed, unknown, or for another site.',
     remedy: 'Copy the whole token, or create another with `lattice token create`.',

@@ -166,6 +166,7 @@ export const DEVICES = {
   label: operation('POST /devices/:site/:device/label', "Set a device's label, location or silence limit.", {
     ...change,
     audit: 'device.set',
+    query: z.object({ isNew: z.literal('true').optional().describe('The device need not exist yet.') }),
     body: protocol.deviceSettingsSchema.describe('An empty text removes a label or location.'),
     response: protocol.deviceSettingsSchema.loose(),
   }),

@@ -10,6 +10,7 @@ import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICES } from './devices.ts';
 import { EDITS } from './edits.ts';
 import { METERS } from './energy.ts';
+import { ENROLMENT } from './enrolment.ts';
 import { EXPORT } from './export.ts';
 import { GATEWAY } from './gateway.ts';
 import { HUB } from './hub.ts';
@@ -37,6 +38,7 @@ const AREAS = [
   GATEWAY,
   DEVICES,
   PI,
+  ENROLMENT,
   POLLING,
   IMPORT,
   INPUTS,

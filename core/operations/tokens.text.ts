@@ -3,6 +3,7 @@ import type { OpenToken } from './tokens.ts';
 export const TOKEN_KINDS: Record<OpenToken['kind'], string> = {
   join: 'join token',
   install: 'install line',
+  enrolment: 'fleet image',
   invitation: 'user invitation',
   hub: 'site invitation',
   link: 'board link',

@@ -3,8 +3,8 @@ import { operation } from '../gateway-client/index.ts';
 
 export const openTokenSchema = z.object({
   id: z.string(),
-  kind: z.enum(['join', 'install', 'invitation', 'hub', 'link']),
-  subject: z.string().describe('The issuing node, the Pi, the invited user or site, or the board and link.'),
+  kind: z.enum(['join', 'install', 'enrolment', 'invitation', 'hub', 'link']),
+  subject: z.string().describe('The issuing node, the Pi, the fleet, the invited user or site, or the board and link.'),
   by: z.string().optional().describe('The issuer. Unknown if release 0.6.0 or earlier did not store it.'),
   expiresMs: z.number().optional().describe('A link does not expire.'),
 });
@@ -20,11 +20,15 @@ const listSchema = z.object({
 export type TokenList = z.infer<typeof listSchema>;
 
 export const TOKENS = {
-  list: operation('GET /tokens', 'List the join tokens, install lines, invitations and board links that work.', {
-    access: 'admin',
-    console: true,
-    response: listSchema,
-  }),
+  list: operation(
+    'GET /tokens',
+    'List the join tokens, install lines, enrolment tokens, invitations and board links that work.',
+    {
+      access: 'admin',
+      console: true,
+      response: listSchema,
+    },
+  ),
   revoke: operation('DELETE /tokens/:id', 'Revoke one of them.', {
     access: 'admin',
     console: true,

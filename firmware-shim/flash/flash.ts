@@ -183,11 +183,14 @@ export async function flashFolder(
 }
 
 function writtenText(path: string, { identity, after, hasSensors }: CardPlan, mayHaveBooted = false): string {
-  const { node, site, brokers, isUnreachable } = identity;
+  const { node, site, brokers, isUnreachable, enrolment } = identity;
   if (isUnreachable)
     return `${path} is written, but ${node} cannot join until it can reach ${brokers[0]}: see the warning above.`;
   const lacks = mayHaveBooted ? '' : [!after.wifi && 'Wi-Fi', !hasSensors && 'sensors'].filter(Boolean).join(' or ');
-  return `${path} is ready${lacks && `, but without ${lacks}`}: a Raspberry Pi will boot from it as ${node} in site ${site}.`;
+  const outcome = enrolment
+    ? `each Raspberry Pi that boots from it asks to join site ${site}`
+    : `a Raspberry Pi will boot from it as ${node} in site ${site}`;
+  return `${path} is ready${lacks && `, but without ${lacks}`}: ${outcome}.`;
 }
 
 async function plansOf(

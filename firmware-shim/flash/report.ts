@@ -62,7 +62,9 @@ export async function report(
       hasSensors,
       files: files.map(({ path, content, isSecret }) => ({ path, bytes: content.byteLength, isSecret })),
     }));
-    io().stdout.write(`${JSON.stringify({ target, dryRun, cards })}\n`);
+    const fleet = plans[0]?.identity.enrolment;
+    const enrolment = fleet && { ...fleet, token: undefined };
+    io().stdout.write(`${JSON.stringify({ target, dryRun, cards, enrolment })}\n`);
   } else if (dryRun) io().stdout.write(plans.map(planText).join('\n'));
 }
 

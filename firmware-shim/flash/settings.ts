@@ -22,7 +22,7 @@ import { brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { brokerWarning } from './broker-warning.ts';
 import { cardTls } from './card-tls.ts';
-import { isNodeName, type NodeIdentity } from './plan/identity.ts';
+import { type Enrolment, isNodeName, type NodeIdentity } from './plan/identity.ts';
 import { countryOf, pskOf, saePasswordOf, type Wifi } from './plan/wifi.ts';
 
 export interface IdentityOptions {
@@ -53,7 +53,12 @@ export interface IdentityOptions {
   json?: boolean;
   yes?: boolean;
   reprovision?: boolean;
+  /** Set for a fleet's cards. It creates their token, and is called last, when everything else is known to be valid. */
+  enrol?(brokers: readonly string[]): Promise<Enrolment>;
 }
+
+export const namesOf = ({ name, count }: IdentityOptions): string[] =>
+  count === 1 ? [name] : Array.from({ length: count }, (_, index) => `${name}-${index + 1}`);
 
 /** Creates each card's identity, with its own instance id and password. Rejects with USAGE or CONFIG_UNREADABLE. */
 export async function identitiesOf(
@@ -61,8 +66,9 @@ export async function identitiesOf(
   prompter: Prompter,
   warn: (text: string) => void,
 ): Promise<NodeIdentity[]> {
-  const { name, count, user } = options;
-  const names = count === 1 ? [name] : Array.from({ length: count }, (_, index) => `${name}-${index + 1}`);
+  const { user, enrol } = options;
+  const names = namesOf(options);
+  const logins = enrol ? [] : names;
   const unfit = names.find((each) => !isNodeName(each));
   if (unfit !== undefined) {
     throw new LatticeError(
@@ -71,7 +77,7 @@ export async function identitiesOf(
     );
   }
   // A third-party broker has its own accounts.
-  if (options.passwordFile === undefined) for (const each of names) assertUnreserved(each);
+  if (options.passwordFile === undefined) for (const each of logins) assertUnreserved(each);
   const dataDir = resolve(options.data);
   const site = options.site ?? endpointsOf(dataDir)?.site ?? readSiteName(dataDir);
   if (!isMeshName(site)) throw new LatticeError('USAGE', `--site: "${site}" is not valid in a topic.`);
@@ -88,8 +94,8 @@ export async function identitiesOf(
   }
   const ownKey = options.siteKeyFile && readSecrets(dataDir)?.siteKey;
   const isOwnSite = !options.siteKeyFile || ownKey === (await textOf('--site-key-file', options.siteKeyFile));
-  if (isOwnSite && options.passwordFile === undefined) await options.checkNames?.(names);
-  const { passwordOf, releaseKeys } = await secretsOf(options, dataDir, names);
+  if (isOwnSite && !enrol && options.passwordFile === undefined) await options.checkNames?.(names);
+  const { passwordOf, releaseKeys } = await secretsOf(options, dataDir, logins);
   const isForeign = options.broker !== undefined && (options.siteKeyFile ?? options.passwordFile) !== undefined;
   const { brokers, ca } = cardTls(
     {
@@ -113,6 +119,9 @@ export async function identitiesOf(
       `--user: "${user}" is invalid. Use up to 32 lowercase letters, digits and dashes, starting with a letter, and not root.`,
     );
   }
+  if (enrol && ca === undefined)
+    throw new LatticeError('USAGE', "--fleet needs TLS with the site's CA; see --ca-file.");
+  const enrolment = await enrol?.(brokers);
   return names.map((node) => ({
     node,
     site,
@@ -123,7 +132,8 @@ export async function identitiesOf(
     user,
     sshKeys,
     releaseKeys,
-    password: passwordOf(node),
+    password: enrolment ? '' : passwordOf(node),
+    enrolment,
     instance: `lattice-${node}-${randomBytes(6).toString('hex')}`,
   }));
 }

@@ -5,6 +5,7 @@ import { ALERT_RULES, AWAY, HEARTBEAT } from './alerts/collection.ts';
 import { AUTOMATION_RULES } from './automations/collection.ts';
 import { BOARD_RECORDS } from './boards/boards.ts';
 import { METER_LIST } from './energy/collection.ts';
+import { FLEET_TOKENS, PI_REQUESTS } from './enrolment/collection.ts';
 import { MEMBERS } from './hub/collection.ts';
 import { NOTE_RECORDS } from './notes/notes.ts';
 import { CONTACT_SERVICES, CONTACTS } from './notifications/index.ts';
@@ -35,6 +36,8 @@ export const COLLECTIONS: readonly Declaration[] = [
   SESSIONS,
   INVITATIONS,
   INSTALL_TOKENS,
+  FLEET_TOKENS,
+  PI_REQUESTS,
   RECOVERY_CODES,
   MEMBERS,
 ];

@@ -11,6 +11,7 @@ import { consumption } from './consumption/feature.ts';
 import { devices } from './devices/feature.ts';
 import { edits } from './edits/feature.ts';
 import { energy } from './energy/feature.ts';
+import { enrolment } from './enrolment/feature.ts';
 import { eviction } from './eviction/feature.ts';
 import { dataExport } from './export/feature.ts';
 import { hub, hubGrafana } from './hub/feature.ts';
@@ -48,6 +49,7 @@ export const FEATURES: readonly Feature[] = [
   metrics,
   devices,
   pi,
+  enrolment,
   eviction,
   bridgedNames,
   sensorList,

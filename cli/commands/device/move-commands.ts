@@ -2,8 +2,10 @@ import { Option } from 'commander';
 import { meshOptions } from '../../../core/command/options.ts';
 import { withPreview } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+import { addDeviceApproveCommands } from './approve-commands.ts';
 
 export function addDeviceMoveCommands(device: Command): void {
+  addDeviceApproveCommands(device);
   const rename = `Its history, label, location, metric settings, alert rules and automations follow. The device itself needs
 no change: it keeps its login and topics, and its readings are stored under the new name.
 

@@ -15,6 +15,7 @@ import {
   storeTitle,
 } from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
+import { ENROLMENT } from '../../../core/operations/enrolment.ts';
 import {
   type BrokerHealth,
   type GatewayStatus,
@@ -108,6 +109,8 @@ export interface MeshStatus {
   storeSeries?: { used: number; max: number };
   /** Topics that devices publish to but no input decodes. Absent if there are none. They do not affect `closed`. */
   inputs?: Unread;
+  /** Pis from a fleet image that wait for approval. Absent if none, or if the user may not approve them. */
+  waitingPis?: number;
   /** Describes the fault if no node, or more than one, holds the site's floating IP address. */
   floatingFault?: string | undefined;
   storeError?: string | undefined;
@@ -145,7 +148,12 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   parts.floatingFault = fault;
   if (endpoints.isTrial) parts.isTrial = true;
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
-  const { unread: all = [], omitted = 0 } = (await inputsIfKnown({ ...endpoints, gateways })) ?? {};
+  const [inputs, waiting] = await Promise.all([
+    inputsIfKnown({ ...endpoints, gateways }),
+    gateways[0] && callGateways(endpoints, ENROLMENT.list, { at: gateways[0], timeoutMs: 1_000 }).catch(() => []),
+  ]);
+  if (waiting?.length) parts.waitingPis = waiting.length;
+  const { unread: all = [], omitted = 0 } = inputs ?? {};
   // An entry with `keys` is a topic that discovery decodes, apart from those payload keys. That is normal, so `status` omits the entry;
   // `input list` and `device show` list it.
   const unread = all.filter(({ keys }) => keys === undefined);
@@ -394,6 +402,7 @@ export function statusText(mesh: MeshStatus): string {
     ...(mesh.queriesQueued ? [`Store    ${count(mesh.queriesQueued)} queries waited for memory`] : []),
     ...(mesh.unownedShards ? [`Shards   ${count(mesh.unownedShards)} have no reachable owner`] : []),
     ...(mesh.inputs ? unreadLines(mesh.inputs) : []),
+    ...(mesh.waitingPis ? [`Pis      ${count(mesh.waitingPis)} waiting for approval: lattice device waiting`] : []),
     ...hubLines(mesh.gateways),
     ...alertLines(mesh.gateways),
     ...verdictLines(mesh),

@@ -79,13 +79,15 @@ export function planFiles(input: PlanInput): { firstBoot: FirstBoot; files: Plan
 }
 
 /** Must satisfy shimConfigSchema. */
-export function shimYaml({ node, site, brokers, password, ca, releaseKeys }: PiLogin): string {
+export function shimYaml(login: PiLogin & Pick<NodeIdentity, 'enrolment'>): string {
+  const { node, site, brokers, password, ca, releaseKeys, enrolment } = login;
   return stringify({
-    device: node,
+    ...(enrolment === undefined && { device: node }),
     site,
     brokers: [...brokers],
-    username: node,
-    password,
+    ...(enrolment
+      ? { enrolment: { token: enrolment.token, gateways: enrolment.gateways } }
+      : { username: node, password }),
     ...(ca === undefined ? {} : { caFile: '/etc/lattice/ca.pem' }),
     dataDir: '/var/lib/lattice',
     socketPath: '/run/lattice/readings.sock',

@@ -44,7 +44,7 @@ export function warnOfNames(
     if (identity?.scope) return;
     if (op === undefined || op.access === 'public' || op.access === 'device' || SILENT.test(op.name)) return;
     const names = namesIn([params, op.query && query, op.body && body]).slice(0, NAMES_MAX);
-    const use = OWN.test(op.name) ? 'own' : STORED.test(op.name) ? 'stored' : 'live';
+    const use = OWN.test(op.name) || Object(query).isNew ? 'own' : STORED.test(op.name) ? 'stored' : 'live';
     const imports = TAKES_IMPORTED.test(op.name) ? 'taken' : IGNORES_IMPORTED.test(op.name) ? 'ignored' : undefined;
     const warning = await warningOf(names, use, imports);
     if (warning !== '') reply.header(WARNING_HEADER, warning);

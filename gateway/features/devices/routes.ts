@@ -145,12 +145,12 @@ export function deviceRoutes(
     const call = { ...details, params: body.params, timeoutMs: body.timeoutS * 1_000 };
     return { device, id, result: await auditOf(request)(details, () => callThroughBroker(accountSite(), clock, call)) };
   });
-  route(DEVICES.label, async ({ params, body }, request) => {
+  route(DEVICES.label, async ({ params, query, body }, request) => {
     const own = ownNameOf(params);
     const device = presentName(own);
     // Falls back to the brokers' account records, since this gateway's cached copy may lack a device that was just added.
     try {
-      await assertDevice(authenticator.directory, own);
+      if (!query.isNew) await assertDevice(authenticator.directory, own);
     } catch {
       await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, own));
     }

@@ -36,10 +36,10 @@ const CARRY_AGAIN_MS = 3_000;
  * Deletions, renames and merges. The leader applies them to the stores. Each gateway corrects its live state, and reports which stores
  * still lack readings that it buffered before the edit.
  */
-export const edits: Feature = { name: 'edits', start: (site) => new Edits(site) };
+export const edits: Feature<Running & { service: SiteEdits }> = { name: 'edits', start: (site) => new Edits(site) };
 
 class Edits implements Running {
-  readonly #service: SiteEdits;
+  readonly service: SiteEdits;
   readonly #site: Site;
   readonly #state: FleetState;
   readonly #stores: ReturnType<typeof editedStores>;
@@ -69,7 +69,7 @@ class Edits implements Running {
     this.#timer = new OnDemandTimer(deps.clock, TICK_MS, () => {
       this.#tick ??= this.#guarded(this.#step(), () => (this.#tick = undefined));
     });
-    this.#service = new SiteEdits({
+    this.service = new SiteEdits({
       config,
       log: fleet.edits,
       names: fleet.names,
@@ -102,7 +102,7 @@ class Edits implements Running {
 
   routes(app: FastifyInstance): void {
     const { fleet, admin, devices } = this.#site;
-    editRoutes(app, { service: this.#service, log: fleet.edits, names: fleet.names }, admin, devices.has);
+    editRoutes(app, { service: this.service, log: fleet.edits, names: fleet.names }, admin, devices.has);
   }
 
   async stop(): Promise<void> {

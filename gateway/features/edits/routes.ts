@@ -1,11 +1,17 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { assertName } from '../../../core/accounts/index.ts';
+import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import type { AdminApi } from '../../api/admin.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';
 import type { DeviceNames, EditLog, Requester, SiteEdits } from '../../edits/index.ts';
+
+export const accountsOf = ({ users, records }: AccountDirectory): Pick<Requester, 'hubs' | 'roleOf'> => ({
+  hubs: [...records].flatMap(([name, { acl }]) => (acl?.publish?.length ? name : [])),
+  roleOf: (name) => (users.has(name) ? 'user' : records.get(name)?.isRemoved === false ? 'device' : undefined),
+});
 
 export function editRoutes(
   app: FastifyInstance,
@@ -25,9 +31,7 @@ export function editRoutes(
         JSON.parse(JSON.stringify({ site, ...details, ...more, dryRun: undefined })),
         action,
       ),
-    hubs: [...directory.records].flatMap(([name, { acl }]) => (acl?.publish?.length ? name : [])),
-    roleOf: (name) =>
-      directory.users.has(name) ? 'user' : directory.records.get(name)?.isRemoved === false ? 'device' : undefined,
+    ...accountsOf(directory),
   });
   const checked = (params: { site: string; device: string }, to: string): string => {
     if (params.site !== site)

@@ -72,6 +72,11 @@ GET /pi-sensors reader console
 GET /pi/:login/:token public
 GET /pi/:login/:token/node public
 POST /pi/:login/:token public device.install
+POST /enrolment-tokens admin enrolment.token
+POST /enrol public enrolment.request
+GET /enrolments admin console
+POST /enrolments/:id/approve admin console enrolment.approve
+POST /enrolments/:id/reject admin console enrolment.reject
 POST /data/import operator console data.import
 POST /simulated-devices/remove admin console device.remove
 POST /devices/:site/:device/rotate admin console device.rotate

@@ -13,6 +13,7 @@ import { OtherSites } from './other-sites.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
 import { useDeviceSearch } from './search.tsx';
 import { ADD_DEVICE_URL, HEALTH_URL } from './urls.ts';
+import { WaitingPis } from './waiting.tsx';
 
 const PAGE_ROWS = 50;
 const SELECTED_MAX = 200;
@@ -85,6 +86,7 @@ export function DeviceList() {
         </FormDialog>
       )}
       <OtherSites />
+      {isOperator && !connected && <WaitingPis />}
       <Card id="devices">
         <div class="card-head device-search">
           {input}

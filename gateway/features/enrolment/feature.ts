@@ -1,0 +1,111 @@
+import type { FastifyInstance } from 'fastify';
+import { type Audit, addDevice, assertName, rotateDevice } from '../../../core/accounts/index.ts';
+import { type AccountDirectory, mergeGrants } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { quotasOf } from '../../../core/net/http/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { ENROLMENT, type WaitingPi } from '../../../core/operations/enrolment.ts';
+import { changeLabel, editDevices } from '../../admin/index.ts';
+import { auditedRequest, auditLogOf } from '../../api/audit.ts';
+import { actorOf, adminAccess, router } from '../../api/index.ts';
+import type { Feature, Site } from '../../wiring/index.ts';
+import { alerts } from '../alerts/feature.ts';
+import { edits } from '../edits/feature.ts';
+import { accountsOf } from '../edits/routes.ts';
+import { enrolments } from './enrolments.ts';
+
+const REQUESTS_MAX = 64;
+
+/** Lets the Pis of a fleet image ask for a login, and operators approve them. */
+export const enrolment: Feature = {
+  name: 'enrolment',
+  start: (site) => ({ routes: (app) => routes(app, site), tokens: (read) => enrolments(site).list(read) }),
+};
+
+function routes(app: FastifyInstance, site: Site): void {
+  const { config, admin, devices, features } = site;
+  const { required, assertAdmin, accountSite } = adminAccess(config);
+  const route = router(app, { assertAdmin });
+  const inFlight = quotasOf(app).of('enrolment requests', REQUESTS_MAX);
+  /** A flashed Pi has readings, but no account record. */
+  const isInUse = (login: string, { records }: AccountDirectory): boolean =>
+    records.has(login) ? !records.get(login)?.isRemoved : devices.has(devices.nameOf(login));
+
+  route(ENROLMENT.token, ({ body, user }, request) =>
+    enrolments(site).create(body, user, { act: ENROLMENT.token.audit, details: actorOf(request) }),
+  );
+  route(ENROLMENT.ask, async ({ body }, { protocol, ip }) => {
+    if (protocol !== 'https') throw new LatticeError('USAGE', 'Enrolment needs HTTPS.');
+    if (!site.authority.directory.isComplete) throw new LatticeError('UNREACHABLE', 'The gateway is still starting.');
+    if (!inFlight.take(ip, 1)) throw new LatticeError('QUOTA_EXCEEDED', 'The site is busy.');
+    try {
+      return await enrolments(site).ask(body, ip, ENROLMENT.ask.audit);
+    } finally {
+      inFlight.add(ip, -1);
+    }
+  });
+  route(ENROLMENT.list, async (): Promise<WaitingPi[]> => {
+    const waiting = site.cluster.agreement ? await enrolments(site).waiting() : [];
+    const claims = Map.groupBy(waiting, ({ login }) => login);
+    return waiting
+      .sort((one, other) => one.sinceMs - other.sinceMs)
+      .map(({ id, login, address, sinceMs, token: { fleet, location } }) => ({
+        id,
+        device: login,
+        fleet,
+        address,
+        sinceMs,
+        location,
+        replaces: isInUse(login, site.authority.directory) ? devices.nameOf(login) : undefined,
+        isContested: claims.get(login)?.length !== 1,
+      }));
+  });
+  route(ENROLMENT.reject, async ({ params: { id } }, request) => {
+    const { login: device } = await enrolments(site).find(id);
+    const act = { act: ENROLMENT.reject.audit, details: { id, device, ...actorOf(request) } };
+    await enrolments(site).decide(id, { isRejected: true }, act);
+    return { id, device };
+  });
+  route(ENROLMENT.approve, async ({ params: { id }, body, user }, request) => {
+    const { login, token } = await enrolments(site).find(id);
+    const present = devices.nameOf(login);
+    const device = body.name ?? present;
+    assertName(device);
+    return editDevices(accountSite(), admin.clock, async (editor) => {
+      const [record, isReplaced] = [editor.directory.records.get(login), isInUse(login, editor.directory)];
+      const isOther = isReplaced && (record?.poll || record?.httpKind || record?.acl?.publish?.length);
+      if (isOther || editor.directory.users.has(login) || devices.ownName(present) !== login)
+        throw new LatticeError('ACCOUNT_EXISTS', `The name ${login} belongs to something that is not this Pi.`);
+      if (isReplaced && !body.replace)
+        throw new LatticeError(
+          'ACCOUNT_EXISTS',
+          `${present} has this serial number. Confirm that this Pi replaces it.`,
+        );
+      const { hubs, roleOf } = accountsOf(editor.directory);
+      const who = { user, hubs, roleOf: (name: string) => (name === login ? 'device' : roleOf(name)) };
+      const rename = (dryRun: boolean) =>
+        device !== present &&
+        features.get(edits)?.service.rename(present, { to: device, dryRun }, { ...who, audit: (start) => start() });
+      // An unusable name must leave the Pi waiting, and an earlier login valid.
+      await rename(true);
+      const audit: Audit = (details, action) =>
+        auditedRequest(admin, request, { ...details, id, name: device, fleet: token.fleet, isReplaced }, action);
+      const { issue } = await (isReplaced
+        ? rotateDevice(editor, login, { audit })
+        : addDevice(editor, login, { acl: mergeGrants({}), audit }));
+      await rename(false);
+      const { label, location = isReplaced ? undefined : token.location } = body;
+      if (label !== undefined || location !== undefined)
+        await changeLabel(
+          required(auditLogOf(admin), 'agreement'),
+          device,
+          { ...(label !== undefined && { label }), ...(location !== undefined && { location }) },
+          { act: DEVICES.label.audit, details: { site: config.site, ...actorOf(request) } },
+          (change) => features.get(alerts)?.service?.writesOfMove(change) ?? [],
+        );
+      // Last, so that the first reading already finds the name and the location.
+      await enrolments(site).decide(id, { issue });
+      return { id, device, ownName: login, isReplaced };
+    });
+  });
+}
