@@ -25,6 +25,7 @@ export const APP_LIMITS = {
   perSecond: 100,
 };
 const POLL_MS = 250;
+const TRACE_TIMEOUT_MS = 2_000;
 const LINE_BYTES_MAX = 4_096;
 const HOW_LENGTH_MAX = 400;
 
@@ -207,7 +208,8 @@ export class AppProcess {
       this.#counts = { readings: 0, lines: 0 };
       if (this.#pingedAt === undefined) this.#ping();
     }
-    if (memoryMibOf(this.#child.pid) > memoryMib) return this.#interrupt(`used more than ${memoryMib} MiB of memory`);
+    if (memoryMibOf(this.#child.pid) > memoryMib)
+      return this.#interrupt(`used more than ${memoryMib} MiB of memory`, POLL_MS);
     if (!this.#isStarted)
       return this.#polls * POLL_MS > startMs ? this.#interrupt(`did not start in ${startMs / 1_000} s`) : undefined;
     const silentMs = (this.#polls - (this.#pingedAt ?? this.#polls)) * POLL_MS;
@@ -224,11 +226,11 @@ export class AppProcess {
   }
 
   /** With --trace-sigint, Node.js prints the stack of the code that is running, and exits. */
-  async #interrupt(how: string): Promise<void> {
+  async #interrupt(how: string, waitMs = TRACE_TIMEOUT_MS): Promise<void> {
     if (this.#trace !== undefined) return;
     this.#trace = { stack: '' };
     this.#child.kill('SIGINT');
-    await delay(this.#options.clock, POLL_MS);
+    await waitAtMost(this.#options.clock, waitMs, new Promise((resolve) => this.#child.once('close', resolve)));
     this.#killGroup();
     const place = placeOf(this.#trace);
     this.fail(place === undefined ? how : `${how}, at ${place}`);

@@ -26,12 +26,17 @@ export function localEntry(path: string): Entry {
 const markerSchema = z.object({ of: z.string(), entry: z.string().optional() });
 
 /** Unpacks an archive into `folder`, unless it is there already. Undefined if it has no program. Rejects as unpackApp does. */
-export async function unpacked(archive: string, version: number, folder: string): Promise<Entry | undefined> {
+export async function unpacked(
+  archive: string,
+  version: number,
+  folder: string,
+  signal: AbortSignal,
+): Promise<Entry | undefined> {
   const [markerFile, of] = [`${folder}.json`, `${version} ${(await stat(archive)).mtimeMs}`];
   let marker = tryParseJson(await readFile(markerFile).catch(() => Buffer.alloc(0)), markerSchema);
   if (marker?.of !== of) {
     for (const path of [markerFile, folder]) await rm(path, { recursive: true, force: true });
-    marker = { of, entry: await unpackApp(archive, folder) };
+    marker = { of, entry: await unpackApp(archive, folder, signal) };
     // The marker must not reach the disk before the files. One sync is much faster than one for each; if it fails, the next start unpacks again.
     await promisify(execFile)('sync', ['-f', archive])
       .then(() => writeFile(markerFile, JSON.stringify(marker)))

@@ -217,8 +217,9 @@ export class Program {
       if (metric !== field)
         this.#deps.log.warn({ field, metric }, 'another sensor has the name of a metric of the program');
     }
-    if (description === undefined) await this.#deps.record(this.#all(gone, null));
-    else await this.#input.report(this.#all(gone, null), this.#input.isOk ? undefined : WAITING);
+    await this.#deps.record(this.#all(gone, null));
+    // A failure stays the status until a reading ends it.
+    if (description !== undefined && !this.#input.hasStatus) await this.#input.report({}, WAITING);
   }
 
   /** Updates the device's methods and its `meta` message. */

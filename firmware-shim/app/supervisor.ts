@@ -128,6 +128,7 @@ export class Supervisor {
   async #runRelease(ended: Promise<void>, restart: () => void): Promise<void> {
     const { clock, log, updates, uplink, shadow } = this.#deps;
     const [folder, onFault, { program }] = [this.#folder, this.#onFault, this];
+    const { signal } = this.#stopping;
     const state = await started({ folder, onFault });
     const [archive, version] = [await folder.programOf(state), runningVersion(state)];
     let record = recordFor(state, await folder.loadLaunched());
@@ -151,7 +152,9 @@ export class Supervisor {
     let how: string | undefined;
     try {
       const entry =
-        archive === undefined ? undefined : await unpacked(archive, version, join(folder.directory, '../program'));
+        archive === undefined
+          ? undefined
+          : await unpacked(archive, version, join(folder.directory, '../program'), signal);
       // A removal has nothing to prove.
       if (entry === undefined) gate.stayMs = 0;
       updater.start();
@@ -174,17 +177,16 @@ export class Supervisor {
       }
     } catch (error) {
       how = `could not be installed: ${messageOf(error).replace(/\.$/, '')}`;
-      await program.showFailure(how);
+      if (!signal.aborted) await program.showFailure(how);
     }
     stable?.cancel();
     await updater.stop();
+    if (how === undefined || signal.aborted) return;
     // The updater has selected another release meanwhile, or has ended this stage of the trial.
-    if (how === undefined || updater.state.runs !== state.runs || !isDeepStrictEqual(updater.state.trial, state.trial))
-      return;
+    if (updater.state.runs !== state.runs || !isDeepStrictEqual(updater.state.trial, state.trial)) return;
     const next = afterFailure(updater.state, record, how);
     await folder.saveLaunched(next.record).catch(onFault);
-    if (next.state === updater.state)
-      return delay(clock, RETRY_MS[state.trial ? 'trial' : 'confirmed'], this.#stopping.signal);
+    if (next.state === updater.state) return delay(clock, RETRY_MS[state.trial ? 'trial' : 'confirmed'], signal);
     log.warn({ version, reason: next.state.failed?.reason }, 'rolling back the program');
     await folder.save(next.state).catch(onFault);
   }

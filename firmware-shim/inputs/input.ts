@@ -34,6 +34,10 @@ export class Input {
     this.#key = `${INPUT_PREFIX}${name} `;
   }
 
+  get hasStatus(): boolean {
+    return this.#status !== undefined;
+  }
+
   get isOk(): boolean {
     return this.#status === OK;
   }

@@ -65,10 +65,10 @@ export async function packApp(entry: string | undefined, files: AppFile[], to: s
 }
 
 /** Unpacks into an empty or new folder, and returns the entry's path in it. Throws ARTIFACT_INVALID, or the file system's error. */
-export async function unpackApp(archive: string, to: string): Promise<string | undefined> {
+export async function unpackApp(archive: string, to: string, signal?: AbortSignal): Promise<string | undefined> {
   const unzipped = createGunzip();
   // The reader below gets its errors.
-  pipeline(createReadStream(archive), unzipped).catch(() => {});
+  pipeline(createReadStream(archive), unzipped, { signal }).catch(() => {});
   const chunks: AsyncIterator<Buffer> = unzipped[Symbol.asyncIterator]();
   let held: Buffer = Buffer.alloc(0);
   const next = async (): Promise<Buffer> => (await chunks.next()).value ?? Promise.reject(invalid('It is cut short.'));
