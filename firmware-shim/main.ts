@@ -7,9 +7,10 @@ import { awaitStart, hostService } from '../core/process/index.ts';
 import { notifyServiceManager, statusReporter } from '../core/process/service-manager.ts';
 import { systemClock } from '../core/time/index.ts';
 import { LogRing } from './commands/index.ts';
-import { shimConfigSchema } from './config.ts';
+import { type ShimConfig, shimConfigSchema } from './config.ts';
 import { withEnrolment } from './enrolment/index.ts';
 import { printOnce } from './once.ts';
+import type { OpenPart } from './part.ts';
 import { startShim } from './shim.ts';
 import { launch, startAgain } from './updates/index.ts';
 
@@ -22,7 +23,7 @@ export interface RunShimOptions {
   json?: boolean | undefined;
   /** The file of a program to run instead of a deployed one. */
   app?: string | undefined;
-  /** Run as root: writes the sensors that this file requests to config.txt, and exits. */
+  /** Run as root: writes the sensors that this file requests to config.txt in the working folder, and exits. */
   writeSensors?: string | undefined;
 }
 
@@ -31,6 +32,8 @@ export interface RunShimOptions {
  * CONFIG_UNREADABLE, CONFIG_INVALID, DATA_LOCKED and others.
  */
 export async function runShim(options: RunShimOptions = {}): Promise<number> {
+  if (options.writeSensors !== undefined)
+    return (await import('./setup/boot-config.ts')).writeSensors(options.writeSensors, 'config.txt');
   allowSlowLinks();
   const file = options.configFile === undefined ? undefined : loadConfig(options.configFile, shimConfigSchema);
   if (options.once) return printOnce(options.sysfsRoot ?? file?.sysfsRoot ?? '/', file);
@@ -57,17 +60,23 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
   let isToRestart = false;
   const onFailed = (reason: string): void => log.warn({ reason }, 'could not notify systemd');
   const exitCode = await hostService(async () => {
-    const shim = await startShim(config, {
-      log,
-      parts,
-      app: options.app,
-      onStatus: statusReporter({ env: process.env, onFailed }),
-      recentLog: (linesMax) => ring.last(linesMax),
-      restart: () => {
-        isToRestart = true;
-        restart.resolve();
-      },
-    });
+    const onStatus = statusReporter({ env: process.env, onFailed });
+    const onRestart = (): void => {
+      isToRestart = true;
+      restart.resolve();
+    };
+    const start = (changed: ShimConfig, more: OpenPart[]) =>
+      startShim(changed, {
+        log,
+        parts: [...parts, ...more],
+        app: options.app,
+        onStatus,
+        recentLog: (linesMax) => ring.last(linesMax),
+        restart: onRestart,
+      });
+    const shim = config.updates
+      ? await (await import('./setup/index.ts')).startWithSetup(config, { start, restart: onRestart, log })
+      : await start(config, []);
     log.info({ sensors: shim.sensors, socketPath }, 'shim started');
     const manager = notifyServiceManager({
       env: process.env,

@@ -11,7 +11,7 @@ const LOGS = [
 const SET_ASIDE = /^\d{20}\.log\.set-aside$/;
 
 const PART_FILES: Record<string, RegExp> = {
-  '.': /^(checkpoint|kv-seed|ledger\.key|(accounts|alerts|automations|damage|engine-progress|enrolment|hub-series|hub-usage|kv-copy|login|progress|taken-over|settings|sensor-names|under-way|uplink-progress)\.json)$/,
+  '.': /^(checkpoint|kv-seed|ledger\.key|(accounts|alerts|automations|damage|engine-progress|enrolment|hub-series|hub-usage|kv-copy|login|progress|taken-over|settings|setup|sensor-names|under-way|uplink-progress)\.json)$/,
   consensus: /^snapshot$/,
   'consensus/former': /^snapshot$/,
   state: /^checkpoint$/,

@@ -1,6 +1,9 @@
 import type { Readable } from 'node:stream';
 import { z } from 'zod';
+import type { SigningKey } from '../auth/index.ts';
+import { type ChangeTarget, type SetupReport, type SignedChange, signedChangeSchema } from '../device/setup/index.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
+import { SHIPPED_MAPS } from '../modbus/shipped-maps.ts';
 import { meshName, ofDevice } from './devices.ts';
 
 export interface InstallLine {
@@ -21,6 +24,35 @@ export interface PiLogin {
   releaseKeys: readonly string[];
 }
 
+const texts = z.array(z.string().max(4_096)).max(32).exactOptional();
+const setupOptionsSchema = z.strictObject({
+  sensors: texts,
+  serial: texts,
+  command: texts,
+  modbus: texts,
+  map: z
+    .array(z.union([z.enum(Object.keys(SHIPPED_MAPS)), z.record(z.string(), z.unknown())]))
+    .max(32)
+    .exactOptional(),
+  columns: z.array(z.string()).exactOptional(),
+  every: z.int().exactOptional().describe('In ms.'),
+  gpioInput: texts,
+  gpioOutput: texts,
+  remove: texts,
+});
+/** The options of `lattice device set` for a Pi. */
+export type SetupOptions = z.infer<typeof setupOptionsSchema>;
+
+export interface PiSetup extends SetupReport {
+  /** What a new change must be signed for. */
+  next: ChangeTarget;
+  /** The versions of the changes that the Pi has not taken yet. */
+  queued: number[];
+  /** Why the Pi does not take them. */
+  refusal?: string | undefined;
+  isOnline: boolean;
+}
+
 /** What a Pi downloads. firmware-shim implements it, and the caller that starts a gateway passes it in. */
 export interface PiInstaller {
   /** Returns the supported sensors. Throws USAGE if the given ones are unknown or in conflict. */
@@ -30,6 +62,8 @@ export interface PiInstaller {
   runtime(arch: string): Readable | undefined;
   /** A script that writes the Pi's own files. `bootConfig` is its present config.txt. */
   settings(login: PiLogin, bootConfig: Buffer, sensors?: string[]): string;
+  /** Throws USAGE and CONFIG_INVALID. */
+  sealChange(options: SetupOptions, target: ChangeTarget, key: SigningKey): SignedChange;
 }
 
 const withToken = {
@@ -54,11 +88,32 @@ export const PI = {
       audit: 'device.install-line',
       isSelfAudited: true,
       body: z.strictObject({
-        sensors: z.array(z.string().max(32)).max(32).optional().describe('Default: those that the Pi has enabled.'),
+        sensors: z
+          .array(z.string().max(32))
+          .max(32)
+          .optional()
+          .describe('Added to those that the Pi has; `none` removes those.'),
       }),
       response: objectOf<InstallLine>(),
     },
   ),
+  setup: operation('GET /devices/:site/:device/setup', "A Pi's sensors and inputs, and its latest changes.", {
+    ...ofDevice,
+    response: objectOf<PiSetup>(),
+  }),
+  change: operation('POST /devices/:site/:device/setup', "Sign and queue a change of a Pi's sensors and inputs.", {
+    ...ofDevice,
+    access: 'admin',
+    audit: 'device.setup',
+    isSelfAudited: true,
+    bodyLimit: 512 * 1024,
+    body: setupOptionsSchema.extend({
+      signed: signedChangeSchema()
+        .optional()
+        .describe("Instead of the options: a change signed with the caller's key."),
+    }),
+    response: z.object({ version: z.int() }),
+  }),
   script: operation('GET /pi/:login/:token', "An install line's script, or one that says why it is void.", withToken),
   runtime: operation('GET /pi/:login/:token/node', 'Download Node.js for an install line.', {
     ...withToken,

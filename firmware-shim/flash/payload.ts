@@ -15,6 +15,8 @@ export const SCRIPTS = [
   'lattice-shim.service',
   'lattice-reboot.path',
   'lattice-reboot.service',
+  'lattice-sensors.path',
+  'lattice-sensors.service',
   'lattice-watchdog.conf',
 ];
 

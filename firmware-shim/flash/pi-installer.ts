@@ -6,12 +6,13 @@ import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { RELEASE, SHA256 } from '../../bin/launcher/sources.js';
 import { shellQuote } from '../../core/command/shell-quote.ts';
+import { sealChange } from '../../core/device/setup/index.ts';
 import type { PiInstaller } from '../../core/operations/pi.ts';
 import { VERSION } from '../../core/version.ts';
-import { overlayOf, SENSOR_MODELS } from '../drivers/catalog.ts';
+import { changeOf } from '../setup/change.ts';
 import { SCRIPTS } from './payload.ts';
 import { shimYaml } from './plan/plan.ts';
-import { configLines, configText, overlaysOf } from './plan/sensors.ts';
+import { addSensors, enabledSensors, overlaysOf, sensorNames, withSensors } from './plan/sensors.ts';
 import { bundleShim } from './shim-bundle.ts';
 
 const cardFile = (name: string): Promise<Buffer> => readFile(new URL(`card/${name}`, import.meta.url));
@@ -22,7 +23,7 @@ const writeCommand = (name: string, content: Buffer | string): string =>
 export const piInstaller: PiInstaller = {
   checkSensors(sensors) {
     overlaysOf(sensors);
-    return Object.keys(SENSOR_MODELS).filter(overlayOf);
+    return sensorNames();
   },
   async script(target, sensors = []) {
     const variables = Object.entries({
@@ -49,14 +50,19 @@ export const piInstaller: PiInstaller = {
   settings(login, bootConfig, sensors) {
     // Latin-1 keeps every byte of the user's comments.
     const before = bootConfig.toString('latin1');
-    const read = (path: string): string | undefined => (path === 'config.txt' ? before : undefined);
-    const [earlier, lines] = [configLines({}, read), configLines(sensors ? { sensors } : {}, read)];
+    const present = enabledSensors(before);
+    const after = sensors ? withSensors(before, addSensors(present, sensors).sensors) : before;
+    const now = enabledSensors(after);
+    const removed = addSensors(present, ['none', ...now]).displaced;
+    const say = (label: string, names: string[]): string =>
+      sensors && names.length > 0 ? `echo ${shellQuote(`${label}: ${names.join(', ')}`)}\n` : '';
     return [
       writeCommand('shim.yaml', shimYaml(login)),
       login.ca && writeCommand('ca.pem', login.ca),
-      earlier.join() === lines.join()
-        ? ''
-        : writeCommand('config.txt', Buffer.from(configText(before, lines), 'latin1')),
+      after === before ? '' : writeCommand('config.txt', Buffer.from(after, 'latin1')),
+      say('Sensors', now),
+      say(sensors?.includes('none') ? 'Removed' : 'Removed, since a new sensor has the same pin or address', removed),
     ].join('');
   },
+  sealChange: (options, ...rest) => sealChange(changeOf(options), ...rest),
 };

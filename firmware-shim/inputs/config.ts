@@ -48,7 +48,7 @@ const modbusSchema = z.strictObject({
 });
 export type ModbusConfig = z.infer<typeof modbusSchema>;
 
-/** These keys are read only from the configuration file. Nothing that arrives over the network can change them. */
+/** These keys come from the configuration file, or from a signed change (see setup/). A plain shadow setting cannot change them. */
 export const inputsShape = {
   serial: z.record(name, serialSchema).default({}).describe('Serial ports that print readings, by name.'),
   commands: z.record(name, commandSchema).default({}).describe('Commands that print readings, by name.'),

@@ -5,7 +5,7 @@ import { CONVENTIONS, HTTP_KIND_NAMES } from '../../../core/inputs/index.ts';
 import { defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import type { Audited } from './lock-out.ts';
-import { hasPollOptions, withPolling } from './poll-options.ts';
+import { hasPollOptions, withPolling, withSetup } from './poll-options.ts';
 
 function withCertificate(command: Command): Command {
   return command
@@ -44,7 +44,10 @@ Examples:
         "grant the firmware's topics and print its settings (default: Lattice's topics)",
       ).choices([...CONVENTIONS, ...HTTP_KIND_NAMES, 'pi']),
     )
-    .option('--sensors <list>', 'with --kind pi: sensors to enable, such as bme280,dht22@17, or none');
+    .option(
+      '--sensors <list>',
+      'with --kind pi: sensors to add, such as bme280,dht22@17; none removes the earlier ones',
+    );
   withPolling(add).run(async (options, name) => {
     if (options.kind === 'pi') {
       const others = ['certificate', 'validDays', 'out', 'publish', 'subscribe', 'deny'];
@@ -70,25 +73,46 @@ Examples:
     .details('\nExample:\n  $ lattice device show kitchen')
     .run(async (options, name) => (await import('./list.ts')).deviceShow(name, options));
   const set = meshOptions(device.command('set <name>'))
-    .description("set a device's label, location and silence limit, or how it is polled")
+    .description("set a device's label, location and silence limit, how it is polled, or a Pi's sensors and inputs")
     .details(`
 The label and location are shown in the console and by device list. An empty text removes one, or all headers.
 Polling settings that are not given stay as they are.
+
+For a Raspberry Pi, the options add sensors and inputs, or change those of the same name; all others stay. --serial,
+--command, --modbus, --map and the GPIO options are repeatable, and take NAME= as in \`lattice flash\`. The change is
+signed, and the Pi rolls it back unless it keeps reporting. The command waits for the outcome, and exits with 1 if the
+change was refused or rolled back. An offline Pi takes it when it returns. --inputs lists what the Pi has.
 
 Examples:
   $ lattice device set kitchen --label 'Freezer 2' --location Cellar
   $ lattice device set kitchen --location ''
   $ lattice device set kitchen --silent-after 1h
   $ lattice device set pool --away
-  $ lattice device set meter --every 1m --map meter.yaml`)
+  $ lattice device set meter --every 1m --map meter.yaml
+  $ lattice device set shed --sensors dht22@17 --reboot
+  $ lattice device set shed --command tank=/usr/local/bin/level --every 5m
+  $ lattice device set shed --gpio-input door=27,pull-up --gpio-output fan=18,active-low
+  $ lattice device set shed --remove tank,dht22@17
+  $ lattice device set shed --inputs`)
     .option('--label <text>', 'display name, up to 100 characters')
     .option('--location <text>', 'where the device is, up to 100 characters')
     .option('--silent-after <duration>', 'how long it may send nothing: 10s to 30d, or auto for the learned limit')
     .option('--away', 'put it away for the season: no rule reports its silence, until it reports again')
     .option('--no-away', 'expect its readings again');
-  withPolling(set).run(async (options, name) => {
+  withSetup(withPolling(set));
+  // A Pi takes several of these, and a polled device the last.
+  const repeated = { modbus: [] as string[], map: [] as string[] };
+  for (const [key, values] of Object.entries(repeated)) set.on(`option:${key}`, (value: string) => values.push(value));
+  set.run(async (options, name) => {
+    const setup = await import('./setup.ts');
     if (options.away !== undefined)
-      return (await import('./labels.ts')).setAway(name, options, hasPollOptions(options));
+      return (await import('./labels.ts')).setAway(
+        name,
+        options,
+        hasPollOptions(options) || setup.hasPiOptions(options),
+      );
+    if (setup.hasPiOptions(options) || (hasPollOptions(options) && (await setup.isPi(name, options))))
+      return setup.setPi(name, { ...options, ...repeated });
     if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('set', name, options, audited);
     return (await import('./labels.ts')).deviceSet(name, options);
   });

@@ -2,8 +2,9 @@ import { stringify } from 'yaml';
 import { z } from 'zod';
 import { parseConfig } from '../../../core/config/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { checkInputs, inputsShape } from '../../inputs/config.ts';
+import { checkInputs, inputsShape, type ModbusConfig } from '../../inputs/config.ts';
 import { modbusSettings } from '../../inputs/modbus.ts';
+import { BUSES, overlaysOf } from './sensors.ts';
 
 /** Each input is `[NAME=]VALUE`. */
 export interface InputOptions {
@@ -11,10 +12,12 @@ export interface InputOptions {
   command?: string[];
   modbus?: string[];
   /** One for each Modbus unit, or one for all. */
-  map?: string[];
+  map?: ModbusConfig['map'][];
   columns?: string[];
   /** In ms. */
   every?: number;
+  /** The sensors and buses that are enabled with them. */
+  sensors?: string[];
 }
 
 /** Starts the last part of shim.yaml. card/install.sh keeps that part if a reprovisioned card has none. */
@@ -43,6 +46,9 @@ export function inputsYaml(options: InputOptions, warn: (text: string) => void):
       warn(
         `Warning: the command ${name} runs without sudo and cannot see home folders. Put scripts in /usr/local/bin.`,
       );
+    const bus = /\bi2c|smbus/i.test(run) ? 'i2c' : /\bspi(?:dev|\b)/i.test(run) ? 'spi' : undefined;
+    if (bus && !overlaysOf(options.sensors ?? []).includes(BUSES[bus] as string))
+      warn(`Warning: the command ${name} seems to use ${bus}. If that bus is off, add --sensors ${bus}.`);
     return [name, { run, intervalMs, columns }];
   });
   // A map is copied into the configuration, since its file is not on the Pi.

@@ -3,6 +3,9 @@ import { DEFAULT_GPIO, overlayOf, SENSOR_MODELS, type SensorModel } from '../../
 import type { ReadBootFile } from './first-boots.ts';
 
 const ENABLE_I2C = 'dtparam=i2c_arm=on';
+/** Buses for the owner's scripts and programs, which `--sensors` takes like sensors. */
+export const BUSES: Readonly<Record<string, string>> = { i2c: ENABLE_I2C, spi: 'dtparam=spi=on' };
+const SPI_PINS = [7, 8, 9, 10, 11];
 /** The pins available for sensors. GPIO 0 and 1 are reserved for HATs, and 2 and 3 are the I²C bus. */
 const GPIO_PINS = Array.from({ length: 24 }, (_, index) => DEFAULT_GPIO + index);
 /** The longest line in config.txt; the Pi's firmware ignores the rest of a longer one. */
@@ -20,13 +23,17 @@ interface Placement {
 
 const usage = (text: string): LatticeError => new LatticeError('USAGE', `--sensors: ${text}`);
 
+const isBus = (name: string): boolean => Object.hasOwn(BUSES, name.toLowerCase());
+
+export const sensorNames = (): string[] => [...Object.keys(SENSOR_MODELS).filter(overlayOf), ...Object.keys(BUSES)];
+
 function placementOf(text: string): Placement {
   const [, name = '', given] = /^([^@]*)(?:@(.*))?$/.exec(text.toLowerCase()) ?? [];
   const model = SENSOR_MODELS[name];
   const overlay = overlayOf(name);
   if (model?.overlay === null) throw usage(`${name} has no known overlay. ${model.note}`);
   if (model === undefined || overlay === undefined) {
-    throw usage(`unknown sensor "${text}". Supported: ${Object.keys(SENSOR_MODELS).filter(overlayOf).join(', ')}.`);
+    throw usage(`unknown sensor "${text}". Supported: ${sensorNames().join(', ')}.`);
   }
   const isGpio = model.addresses.length === 0;
   const choiceOf = (at: number): Placement['choices'][number] => {
@@ -66,14 +73,67 @@ function checkConflicts(placements: readonly Placement[]): void {
  * `bme280@0x77`, `dht22@17`. Throws USAGE.
  */
 export function overlaysOf(sensors: readonly string[]): string[] {
-  const placements = sensors.filter((sensor) => sensor !== 'none').map(placementOf);
+  const placements = sensors.filter((sensor) => sensor !== 'none' && !isBus(sensor)).map(placementOf);
+  const buses = Object.keys(BUSES).filter((bus) => sensors.some((sensor) => sensor.toLowerCase() === bus));
   const interrupts = placements
     .filter(({ model }) => model.interruptGpio !== undefined)
     .map((each) => ({ ...each, resource: `GPIO ${each.model.interruptGpio}`, choices: [] }));
   checkConflicts([...placements, ...interrupts]);
+  const onSpi = placements.find(({ resource }) => SPI_PINS.some((pin) => resource === `GPIO ${pin}`));
+  if (onSpi && buses.includes('spi')) throw usage(`${onSpi.name} and spi both use ${onSpi.resource}.`);
   // 1-Wire probes on the same pin share one overlay.
   const lines = new Map(placements.map(({ resource, line }) => [resource, line]));
-  return lines.size === 0 ? [] : [ENABLE_I2C, ...lines.values()];
+  const busLines = buses.map((bus) => BUSES[bus] as string);
+  return [...new Set([...(lines.size === 0 ? [] : [ENABLE_I2C]), ...lines.values(), ...busLines])];
+}
+
+/** The pin or address of a sensor, such as `GPIO 17`, or the name of a bus. Throws USAGE. */
+export const placeOf = (sensor: string): string =>
+  isBus(sensor) ? sensor.toLowerCase() : placementOf(sensor).resource;
+
+/** What a sensor has in common with those that config.txt cannot distinguish from it, such as dht11 and dht22@17. */
+export const driverOf = (sensor: string): string =>
+  overlayOf(sensor.toLowerCase().replace(/@.*/, '')) ?? sensor.toLowerCase();
+
+/** The inverse of `overlaysOf`, for one line. A DHT11 has the line of a DHT22, and gets its name. */
+function sensorOf(line: string): string | undefined {
+  const [, overlay, place] = /^dtoverlay=(.*?)(?:,(?:gpiopin|addr)=(\w+))?$/.exec(line) ?? [];
+  const name = sensorNames().findLast((each) => BUSES[each] === line || (overlay && overlayOf(each) === overlay));
+  const sensor = name && place ? `${name}@${place}` : name;
+  return sensor && fits([sensor]) ? sensor : undefined;
+}
+
+function fits(sensors: readonly string[]): boolean {
+  try {
+    return overlaysOf(sensors).length > 0;
+  } catch {
+    return false;
+  }
+}
+
+/** The sensors and buses in our block of config.txt. */
+export const enabledSensors = (bootConfig: string): string[] =>
+  blockOf(bootConfig).flatMap((line) => sensorOf(line) ?? []);
+
+/** Adds sensors to those of a Pi. `displaced` are those whose pin or address a new one takes. After `none`, all are displaced. */
+export function addSensors(present: readonly string[], added: readonly string[]) {
+  const isAdded = (old: string): boolean =>
+    added.some((each) => each !== 'none' && driverOf(each) === driverOf(old) && placeOf(each) === placeOf(old));
+  const others = present.filter((old) => !isAdded(old));
+  const displaced = others.filter((old) => added.includes('none') || !fits([old, ...added]));
+  return { sensors: [...others.filter((old) => !displaced.includes(old)), ...added], displaced };
+}
+
+/** config.txt with exactly these sensors. Other lines of our block stay. Unchanged if it has them. Throws USAGE. */
+export function withSensors(bootConfig: string, sensors: readonly string[]): string {
+  const before = blockOf(bootConfig);
+  const after = [...overlaysOf(sensors), ...before.filter((line) => sensorOf(line) === undefined)];
+  return before.toSorted().join() === after.toSorted().join() ? bootConfig : configText(bootConfig, after);
+}
+
+function blockOf(bootConfig: string): string[] {
+  const block = BLOCK.exec(bootConfig.replaceAll('\r', ''))?.[0] ?? '';
+  return block.split('\n').filter((line) => !['', BEGIN, ...PI_5_UART, '[all]', END].includes(line));
 }
 
 /** Our lines of config.txt. An omitted option keeps its lines from an earlier flash. Throws USAGE and IMAGE_UNUSABLE. */
@@ -81,8 +141,7 @@ export function configLines(
   { sensors, overlay }: { sensors?: string[]; overlay?: string[] },
   read: ReadBootFile,
 ): string[] {
-  const block = BLOCK.exec((read('config.txt') ?? '').replaceAll('\r', ''))?.[0] ?? '';
-  const earlier = block.split('\n').filter((line) => !['', BEGIN, ...PI_5_UART, '[all]', END].includes(line));
+  const earlier = blockOf(read('config.txt') ?? '');
   const sensorLines = sensors === undefined ? earlier.filter(isSensorLine) : overlaysOf(sensors);
   const otherLines = overlay?.map(overlayLine) ?? earlier.filter((line) => !isSensorLine(line));
   for (const line of sensorLines) {
@@ -105,7 +164,10 @@ export function configLines(
 
 function isSensorLine(line: string): boolean {
   const overlay = /^dtoverlay=([^,]+)/.exec(line)?.[1] ?? '';
-  return line === ENABLE_I2C || Object.keys(SENSOR_MODELS).some((name) => overlayOf(name)?.split(',')[0] === overlay);
+  return (
+    Object.values(BUSES).includes(line) ||
+    Object.keys(SENSOR_MODELS).some((name) => overlayOf(name)?.split(',')[0] === overlay)
+  );
 }
 
 function overlayLine(text: string): string {

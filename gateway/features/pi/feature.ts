@@ -18,6 +18,7 @@ import { auditedRequest } from '../../api/audit.ts';
 import type { ErrorHandler } from '../../api/errors.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { setupRoutes } from './setup.ts';
 import { INSTALL_TOKENS, installTokens } from './tokens.ts';
 
 const REQUESTS_MAX = 32;
@@ -75,6 +76,7 @@ function routes(app: FastifyInstance, parts: Site): void {
     }
   };
 
+  setupRoutes(route, parts, installer);
   route(PI.sensors, async ({ query }) => (await installer()).checkSensors(query.check?.match(/[^,]+/g) ?? []));
   route(PI.line, async ({ params, body: { sensors }, user }, request): Promise<InstallLine> => {
     const device = devices.inPath(params);

@@ -68,6 +68,8 @@ DELETE /devices/:site/:device admin console device.remove
 POST /devices/:site/:device/polling/preview admin console device.preview
 POST /devices/:site/:device/polling admin console device.add
 POST /devices/:site/:device/install-line admin console device.install-line
+GET /devices/:site/:device/setup reader console
+POST /devices/:site/:device/setup admin console device.setup
 GET /pi-sensors reader console
 GET /pi/:login/:token public
 GET /pi/:login/:token/node public

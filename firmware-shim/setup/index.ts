@@ -1,0 +1,1 @@
+export { startWithSetup } from './runner.ts';
