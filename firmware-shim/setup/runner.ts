@@ -71,6 +71,8 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   let [host, gate, waiting, echo]: [PartHost?, HealthGate?, ChangeOutcome?, Json?] = [];
   let queue: SignedChange[] = [];
   let working: Promise<void> | undefined;
+  const started = Promise.withResolvers<void>();
+  const newGate = (): HealthGate => new HealthGate(file.updates ?? GATE_LIMITS, clock.monotonicMs());
   const lastVersion = (): number => state.changes.at(-1)?.version ?? 0;
 
   async function save(next: SetupState): Promise<void> {
@@ -119,6 +121,7 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   }
 
   async function work(): Promise<void> {
+    await started.promise;
     for (;;) {
       const next = queue.find(({ version }) => version > lastVersion());
       if (next === undefined || signal.aborted) return;
@@ -173,12 +176,7 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   async function reload(next: ShimConfig): Promise<boolean> {
     if (isDeepStrictEqual(next, config) || signal.aborted) return false;
     await shim?.stop();
-    [shim, host, config, gate] = [
-      undefined,
-      undefined,
-      next,
-      new HealthGate(file.updates ?? GATE_LIMITS, clock.monotonicMs()),
-    ];
+    [shim, host, config, gate] = [undefined, undefined, next, newGate()];
     shim = await deps.start(config, [part]);
     return true;
   }
@@ -187,7 +185,9 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
     for (; !signal.aborted; await delay(clock, POLL_MS, signal)) {
       const verdict = gate?.look(clock.monotonicMs(), host?.acknowledged() ?? 0);
       if (verdict?.type === 'well') return;
-      if (verdict?.type === 'unwell') throw new Error(verdict.reason.replace('The release', 'With it, the shim'));
+      // Inputs have no part in the connection, so an outage only extends the test.
+      if (verdict && !gate?.isUp) gate = newGate();
+      else if (verdict?.type === 'unwell') throw new Error(verdict.reason.replace('The release', 'With it, the shim'));
     }
     throw new Error('The shim was stopped while it tested the change.');
   }
@@ -209,6 +209,7 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   // Saves only now that the data folder exists and is locked. A full disk must not stop the shim.
   if (!loaded || voided.length > 0)
     await save(state).catch((error) => log.warn({ reason: messageOf(error) }, 'could not save setup.json'));
+  started.resolve();
   return {
     sensors: first.sensors,
     counts: () => (shim ?? first).counts(),

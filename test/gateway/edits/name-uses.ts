@@ -214,6 +214,8 @@ export const USES: Use[] = [
     '"device":"$name"',
   ),
   anyName(`POST ${DEVICE}/install-line {}`, '$name is not a Pi|/pi/$own/', native),
+  { run: `GET ${DEVICE}/setup`, shows: '$name is not a Pi' },
+  { run: `POST ${DEVICE}/setup {}`, shows: '$name is not a Pi' },
   { run: 'device add $name', shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
   { run: `POST ${DEVICE} {}`, shows: 'ACCOUNT_EXISTS', unknown: false, ...native },
   {

@@ -53,6 +53,18 @@ describeWithPeers('an install line', ['curl'], () => {
       expect(() => pi.read('var/lib/lattice/buffer')).toThrow('ENOENT');
     });
 
+    it("adds to the Pi's sensors, and names those that it removes", async () => {
+      const pi = fakePi();
+      const paste = async (sensors: string) => pi.paste(await lineFor(`attic --sensors ${sensors}`));
+      const overlays = () => pi.read('boot/firmware/config.txt').match(/(?<=^dtoverlay=).*/gm);
+      await paste('ds18b20');
+      expect(await paste('dht22@17')).not.toContain('Removed');
+      expect(overlays()).toEqual(['w1-gpio', 'dht11,gpiopin=17']);
+      expect(await paste('dht22')).toContain('Removed, since a new sensor has the same pin or address: ds18b20\n');
+      expect(await paste('none,bme280')).toContain('Removed: dht22@17, dht22\n');
+      expect(overlays()).toEqual(['i2c-sensor,bme280']);
+    });
+
     it('says why it installs nothing, and stays valid [full]', async () => {
       const line = await lineFor('barn --sensors bme280');
       const faults: [reason: string, files: Record<string, string>, line?: string][] = [

@@ -16,6 +16,7 @@ import { HistoryCard } from './history.tsx';
 import { MetricsCard, useMetricViews } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
+import { SetupCard } from './setup.tsx';
 import { ShadowCard } from './shadow.tsx';
 import { SilenceSetting } from './silence.tsx';
 
@@ -132,6 +133,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
           )}
         </div>
       </Card>
+      {seesAll && entry?.meta?.manufacturer === 'lattice-shim' && <SetupCard params={params} />}
       <MetricsCard
         params={params}
         name={name}

@@ -83,7 +83,9 @@ export function InstallDialog({ params, onClose }: { params: DeviceParams; onClo
       onSubmit={submit}
       onClose={onClose}
     >
-      <p>The same Pi keeps its unsent readings, and its sensors unless you choose others. Another Pi replaces it.</p>
+      <p>
+        The same Pi keeps its unsent readings and its sensors, and adds those that you choose. Another Pi replaces it.
+      </p>
       {line ? <PasteLine {...line} /> : <SensorsField value={sensors} onInput={setSensors} />}
     </FormDialog>
   );

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { SETUP_REPORT, SETUP_SETTING } from '../../../../../core/device/setup/report.ts';
 import { SHADOWS } from '../../../../../core/operations/desired-state.ts';
 import type { ShadowDocument } from '../../../../../core/protocol/shadow/document.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
@@ -44,6 +45,8 @@ export function ShadowCard({ params, isSupported }: { params: DeviceParams; isSu
 
 function Settings({ shadow: { state, waiting = [], conflicts = {} } }: { shadow: Shadow }) {
   const { desired = {}, reported = {}, delta = {} } = state;
+  // A Pi's own card shows these.
+  const hidden = SETUP_REPORT in reported && !(SETUP_SETTING in conflicts) ? [SETUP_SETTING, SETUP_REPORT] : [];
   const valueIn = (settings: Record<string, unknown>) => (name: string) =>
     Object.hasOwn(settings, name) && <code>{JSON.stringify(settings[name])}</code>;
   const status = (name: string) => {
@@ -55,7 +58,9 @@ function Settings({ shadow: { state, waiting = [], conflicts = {} } }: { shadow:
   return (
     <Table
       label="Shadow"
-      rows={Object.keys({ ...desired, ...reported, ...conflicts }).sort()}
+      rows={Object.keys({ ...desired, ...reported, ...conflicts })
+        .filter((name) => !hidden.includes(name))
+        .sort()}
       rowKey={(name) => name}
       empty={<Empty title="No settings are desired or reported." />}
       columns={[

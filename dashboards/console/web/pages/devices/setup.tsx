@@ -1,0 +1,154 @@
+import { useState } from 'preact/hooks';
+import type { SetupItem } from '../../../../../core/device/setup/report.ts';
+import { SHIPPED_MAPS } from '../../../../../core/modbus/shipped-maps.ts';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
+import { PI, type PiSetup, type SetupOptions } from '../../../../../core/operations/pi.ts';
+import { type DeviceParams, gateway } from '../../api.ts';
+import { Card, Empty, FormDialog, SelectField, Table, TextField } from '../../components/index.ts';
+import { useGateway } from '../../hooks.ts';
+import { durationMsOf } from '../../input.ts';
+import { useIsOperator } from '../../session.ts';
+import { SensorsField, sensorsIn } from './pi.tsx';
+
+const KINDS = {
+  sensor: { label: 'Sensor', field: '', hint: '' },
+  command: { label: 'Command', field: 'Command line', hint: 'It prints readings, such as level=42.' },
+  serial: {
+    label: 'Serial port',
+    field: 'Port',
+    hint: 'Such as /dev/ttyUSB0, or /dev/ttyACM0@115200 for another baud rate.',
+  },
+  modbus: {
+    label: 'Modbus unit',
+    field: 'Address',
+    hint: 'Such as rtu:///dev/ttyUSB0?unit=1&baud=9600 or tcp://192.168.1.50:502/1.',
+  },
+  'gpio input': { label: 'GPIO input', field: 'GPIO number', hint: 'Such as 27, or 27,pull-up,active-low.' },
+  'gpio output': { label: 'GPIO output', field: 'GPIO number', hint: 'Such as 18, or 18,active-low.' },
+};
+type Kind = keyof typeof KINDS;
+const MODELS = Object.entries(SHIPPED_MAPS).map(([name, { description }]) => [name, description] as const);
+
+/** The state of the latest change, unless it was applied. */
+function noticeOf({ changes, queued, refusal, isOnline }: PiSetup): { text: string; isFault?: boolean } | undefined {
+  const { state, reason = '' } = changes.at(-1) ?? {};
+  if (refusal) return { text: `The Pi refused the last change. ${refusal}`, isFault: true };
+  if (state === 'testing') return { text: 'The Pi is testing the change. This takes about half a minute.' };
+  if (state === 'waiting') return { text: `The change is waiting. ${reason}` };
+  if (queued.length > 0)
+    return { text: isOnline ? 'Sending the change…' : 'The Pi is offline, and takes the change when it returns.' };
+  return reason ? { text: `The last change was ${state}. ${reason}`, isFault: true } : undefined;
+}
+
+export function SetupCard({ params }: { params: DeviceParams }) {
+  const { data: setup, error, reload } = useGateway(PI.setup, { params }, 2_000);
+  const [dialog, setDialog] = useState<'add' | 'reboot' | SetupItem>();
+  const isOperator = useIsOperator();
+  const send = (body: SetupOptions) => gateway(PI.change, { params, body }).then(reload);
+  const onClose = (): void => setDialog(undefined);
+  const button = (text: string, opens: typeof dialog, label = text) =>
+    isOperator && (
+      <button type="button" class="quiet" aria-label={label} onClick={() => setDialog(opens)}>
+        {text}
+      </button>
+    );
+  const notice = setup && noticeOf(setup);
+  return (
+    <Card title="Sensors and inputs" id="setup" actions={setup && button('Add', 'add', 'Add a sensor or input')}>
+      <div role="status">
+        {!setup && <p class="card-body hint">{error?.message ?? 'Loading…'}</p>}
+        {notice && <p class={notice.isFault ? 'card-body fault' : 'card-body'}>{notice.text}</p>}
+        {setup?.needsReboot && (
+          <p class="card-body">The Pi needs a reboot for its sensors. {button('Reboot', 'reboot')}</p>
+        )}
+      </div>
+      {setup && (
+        <Table
+          label="Sensors and inputs"
+          rows={setup.items}
+          rowKey={({ kind, name }) => `${kind} ${name}`}
+          empty={<Empty title="No sensors or inputs have been added." />}
+          columns={[
+            { label: 'Name', cell: ({ name }) => name },
+            { label: 'Kind', cell: ({ kind }) => (kind === 'bus' ? 'Bus' : KINDS[kind]?.label) },
+            { label: 'Details', cell: ({ detail }) => detail, class: 'wide' },
+            { label: 'Status', cell: ({ status }) => status, class: 'wide' },
+            isOperator && {
+              label: 'Actions',
+              class: 'row-actions',
+              cell: (item) => button('Remove', item, `Remove ${item.name}`),
+            },
+          ]}
+        />
+      )}
+      {setup && setup.omitted > 0 && <p class="card-body hint">{setup.omitted} more are not shown.</p>}
+      {dialog === 'add' && <AddDialog send={send} onClose={onClose} />}
+      {dialog === 'reboot' && (
+        <FormDialog
+          title="Reboot the Pi?"
+          submitLabel="Reboot"
+          onSubmit={() => gateway(DEVICES.call, { params, body: { method: 'reboot', params: {} } })}
+          onClose={onClose}
+        >
+          <p>It takes no readings for about a minute.</p>
+        </FormDialog>
+      )}
+      {typeof dialog === 'object' && (
+        <FormDialog
+          title={`Remove ${dialog.name}?`}
+          submitLabel="Remove"
+          isDanger
+          onSubmit={() => send({ remove: [dialog.name] })}
+          onClose={onClose}
+        >
+          <p>Its history is kept.</p>
+        </FormDialog>
+      )}
+    </Card>
+  );
+}
+
+function AddDialog({ send, onClose }: { send: (options: SetupOptions) => Promise<unknown>; onClose: () => void }) {
+  const [kind, setKind] = useState<Kind>('sensor');
+  const [form, setForm] = useState({ sensors: '', name: '', value: '', columns: '', every: '', map: 'sdm120' });
+  const set = (name: keyof typeof form) => (value: string) => setForm((old) => ({ ...old, [name]: value }));
+  const text = (name: keyof typeof form) => ({ name, value: form[name], onInput: set(name) });
+  const [hasColumns, hasInterval] = [kind === 'command' || kind === 'serial', kind === 'command' || kind === 'modbus'];
+  const submit = async (): Promise<unknown> => {
+    if (kind === 'sensor') return send({ sensors: sensorsIn(form.sensors) ?? [] });
+    // Any other name would be read as a part of the value.
+    if (!/^[a-z]\w*$/i.test(form.name.trim()))
+      throw new Error('Name must start with a letter, and have only letters, digits or underscores.');
+    const option = kind === 'gpio input' ? 'gpioInput' : kind === 'gpio output' ? 'gpioOutput' : kind;
+    const columns = sensorsIn(form.columns);
+    return send({
+      [option]: [`${form.name.trim()}=${form.value.trim()}`],
+      ...(hasColumns && columns && { columns }),
+      ...(hasInterval && form.every.trim() && { every: durationMsOf('Read every', form.every) }),
+      ...(kind === 'modbus' && { map: [form.map] }),
+    });
+  };
+  const kinds = Object.entries(KINDS).map(([value, { label }]) => [value as Kind, label] as const);
+  return (
+    <FormDialog title="Add a sensor or input" submitLabel="Add" onSubmit={submit} onClose={onClose}>
+      <SelectField label="Kind" value={kind} options={kinds} onChange={setKind} />
+      {kind === 'sensor' ? (
+        <SensorsField value={form.sensors} onInput={set('sensors')} />
+      ) : (
+        <>
+          <TextField label="Name" required hint="An input of the same name is changed." {...text('name')} />
+          <TextField label={KINDS[kind].field} required hint={KINDS[kind].hint} {...text('value')} />
+        </>
+      )}
+      {kind === 'modbus' && <SelectField label="Model" value={form.map} options={MODELS} onChange={set('map')} />}
+      {hasColumns && (
+        <TextField
+          label="Columns"
+          hint="Optional: names for a row of bare values, such as 21.5,40."
+          {...text('columns')}
+        />
+      )}
+      {hasInterval && <TextField label="Read every" hint="Optional, such as 30 seconds." {...text('every')} />}
+    </FormDialog>
+  );
+}

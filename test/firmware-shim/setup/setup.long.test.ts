@@ -1,0 +1,113 @@
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { eventually } from '../../support/eventually.ts';
+import { TestNode } from '../../support/in-process/index.ts';
+import { BOOT_CONFIG, sitePi } from './site-pi.ts';
+
+let node: TestNode;
+beforeAll(async () => {
+  node = await TestNode.start();
+});
+afterAll(() => node.destroy());
+
+async function startPi(name: string, config?: object) {
+  const pi = await sitePi(node, name, config);
+  onTestFinished(pi.destroy);
+  return pi;
+}
+const stateOf = (name: string) => node.json(`device set ${name} --inputs`);
+const namesOf = async (name: string) => (await stateOf(name)).items.map((item) => item.name);
+const shadowOf = async (name: string) => (await node.json(`shadow get ${name}`)).state;
+const desire = (name: string, setup: unknown) => node.cli(`shadow set ${name} setup`, JSON.stringify(setup));
+const refusal = (name: string, reason: RegExp) =>
+  eventually(async () => expect((await shadowOf(name)).reported.refused[0].reason).toMatch(reason), 15_000);
+const offline = (name: string) =>
+  eventually(async () => expect(await node.cli(`device show ${name}`)).toMatch(/offline/i));
+
+describe("a change of a Pi's sensors and inputs", () => {
+  it("adds to the owner's inputs, hides secrets, and outlasts a restart and a rename", async () => {
+    const pi = await startPi('shed', { commands: { own: { run: 'echo own=1 # hunter2', intervalMs: 5_000 } } });
+    const pid = pi.pid();
+    const text = await node.cli(
+      'device set shed --sensors dht22@17,spi --every 1s --command',
+      'tank=echo level=42 # hunter2',
+    );
+    expect(text).toMatch(/^Change 1 is applied.*tank +command +echo … every 1 s.*needs a reboot/s);
+    expect(pi.read(BOOT_CONFIG)).toMatch(/^arm_64bit=1\n.*^dtoverlay=dht11,gpiopin=17\ndtparam=spi=on$/ms);
+    await eventually(async () => expect(await node.cli('device show shed')).toMatch(/level +42/));
+    expect(pi.pid()).toBe(pid);
+    expect(JSON.stringify(await shadowOf('shed')) + (await node.cli('audit list --json'))).not.toContain('hunter2');
+    await eventually(async () => expect((await shadowOf('shed')).delta).toBeUndefined());
+
+    await node.cli('device rename shed barn');
+    expect(await node.cli('device set barn --remove own,spi --reboot')).toContain('It is rebooting');
+    await eventually(() => expect(existsSync(join(pi.root, 'run/lattice/reboot'))).toBe(true));
+    await pi.stop();
+    await node.cli('device rename barn shed');
+    pi.write('proc/sys/kernel/random/boot_id', 'second');
+    await pi.start();
+    await eventually(async () => expect((await stateOf('shed')).needsReboot).toBe(false));
+    expect(await namesOf('shed')).toEqual(['i2c', 'dht22@17', 'tank']);
+  });
+
+  it('is refused if it is unsigned, altered, replayed, for another Pi, or signed with another key', async () => {
+    const [pi] = await Promise.all([startPi('one'), startPi('two')]);
+    await node.cli('device set one --command', `a=touch ${pi.root}/ran`);
+    const [first] = (await shadowOf('one')).desired.setup;
+    await node.cli('device set one --remove a');
+    rmSync(`${pi.root}/ran`);
+    await desire('one', { commands: { a: { run: `touch ${pi.root}/ran` } } });
+    await refusal('one', /is not signed\./);
+    await desire('one', [first]);
+    await refusal('one', /older than change 2/);
+    await desire('one', [{ ...first, version: 3 }]);
+    await refusal('one', /not signed for/);
+    await desire('two', [first]);
+    await refusal('two', /not signed for/);
+    const key = join(pi.root, 'own.pem');
+    const { publicKey } = await node.json(`artifact key ${key}`);
+    await expect(node.cli(`device set one --key ${key} --command b=true`)).rejects.toThrow(/with 1: .*REFUSED.*key/);
+    expect([await namesOf('one'), await namesOf('two'), existsSync(`${pi.root}/ran`)]).toEqual([[], [], false]);
+
+    await pi.stop();
+    await pi.start({ updates: { keys: [publicKey], stayMs: 300 } });
+    await eventually(async () => expect(await namesOf('one')).toEqual(['b']));
+    expect(await node.cli(`device set one --key ${key} --remove b`)).toContain('is applied');
+  });
+
+  it('is rolled back if it kills the shim; an offline Pi takes the queued ones in order', async () => {
+    const pi = await startPi('loft');
+    const [exited, changed] = [
+      pi.exited(),
+      node.cli('device set loft --sensors ds18b20 --command', 'bad=kill -9 $PPID'),
+    ];
+    const failed = expect(changed).rejects.toThrow(/with 1: .*ROLLED BACK.*crash or a power cut/);
+    await exited;
+    await pi.start();
+    await failed;
+    expect([await namesOf('loft'), pi.read(BOOT_CONFIG)]).toEqual([[], 'arm_64bit=1\n']);
+
+    await pi.stop();
+    await offline('loft');
+    for (const options of ['--remove nothing', '--command a=true', '--modbus m=tcp://127.0.0.1:1/1 --map sdm120'])
+      expect(await node.cli(`device set loft ${options}`)).toContain('loft is offline, and takes it');
+    await pi.start();
+    await eventually(async () => expect((await stateOf('loft')).change).toEqual({ version: 4, state: 'applied' }));
+    expect(await namesOf('loft')).toEqual(['a', 'm']);
+    expect((await shadowOf('loft')).reported.setupState.changes[1].reason).toContain('nothing named nothing');
+  });
+
+  it('says what a Pi cannot take', async () => {
+    const [old] = await Promise.all([startPi('old'), startPi('fixed', { updates: undefined })]);
+    rmSync(join(old.root, 'etc'), { recursive: true });
+    await expect(node.cli('device set old --sensors bme280')).rejects.toThrow('`lattice device add old --kind pi`');
+    await expect(node.cli('device set old --serial /dev/serial0')).rejects.toThrow('raspi-config');
+    await expect(node.cli('device set old --every 5s')).rejects.toThrow('--every needs --command');
+    await eventually(() => expect(node.cli('device set fixed --command true')).rejects.toThrow('no `updates`'));
+    await desire('fixed', []);
+    await refusal('fixed', /Unknown setting/);
+    await node.cli('device add plug');
+    await expect(node.cli('device set plug --sensors bme280')).rejects.toThrow('plug is not a Pi');
+  });
+});
