@@ -2,18 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import type { SetupItem } from '../../core/device/setup/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { type ShimConfig, shimConfigSchema } from '../config.ts';
+import type { Change, Section } from '../flash/plan/change.ts';
 import { addSensors, driverOf, overlaysOf, placeOf } from '../flash/plan/sensors.ts';
 
 const SECTIONS = ['serial', 'commands', 'modbus', 'inputs', 'outputs'] as const;
-type Section = (typeof SECTIONS)[number];
-
-export interface Change {
-  /** Entries by name, as in shim.yaml. A field that is omitted keeps its value. */
-  set: Partial<Record<Section, Record<string, object>>>;
-  sensors: string[];
-  /** Names of entries and sensors. They are removed first. */
-  remove: string[];
-}
 
 /** An entry that the site has set or, without `value`, removed. */
 export interface Override {

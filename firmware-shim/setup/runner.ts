@@ -19,12 +19,13 @@ import { messageOf } from '../../core/errors/index.ts';
 import type { Json, ShadowState } from '../../core/protocol/index.ts';
 import { type Clock, delay, systemClock } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
+import type { Change } from '../flash/plan/change.ts';
 import type { OpenPart, PartHost } from '../part.ts';
 import type { Shim } from '../shim.ts';
 import { isRelease } from '../updates/launch.ts';
 import { ReleaseFolder } from '../updates/release-folder.ts';
 import { bootConfigIn } from './boot-config.ts';
-import { applyChange, type Change, currentOverrides, itemsOf, type Setup, withOverrides } from './overrides.ts';
+import { applyChange, currentOverrides, itemsOf, type Setup, withOverrides } from './overrides.ts';
 import { loadState, type SetupState, saveState, stateFileIn, withOutcome } from './state.ts';
 
 /*

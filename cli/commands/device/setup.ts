@@ -12,7 +12,7 @@ import { loadMap } from '../../../core/modbus/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { PI, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { changeOf } from '../../../firmware-shim/setup/change.ts';
+import { changeOf } from '../../../firmware-shim/flash/plan/change.ts';
 import { type SetOptions, setLabel } from './labels.ts';
 
 const POLL_MS = 250;

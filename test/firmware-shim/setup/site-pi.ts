@@ -19,8 +19,14 @@ export async function sitePi(node: TestMesh, device: string, more: object = {}) 
   const { username, password } = await node.json(`device add ${device}`);
   const { publicKey } = await node.json('artifact key');
   const config = {
-    ...{ device, username, password, brokers: node.endpoints.brokers.map(({ port }) => `mqtt://127.0.0.1:${port}`) },
-    ...{ dataDir: join(root, 'data'), sysfsRoot: root, intervalMs: 200, time: { mode: 'system' } },
+    device,
+    username,
+    password,
+    brokers: node.endpoints.brokers.map(({ port }) => `mqtt://127.0.0.1:${port}`),
+    dataDir: join(root, 'data'),
+    sysfsRoot: root,
+    intervalMs: 200,
+    time: { mode: 'system' },
     updates: { keys: [publicKey], stayMs: 300 },
     rebootCommand: ['touch', join(root, 'run/lattice/reboot')],
     ...more,

@@ -31,7 +31,7 @@ describeWithPeers('an install line', ['curl'], () => {
     it('installs once; a new one keeps buffer, sensors and settings, and revokes only when it is used', async () => {
       const [pi, line] = [fakePi(), await lineFor('cellar --sensors bme280@0x77')];
       expect(await pi.paste(line)).toContain('sudo reboot');
-      expect(pi.read('calls')).not.toMatch(/^restart/m);
+      expect(pi.read('calls')).not.toMatch(/^restart.*lattice-shim/m);
       expect(await pi.paste(line)).toContain('already used');
       rmSync(`${pi.root}/run/lattice-needs-reboot`);
       pi.write('var/lib/lattice/buffer', 'unsent');

@@ -1,9 +1,18 @@
 import { parse } from 'yaml';
-import { LatticeError } from '../../core/errors/index.ts';
-import type { SetupOptions } from '../../core/operations/pi.ts';
-import { inputsYaml } from '../flash/plan/inputs.ts';
-import { overlaysOf } from '../flash/plan/sensors.ts';
-import type { Change } from './overrides.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { SetupOptions } from '../../../core/operations/pi.ts';
+import { inputsYaml } from './inputs.ts';
+import { overlaysOf } from './sensors.ts';
+
+export type Section = 'serial' | 'commands' | 'modbus' | 'inputs' | 'outputs';
+
+export interface Change {
+  /** Entries by name, as in shim.yaml. A field that is omitted keeps its value. */
+  set: Partial<Record<Section, Record<string, object>>>;
+  sensors: string[];
+  /** Names of entries and sensors. They are removed first. */
+  remove: string[];
+}
 
 /** Turns the options of `device set` into a change. Throws USAGE, CONFIG_UNREADABLE and CONFIG_INVALID. */
 export function changeOf(options: SetupOptions, warn: (text: string) => void = () => {}): Change {
