@@ -40,6 +40,7 @@ export function WaitingPis() {
       <Table
         label="Pis that wait for approval"
         rows={waiting}
+        pageSize={10}
         rowKey={({ id }) => id}
         columns={[
           {
@@ -56,7 +57,7 @@ export function WaitingPis() {
           { label: 'Asked', class: 'num', cell: ({ sinceMs }) => <Ago atMs={sinceMs} /> },
           {
             label: 'Actions',
-            class: 'actions',
+            class: 'row-actions',
             cell: (pi) => (
               <>
                 <button
