@@ -34,6 +34,7 @@ export const FLEET_TOKENS: Declaration<FleetToken> = {
   name: 'enrolment token',
   prefix: 'lattice/enrolment/v1/tokens/',
   schema: tokenSchema,
+  refs: (token) => [token],
   grantsAccess: true,
   restored: () => undefined,
 };

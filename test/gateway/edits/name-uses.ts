@@ -237,6 +237,8 @@ export const USES: Use[] = [
  * devices or have a field such as `ids`, but they do not take the name of one of the site's devices.
  */
 export const NO_NAMES = [
+  // A waiting Pi is no device yet, and goes by its serial number.
+  ...['device waiting', 'device approve', 'device reject'],
   'up',
   'serve',
   'sim',
