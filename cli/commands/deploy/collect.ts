@@ -3,6 +3,7 @@ import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import type { AppFile } from '../../../core/device/apps/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { platformOf, suits } from './addon.ts';
 import { filesIn, foldersAbove } from './folders.ts';
 import { findPackage, HOST_PACKAGE, type Needed, packageFiles, type Targets } from './packages.ts';
 import { type Import, invalid, type Scanned, scan } from './scan.ts';
@@ -76,6 +77,15 @@ export function collectProgram(file: string, options: CollectOptions): { entry: 
     }
   }
   const paths = [...local.keys()];
+  for (const addon of paths.filter((path) => path.endsWith('.node'))) {
+    const builtFor = platformOf(addon, '');
+    for (const [platform, device] of options.platforms)
+      if (!suits(builtFor, platform))
+        throw new LatticeError(
+          'USAGE',
+          `${addon} is built for ${builtFor}, but ${device} is ${platform}. Build it for that.`,
+        );
+  }
   const root = foldersAbove(dirname(entry)).find((at) =>
     paths.every((path) => path.startsWith(join(at, sep))),
   ) as string;

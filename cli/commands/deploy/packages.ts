@@ -24,6 +24,8 @@ export interface Needed {
   folder: string;
   /** The folder in the archive from which it is imported. */
   from: string;
+  /** Its importer can do without it. */
+  isOptional?: boolean;
 }
 
 type Manifest = Partial<
@@ -54,7 +56,7 @@ export function packageFiles(imported: readonly Needed[], targets: Targets): App
   const files: AppFile[] = [];
   // Outer folders come first, so that no package hides another from an importer that was placed before it.
   const queue = imported.toSorted((one, other) => foldersAbove(one.from).length - foldersAbove(other.from).length);
-  for (const { name, folder, from } of queue) {
+  for (const { name, folder, from, isOptional } of queue) {
     const nearest = foldersAbove(from)
       .map((at) => placed.get(join(at, 'node_modules', name)))
       .find(Boolean);
@@ -68,13 +70,13 @@ export function packageFiles(imported: readonly Needed[], targets: Targets): App
     for (const other of Object.keys({ ...peerDependencies, ...dependencies, ...optional })) {
       if (other === HOST_PACKAGE) continue;
       const found = findPackage(other, folder);
-      if (found === undefined && other in dependencies && !(other in optional))
+      const isRequired = other in dependencies && !(other in optional);
+      if (found === undefined && isRequired)
         throw invalid(`The package ${name} needs ${other}, which is not installed. Run \`npm install\`.`);
       if (found === undefined) continue;
       const platforms = [...targets.platforms.keys()];
       const isForeign = platforms.length > 0 && platforms.every(read(other, found).misfit);
-      if (!isForeign || (other in dependencies && !(other in optional)))
-        queue.push({ name: other, folder: found, from: at });
+      if (!isForeign || isRequired) queue.push({ name: other, folder: found, from: at, isOptional: !isRequired });
       else if (!/-(x64|arm64|arm|ia32|universal)\b/.test(other))
         targets.warn(`Omitted ${other}, an optional package of ${name} for another platform.`);
     }
@@ -84,8 +86,7 @@ export function packageFiles(imported: readonly Needed[], targets: Targets): App
         new RegExp(`\\b${platform.replace(' ', '-')}\\b(?!.*musl)`).test(other),
       );
       const lacksVariant = variants.length > 0 && !variants.some((other) => findPackage(other, folder));
-      const isVariant = /-(x64|arm64|arm|ia32)\b/.test(name) && !imported.some((one) => one.name === name);
-      const builtFor = isVariant ? undefined : read(name, folder).misfit(platform);
+      const builtFor = isOptional ? undefined : read(name, folder).misfit(platform);
       if (lacksVariant) {
         const install = `npm install --force ${variants[0]}@${optional[variants[0] as string]}`;
         throw foreign(

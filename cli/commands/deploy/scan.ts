@@ -65,8 +65,11 @@ function parsed(file: string): Program {
       return as('commonjs');
     }
   } catch (error) {
-    const line = /^:(\d+)\n/.exec(String((error as Error).stack))?.[1];
-    throw invalid(`${file}${line === undefined ? '' : `:${line}`}: ${messageOf(error).replace(/\.?$/, '.')}`);
+    const { loc, stack = '' } = error as Error & { loc?: { line: number } };
+    const line = loc?.line ?? /^:(\d+)\n/.exec(stack)?.[1];
+    throw invalid(
+      `${file}${line === undefined ? '' : `:${line}`}: ${messageOf(error).replace(/(\.| \(\d+:\d+\))?$/, '.')}`,
+    );
   }
 }
 
