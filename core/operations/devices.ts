@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { LogPage } from '../device/calls/log-line.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
 import { CONVENTIONS, type Convention, type Explanation, HTTP_KIND_NAMES, type HttpKindName } from '../inputs/index.ts';
 import type { Liveness, SilenceLimit } from '../liveness/index.ts';
@@ -162,6 +163,19 @@ export const DEVICES = {
       id: id.optional().describe('Idempotency key, to retry an earlier call.'),
       timeoutS: z.int().min(1).max(60).default(10),
     }),
+  }),
+  logs: operation('GET /devices/:site/:device/logs', "The last lines of a device's log, or those after a cursor.", {
+    ...ofDevice,
+    access: 'operator',
+    query: z.object({
+      lines: z.coerce.number().int().min(1).max(200).default(50),
+      cursor: z
+        .string()
+        .regex(/^[\w-]{1,64}:[\w-]{1,64}$/)
+        .optional()
+        .describe('From the previous response.'),
+    }),
+    response: objectOf<LogPage>(),
   }),
   label: operation('POST /devices/:site/:device/label', "Set a device's label, location or silence limit.", {
     ...change,

@@ -40,6 +40,18 @@ Examples:
       return deviceCall({ ...options, device: name, method, params });
     });
 
+  meshOptions(device.command('logs <device>'))
+    .description("print the log of a Pi's shim and program")
+    .option('-f, --follow', 'keep printing new lines until Ctrl-C')
+    .option('-n, --lines <n>', 'how many recent lines to print, 1 to 200', whole(1, 200), 50)
+    .details(`
+The Pi keeps its last 200 lines in memory. Only operators can read them. --json prints one object per line.
+
+Examples:
+  $ lattice device logs gh-1
+  $ lattice device logs gh-1 --follow --lines 10`)
+    .run(async (options, name) => (await import('./logs.ts')).deviceLogs(name, options));
+
   meshOptions(device.command('lock-out <device>'))
     .description('disconnect a lost device and block its passwords')
     .option('--site <name>', 'site of the device (default: from the data folder)')

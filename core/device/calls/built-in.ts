@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { Values } from '../../protocol/index.ts';
+import { logsMethod, type RecentLines } from './logs-method.ts';
 import { type Method, method } from './method.ts';
 
 /** A device's capabilities. Each one that is present enables a method. */
@@ -8,7 +9,7 @@ export interface Machine {
   /** Current values; null for a sensor without one. */
   read?: () => Promise<Values> | Values;
   /** The last log lines, oldest first. */
-  logs?: (linesMax: number) => readonly string[];
+  logs?: (linesMax: number) => RecentLines;
   /** Sets the named output, and reverts it after pulseMs if given. */
   setGpio?: (output: string, value: boolean, pulseMs: number | undefined) => Promise<void>;
   reboot?: () => Promise<void>;
@@ -16,7 +17,6 @@ export interface Machine {
 
 const nothing = z.strictObject({});
 const PULSE_MS_MAX = 60_000;
-const LOG_LINES = { max: 200, usual: 50 } as const;
 
 const gpioSchema = z.strictObject({
   output: z.string().min(1).max(64),
@@ -30,10 +30,7 @@ export function builtInMethods({ identify, read, logs, setGpio, reboot }: Machin
     identify: method(nothing, async () => ({ ...(await identify()), methods: Object.keys(methods) })),
   };
   if (read !== undefined) methods['read'] = method(nothing, read);
-  if (logs !== undefined) {
-    const linesSchema = z.strictObject({ lines: z.int().min(1).max(LOG_LINES.max).default(LOG_LINES.usual) });
-    methods['logs'] = method(linesSchema, ({ lines }) => logs(lines));
-  }
+  if (logs !== undefined) methods['logs'] = logsMethod(logs);
   if (setGpio !== undefined) {
     const set = async ({ output, value, pulseMs }: z.output<typeof gpioSchema>) => {
       await setGpio(output, value, pulseMs);

@@ -8,7 +8,7 @@ import type { CallRecords } from './records.ts';
 /*
  * The device side of RPC. Callers retry with the same id, and each id is executed at most once:
  *
- * - The reply is recorded before it is sent, and retries get the recorded reply.
+ * - The reply is recorded before it is sent, and retries get the recorded reply. A method that is polled may opt out.
  * - A method with side effects is recorded before it starts. If the device stops midway, retries get an error.
  * - A call that arrives after its deadline is not started.
  */
@@ -88,7 +88,7 @@ export class CallServer {
       reply = refusal(id, error);
       afterwards = undefined;
     }
-    await records.noteAnswer(reply);
+    if (method.isRecorded !== false) await records.noteAnswer(reply);
     return { reply, afterwards };
   }
 

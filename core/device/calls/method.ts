@@ -6,6 +6,8 @@ import type { DeviceCommand } from '../../protocol/index.ts';
 export interface Method {
   /** A method with side effects is recorded before it starts, and never starts twice. */
   hasEffect: boolean;
+  /** False if the reply is not recorded, so that polling writes nothing to disk. A retry then runs the method again. */
+  isRecorded?: boolean;
   /** Validates the arguments and returns the action, which resolves with JSON. Throws DEVICE_ARGUMENTS_INVALID. */
   prepare(params: Record<string, unknown>, call: DeviceCommand): () => Promise<unknown>;
   /** Runs after the reply is sent, for actions such as a reboot. */
@@ -15,7 +17,7 @@ export interface Method {
 export function method<Params extends z.ZodType>(
   params: Params,
   run: (params: z.output<Params>, call: DeviceCommand) => unknown,
-  options: Partial<Pick<Method, 'hasEffect' | 'afterwards'>> = {},
+  options: Partial<Pick<Method, 'hasEffect' | 'isRecorded' | 'afterwards'>> = {},
 ): Method {
   return {
     hasEffect: false,

@@ -9,6 +9,7 @@ import {
   rotateDevice,
 } from '../../../core/accounts/index.ts';
 import { type AccountDirectory, issuedPassword, mergeGrants } from '../../../core/auth/index.ts';
+import { readLog } from '../../../core/device/calls/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
@@ -32,6 +33,7 @@ import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { DeviceNames } from '../../edits/index.ts';
 
 const RUNNING_MS = 60_000;
+const LOGS_TIMEOUT_MS = 10_000;
 
 export function deviceRoutes(
   app: FastifyInstance,
@@ -144,6 +146,13 @@ export function deviceRoutes(
     const details = { site, device, method, id };
     const call = { ...details, params: body.params, timeoutMs: body.timeoutS * 1_000 };
     return { device, id, result: await auditOf(request)(details, () => callThroughBroker(accountSite(), clock, call)) };
+  });
+  route(DEVICES.logs, ({ params, query }) => {
+    const call = { site, device: ownNameOf(params), method: 'logs', timeoutMs: LOGS_TIMEOUT_MS };
+    return readLog(
+      (given) => callThroughBroker(accountSite(), clock, { ...call, id: randomUUID(), params: given }),
+      query,
+    );
   });
   route(DEVICES.label, async ({ params, query, body }, request) => {
     const own = ownNameOf(params);

@@ -83,6 +83,7 @@ POST /data/import operator console data.import
 POST /simulated-devices/remove admin console device.remove
 POST /devices/:site/:device/rotate admin console device.rotate
 POST /devices/:site/:device/call operator console device.call
+GET /devices/:site/:device/logs operator console
 POST /devices/:site/:device/label operator console device.set
 POST /device-names admin console device.set
 GET /device-batteries reader console
