@@ -62,6 +62,8 @@ const wave = z.strictObject({ share: z.number().gt(0).max(1).exactOptional(), co
 export interface RolloutView {
   id: string;
   name: string;
+  /** The plain name, if the artifact is a program. */
+  program?: string;
   version: number;
   failingMax: number;
   by: string;

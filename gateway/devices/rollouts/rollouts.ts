@@ -235,6 +235,7 @@ export class Rollouts {
     return {
       id,
       name,
+      ...(isApp(name) && { program: plainName(name) }),
       version,
       failingMax,
       by,

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { plainName, ROLLOUTS, type RolloutView as Rollout } from '../../../../../core/operations/updates.ts';
+import { ROLLOUTS, type RolloutView as Rollout } from '../../../../../core/operations/updates.ts';
 import { gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Table, Time, type Tone } from '../../components/index.ts';
 import { count } from '../../format.ts';
@@ -85,8 +85,8 @@ export function Rollouts() {
   );
 }
 
-function releaseOf({ name, version }: Rollout): string {
-  return `${plainName(name)} version ${version}`;
+function releaseOf({ name, program, version }: Rollout): string {
+  return `${program ?? name} version ${version}`;
 }
 
 function Progress({ wave, waves, reason, failures, pending = [] }: Rollout) {
