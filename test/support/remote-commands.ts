@@ -78,6 +78,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['rollout start shim --device $PUMP', /shim-2/],
   ['rollout halt shim-2', /halted/i],
   ['rollout resume shim-2', /shim-2/],
+  ['deploy --remove --device $PUMP', /no device with the shim/, 2],
+  ['device logs $PUMP', /Unknown method "logs"/, 2],
   ['rollout status', /shim-2/],
   ['alert add quiet --when silent --for 1d', /Added the rule quiet/],
   ['alert edit quiet --for 2d', /Changed the rule quiet: silent for 2d/],

@@ -52,7 +52,10 @@ export function collectProgram(file: string, options: CollectOptions): { entry: 
       const installed = findPackage(name, folder);
       if (installed === undefined) return `is not installed. Run \`npm install ${name}\``;
       needed.push({ name, folder: installed, from: dirname(path) });
-      return name !== specifier && required(specifier, real) === 'MODULE_NOT_FOUND' ? 'does not exist' : undefined;
+      const main = required(specifier, real);
+      if (/\.[cm]?ts$/.test(main))
+        return 'is TypeScript, and so cannot run from node_modules. Import it by a relative path';
+      return name !== specifier && main === 'MODULE_NOT_FOUND' ? 'does not exist' : undefined;
     }
     const isAlias = specifier.startsWith('#');
     const paths = [specifier, specifier.replace(/(?:\.(m?)js)?$/, '.$1ts')].map((one) => resolve(folder, one));

@@ -60,11 +60,14 @@ export function outcomeIn(
   // Ignores reports about another artifact. A program is identified by its version alone.
   const isRelevant = report !== undefined && (isApp(name) || (report.name ?? name) === name);
   if (!isRelevant && isForAll && !canUpdate(device, name)) return { is: 'skipped' };
+  const parsed = parseWanted(device.desired?.settings[trackOf(name).wanted] ?? null);
+  const wanted = typeof parsed === 'object' ? parsed : undefined;
+  const isAsked = wanted?.name === name && wanted.version === version && wanted.attempt === attempt;
   // An offline device may have been repaired since it refused.
   const mayBeRepaired = device.availability === 'offline' && !isOver({ phase });
-  const refusal = mayBeRepaired ? undefined : refusalOf(device, { name, version, attempt });
+  const refusal = isAsked && !mayBeRepaired ? refusalOf(device, name) : undefined;
   if (refusal !== undefined) return { is: 'failed', reason: refusal };
-  if (!isRelevant) return { is: 'waiting' };
+  if (!isRelevant) return { is: 'waiting', hasMovedOn: (wanted?.version ?? 0) > version };
   const hasMovedOn = report.version > version;
   // A later program is not this one: the device is asked, and refuses to go back.
   if (hasMovedOn && isApp(name) && !isOver({ phase })) return { is: 'waiting' };
@@ -91,25 +94,18 @@ export function outcomeIn(
   return { is: 'waiting', hasMovedOn, state: reason === '' ? state : `${state}: ${reason}` };
 }
 
-/** Why a device rejected this very request, if it did. A refusal names the version of the desired state that it answers. */
-function refusalOf(
-  { state, desired, meta }: Evidence,
-  request: { name: string; version: number; attempt: number },
-): string | undefined {
-  const setting = trackOf(request.name).wanted;
+/** Why a device rejected the release that it is asked for, if it did. A refusal names the version of the desired state that it answers. */
+function refusalOf({ state, desired, meta }: Evidence, name: string): string | undefined {
+  const setting = trackOf(name).wanted;
   const refusal = [state['refused'] ?? []]
     .flat()
     .filter(isObject)
     .find((one) => one['setting'] === setting);
   if (refusal === undefined || !(Number(refusal['version']) >= (desired?.changed[setting]?.version ?? Number.NaN)))
     return undefined;
-  const wanted = parseWanted(desired?.settings[setting] ?? null);
-  if (typeof wanted !== 'object') return undefined;
-  if (wanted.name !== request.name || wanted.version !== request.version || wanted.attempt !== request.attempt)
-    return undefined;
   if (refusal['reason'] !== 'Unknown setting.') return String(refusal['reason']);
-  if (meta?.manufacturer !== SHIM) return `The device does not accept ${isApp(request.name) ? 'programs' : 'updates'}.`;
-  return isApp(request.name) && meta.updates !== false
+  if (meta?.manufacturer !== SHIM) return `The device does not accept ${isApp(name) ? 'programs' : 'updates'}.`;
+  return isApp(name) && meta.updates !== false
     ? 'Its shim is too old to run programs. Update the shim first, with `lattice artifact put` and `lattice rollout start`.'
     : "Updates are off on the device. Add `updates` to the shim's configuration, and restart it.";
 }

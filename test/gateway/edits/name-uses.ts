@@ -104,6 +104,9 @@ export const USES: Use[] = [
 
   called('device call $name $tag --timeout-s $timeout'),
   called(`POST ${DEVICE}/call {"method":"$tag","timeoutS":$timeout}`),
+  called('device logs $name', { shows: `${TOPIC}/cmd .*logs` }),
+  called(`GET ${DEVICE}/logs`, { shows: `${TOPIC}/cmd .*logs` }),
+  { run: 'deploy --remove --device $name', shows: 'no device with the shim', unknown: 'no device that has connected' },
   called('device switch $name:$tag on'),
   called(`POST ${DEVICE}/switch {"state":"on","output":"$tag"}`),
   { run: `GET ${DEVICE}/switch`, shows: '"switch":"$name:', ...native },

@@ -109,6 +109,7 @@ it.each<[Record<string, string | object>, RegExp]>([
   [{ 'app/main.ts': `import './t.ts';`, 'app/t.ts': '\nconst a = ;' }, /t.ts:2: /],
   [{ 'app/main.ts': `import './t.js';`, 'app/t.js': '\nconst a = ;' }, /t.js:2: /],
   [{ 'app/main.ts': `require('./t.json');`, 'app/t.json': '{' }, /t.json: /],
+  [{ ...usesN, 'node_modules/n/package.json': { main: 'n.ts' }, 'node_modules/n/n.ts': '' }, /by a relative path/],
   [{ 'app/main.ts': '// no default' }, /It needs `export default defineDevice/],
   [{ 'app/main.ts': 'export default () => {};' }, /It needs/],
   [{ 'app/main.ts': 'export default defineDevice({ metrics: {} });' }, /It needs/],
