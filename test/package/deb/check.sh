@@ -6,8 +6,8 @@ cd "$(dirname "$0")/../../.."
 base=${LATTICE_DEB_ROOT:-${XDG_CACHE_HOME:-$HOME/.cache}/lattice-tests/bookworm-rclone-ssh}
 arm_libraries=/usr/aarch64-linux-gnu
 if [ "$(id -u) $(uname -m)" != '0 x86_64' ] || [ ! -e $arm_libraries/lib/libstdc++.so.6 ] ||
-  ! hash debootstrap lintian patchelf qemu-aarch64-static systemd-nspawn; then
-  echo 'This needs root on amd64, and: apt install debootstrap lintian patchelf qemu-user-static libstdc++6-arm64-cross systemd-container' >&2
+  ! hash ip debootstrap lintian patchelf qemu-aarch64-static systemd-nspawn; then
+  echo 'This needs root on amd64, and: apt install iproute2 debootstrap lintian patchelf qemu-user-static libstdc++6-arm64-cross systemd-container' >&2
   exit 2
 fi
 deb=$PWD/.artifacts/lattice_$(node -p 'require("./package.json").version.replace("-", "~")')
@@ -39,7 +39,14 @@ step_lintian() { lintian --allow-root --display-level '>=error' --fail-on error 
 boot() {
   new_root
   cp "${deb}_amd64.deb" "$root/check/lattice.deb"
-  [ $# = 0 ] || cp "$@" "$root/check"
+  [ $# = 0 ] || cp -r "$@" "$root/check"
+  add_service "bash /check/$step.sh"
+  container --private-network --boot -- --unit=check.service || true
+  cat "$root/check/log"
+  [ -e "$root/check/passed" ]
+}
+
+add_service() {
   cat >"$root/etc/systemd/system/check.service" <<UNIT
 [Unit]
 Wants=multi-user.target
@@ -47,23 +54,71 @@ After=multi-user.target
 SuccessAction=poweroff
 FailureAction=poweroff
 [Service]
-ExecStart=/bin/bash -c 'bash /check/$step.sh >/check/log 2>&1 && touch /check/passed'
+ExecStart=/bin/bash -c '$1 >/check/log 2>&1 && touch /check/passed'
 UNIT
-  container --private-network --boot -- --unit=check.service || true
-  cat "$root/check/log"
-  [ -e "$root/check/passed" ]
 }
 
 step_systemd() { boot; }
 
 # Builds the latest release's package from the git history, with that release's own scripts and libraries.
-step_downgrade() {
+build_release() {
+  [ ! -e "$work/OLD.deb" ] || return 0
   echo "import { RELEASES } from '$PWD/test/compatibility/releases.ts'; console.log(Object.values(RELEASES).at(-1))" >"$work/commit.mjs"
   mkdir "$work/release"
   git archive "$(node bin/run.js "$work/commit.mjs")" | tar -xC "$work/release"
   (cd "$work/release" && npm ci --silent --ignore-scripts --prefer-offline && npm run --silent package:deb -- amd64)
   mv "$work"/release/.artifacts/*.deb "$work/OLD.deb"
+}
+
+step_downgrade() {
+  build_release
   boot "$work/OLD.deb" docs/upgrade.md
+}
+
+step_deploy() {
+  build_release
+  boot "$work/OLD.deb" node_modules/ms
+}
+
+# Boots a copy of an image that fleet.sh wrote, until that script ends.
+boot_pi() {
+  local step=$1 image=$2 hierarchy
+  new_root
+  # The package supplies the libraries of a Node.js that came from Debian.
+  dpkg-deb --fsys-tarfile "${deb}_amd64.deb" | tar -xC "$root" ./usr/lib/lattice/node
+  cp -r "$work/shared/$image" "$root/boot/firmware"
+  systemd-id128 new >"$root/etc/machine-id"
+  add_service "bash /check/fleet-pi.sh $step"
+  # Each systemd needs control groups of its own.
+  for hierarchy in $(hierarchies); do
+    mkdir "$hierarchy/$network-$step"
+    echo $BASHPID >"$hierarchy/$network-$step/cgroup.procs"
+  done
+  container "${on_network[@]}" --boot -- --unit=check.service || true
+}
+
+hierarchies() { awk '$3 == "cgroup2" || $4 ~ /name=systemd/ { print $2 }' /proc/mounts; }
+
+# The site and its Pis are separate containers in one network namespace. The site asks for each Pi on a pipe.
+step_fleet() {
+  local network=${work##*/} pi image
+  local on_network=(--network-namespace-path "/run/netns/$network" --bind "$work/shared:/shared")
+  new_root
+  cp "${deb}_amd64.deb" "$root/check/lattice.deb"
+  mkdir "$work/shared"
+  mkfifo "$work/shared/boot"
+  ip netns add "$network"
+  ip -n "$network" link set lo up
+  {
+    if container "${on_network[@]}" --as-pid2 bash /check/fleet.sh; then touch "$work/passed"; fi
+    touch "$work/shared/ended"
+    echo end >"$work/shared/boot"
+  } &
+  while read -r pi image && [ "$pi" != end ]; do boot_pi "$pi" "$image" & done <>"$work/shared/boot"
+  wait
+  ip netns delete "$network"
+  find $(hierarchies) -depth -type d -path "*/$network-*" -delete
+  [ -e "$work/passed" ]
 }
 
 step_pi() { boot; }
@@ -98,7 +153,7 @@ step_docker() {
   container "${image[@]}" --private-network --user node --chdir /data bash /check/docker.sh
 }
 
-for step in ${*:-build lintian systemd downgrade pi chroot arm64 docker}; do
+for step in ${*:-build lintian systemd downgrade pi deploy fleet chroot arm64 docker}; do
   echo "== $step"
   "step_$step"
   echo "== $step passed ($SECONDS s so far)"
