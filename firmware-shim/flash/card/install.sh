@@ -121,6 +121,11 @@ install_shim() {
   for unit in lattice-shim.service lattice-reboot.path lattice-reboot.service; do
     install -m 644 "$card/$unit" "$units/$unit"
   done
+  # Lets the shim ask root for the sensors of the catalogue.
+  if [ -f "$boot/config.txt" ]; then
+    install -m 644 "$card/lattice-sensors.path" "$units/lattice-sensors.path"
+    sed "s|@BOOT@|$boot|g" "$card/lattice-sensors.service" >"$units/lattice-sensors.service"
+  fi
   if [ -e "$root/dev/watchdog" ]; then install_watchdog; fi
   # Lets the login user submit readings.
   user=$(getent passwd 1000 | cut -d: -f1)
@@ -129,6 +134,7 @@ install_shim() {
   systemctl daemon-reload
   systemctl enable lattice-shim.service
   systemctl enable --now lattice-reboot.path
+  if [ -f "$boot/config.txt" ]; then systemctl enable --now lattice-sensors.path; fi
 }
 
 join() {

@@ -102,6 +102,8 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
     expect(readdirSync(units).sort()).toEqual([
       'lattice-reboot.path',
       'lattice-reboot.service',
+      'lattice-sensors.path',
+      'lattice-sensors.service',
       'lattice-shim.service',
       'lattice-status.service',
       'lattice-status.timer',
