@@ -75,6 +75,7 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   const started = Promise.withResolvers<void>();
   const newGate = (): HealthGate => new HealthGate(file.updates ?? GATE_LIMITS, clock.monotonicMs());
   const lastVersion = (): number => state.changes.at(-1)?.version ?? 0;
+  const nextChange = (): SignedChange | undefined => queue.find(({ version }) => version > lastVersion());
 
   async function save(next: SetupState): Promise<void> {
     await saveState(stateFile, next);
@@ -96,7 +97,7 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   function reported(): ShadowState {
     const all = itemsOf(config, sensors);
     const items = all.filter((_, at) => JSON.stringify(all.slice(0, at + 1)).length <= REPORT_BYTES_MAX.items);
-    const changes = [...state.changes, ...(waiting ? [waiting] : [])];
+    const changes = [...state.changes, ...(waiting && nextChange() ? [waiting] : [])];
     const omitted = all.length - items.length;
     const report: SetupReport = { key: state.keys.publicKey, items, omitted, changes, needsReboot };
     return { [SETUP_REPORT]: report, ...(echo !== undefined && { [SETUP_SETTING]: echo }) };
@@ -124,7 +125,7 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   async function work(): Promise<void> {
     await started.promise;
     for (;;) {
-      const next = queue.find(({ version }) => version > lastVersion());
+      const next = nextChange();
       if (next === undefined || signal.aborted) return;
       try {
         const reason = await reasonToWait(file);
@@ -138,7 +139,6 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
       if (waiting === undefined) continue;
       host?.report();
       await delay(clock, RETRY_MS, signal);
-      waiting = undefined;
     }
   }
 

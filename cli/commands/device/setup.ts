@@ -71,17 +71,30 @@ export async function setPi(device: string, options: Options): Promise<number> {
   if (isRebooting) await callGateways(endpoints, DEVICES.call, { params, body: { method: 'reboot', params: {} } });
   const { items, omitted, needsReboot, queued, isOnline, changes } = setup;
   const rows = items.map(({ name, kind, detail, status = '' }) => [name, kind, detail, status]);
-  const shown = outcome ?? (queued.length > 0 ? { version: queued[0] ?? 0, state: 'queued' as const } : changes.at(-1));
+  const [last, [version]] = [changes.at(-1), queued];
+  const isQueued = version !== undefined && last?.state !== 'testing' && last?.state !== 'waiting';
+  const shown = outcome ?? (isQueued ? { version, state: 'queued' as const } : last);
   const reboot = isRebooting ? 'It is rebooting.' : `Run \`lattice device set ${device} --reboot\`.`;
   const text = [
     shown && outcomeText(device, shown, isOnline),
+    outcome === undefined && setup.refusal && oneLine(`The Pi refuses the shadow's setting. ${setup.refusal}`, 300),
     rows.length > 0 ? table(['NAME', 'KIND', 'DETAIL', 'STATUS'], rows) : `${device} has no added sensors or inputs.`,
     omitted > 0 && `${omitted} more are not shown.`,
     needsReboot
       ? `${device} needs a reboot for its sensors. ${reboot}`
       : options.reboot && !isFailed && 'No reboot is needed now.',
   ];
-  const json = { ...labels, ...params, change: shown, items, omitted, queued, needsReboot, isRebooting };
+  const json = {
+    ...labels,
+    ...params,
+    change: shown,
+    refusal: setup.refusal,
+    items,
+    omitted,
+    queued,
+    needsReboot,
+    isRebooting,
+  };
   printResult(options.json, json, text.filter(Boolean).join('\n\n'));
   return isFailed ? EXIT.failed : EXIT.ok;
 }

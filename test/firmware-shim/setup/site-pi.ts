@@ -9,8 +9,8 @@ import type { TestMesh } from '../../support/mesh.ts';
 
 export const BOOT_CONFIG = 'boot/firmware/config.txt';
 
-/** The bundled shim under a private root, with a stand-in for lattice-sensors.path. */
-export async function sitePi(node: TestMesh, device: string, more: object = {}) {
+/** The bundled shim, or the code `installed`, under a private root, with a stand-in for lattice-sensors.path. */
+export async function sitePi(node: TestMesh, device: string, more: object = {}, installed?: string) {
   const root = mkdtempSync(join(tmpdir(), 'lattice-setup-'));
   const write = (path: string, content: string): void => {
     mkdirSync(dirname(join(root, path)), { recursive: true });
@@ -31,7 +31,7 @@ export async function sitePi(node: TestMesh, device: string, more: object = {}) 
     rebootCommand: ['touch', join(root, 'run/lattice/reboot')],
     ...more,
   };
-  write('shim.mjs', await bundleShim());
+  write('shim.mjs', installed ?? (await bundleShim()));
   write('proc/uptime', '1 1');
   write('proc/sys/kernel/random/boot_id', 'first');
   write(BOOT_CONFIG, 'arm_64bit=1\n');
@@ -56,7 +56,7 @@ export async function sitePi(node: TestMesh, device: string, more: object = {}) 
       for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (pi.output += text));
       await eventually(async () => {
         if (!pi.output.includes('"connected"')) throw new Error(pi.output);
-        if (config.updates) await node.cli(`device set ${device} --inputs`);
+        if (config.updates && !installed) await node.cli(`device set ${device} --inputs`);
       }, 15_000);
     },
     async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {

@@ -1,0 +1,47 @@
+import { existsSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { BOOT_CONFIG, sitePi } from '../../firmware-shim/setup/site-pi.ts';
+import { eventually } from '../../support/eventually.ts';
+import { TestNode } from '../../support/in-process/index.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { launchBrowser } from '../support/browser.ts';
+import { auditPage } from '../support/page-audit.ts';
+
+describeWithPeers("the console's card for a Pi's sensors and inputs", ['chromium'], () => {
+  it('adds, removes, shows a refusal, and offers the reboot', async () => {
+    const node = await TestNode.start();
+    onTestFinished(() => node.destroy());
+    const pi = await sitePi(node, 'shed');
+    onTestFinished(pi.destroy);
+    const browser = await launchBrowser();
+    onTestFinished(() => browser.close());
+    const page = await browser.context.newPage();
+    const [card, dialog] = [page.locator('#setup'), page.getByRole('dialog')];
+    const click = (name: string, within = card) => within.getByRole('button', { name, exact: true }).click();
+    const add = async (kind: string, fields: Record<string, string>) => {
+      await click('Add a sensor or input');
+      await dialog.getByLabel('Kind').selectOption(kind);
+      for (const [name, text] of Object.entries(fields))
+        await dialog.getByRole('textbox', { name, exact: true }).fill(text);
+      if (kind === 'command') await auditPage(page, 'pi add input');
+      await click('Add', dialog);
+    };
+    await page.goto(node.endpoints.console);
+    await page.goto(new URL('/devices/shed', page.url()).href);
+    await add('command', { Name: 'tank', 'Command line': 'echo 42', Columns: 'level', 'Read every': '5 seconds' });
+    await add('sensor', { Sensors: 'dht22@17' });
+    await card.getByText('needs a reboot').waitFor();
+    expect(pi.read(BOOT_CONFIG)).toContain('gpiopin=17');
+    await add('gpio output', { Name: 'fan', 'GPIO number': '17' });
+    await card.getByText('refused. dht22@17 and fan both use GPIO 17').waitFor();
+    await card.getByText('echo … every 5 s').waitFor();
+    await auditPage(page, 'pi inputs', 'page');
+
+    await click('Reboot');
+    await click('Reboot', dialog);
+    await eventually(() => expect(existsSync(`${pi.root}/run/lattice/reboot`)).toBe(true));
+    await click('Remove tank');
+    await click('Remove', dialog);
+    await card.getByText('echo …').waitFor({ state: 'detached' });
+  });
+});

@@ -1,0 +1,66 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pino } from 'pino';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
+import { sealChange } from '../../../core/device/setup/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { shimConfigSchema } from '../../../firmware-shim/config.ts';
+import { changeOf } from '../../../firmware-shim/flash/plan/change.ts';
+import { startWithSetup } from '../../../firmware-shim/setup/index.ts';
+import { eventually } from '../../support/eventually.ts';
+
+const key = siteArtifactKey('a site key');
+const SPEED = 1_000;
+const clock = {
+  ...systemClock,
+  monotonicMs: () => systemClock.monotonicMs() * SPEED,
+  setTimer: (ms, run) => systemClock.setTimer(ms / SPEED, run),
+};
+
+/** Sends a change to a stand-in for the shim, whose connection the test controls. */
+async function onTrial({ throws = false, isUp = true } = {}) {
+  const dataDir = mkdtempSync(join(tmpdir(), 'lattice-setup-'));
+  const updates = { keys: [key.publicKey], stayMs: 100, withinMs: 50_000 };
+  const file = shimConfigSchema.parse({ device: 'pi', dataDir, sysfsRoot: dataDir, updates });
+  const pi = { part: undefined, commands: [], acknowledged: 0, restart: vi.fn() };
+  const host = { account: { releaseKeys: [key.publicKey] }, acknowledged: () => pi.acknowledged, report() {} };
+  const start = async (config, [open]) => {
+    pi.commands = Object.keys(config.commands);
+    if (throws && pi.commands.length > 0) throw new Error('It cannot start.');
+    pi.part = await open(host);
+    pi.part.start();
+    if (isUp) pi.part.linkUp();
+    return { sensors: [], stop: async () => {} };
+  };
+  const shim = await startWithSetup(file, { start, restart: pi.restart, clock, log: pino({ enabled: false }) });
+  onTestFinished(() => shim.stop().then(() => rmSync(dataDir, { recursive: true })));
+  const target = { site: 'home', device: 'pi', to: pi.part.reported().setupState.key, version: 1 };
+  pi.part.apply({ setup: [sealChange(changeOf({ command: ['a=true'] }), target, key)] });
+  const outcome = (state, reason?) =>
+    eventually(() => expect(pi.part.reported().setupState.changes).toEqual([{ version: 1, state, reason }]));
+  return Object.assign(pi, { outcome });
+}
+
+it('rolls back a change with which no reading is acknowledged', async () => {
+  const pi = await onTrial();
+  await pi.outcome('rolled back', 'No reading was acknowledged within 50 s.');
+  await eventually(() => expect(pi.commands).toEqual([]));
+  expect(pi.restart).not.toHaveBeenCalled();
+});
+
+it('rolls back a change with which the shim does not start', async () => {
+  const pi = await onTrial({ throws: true });
+  await pi.outcome('rolled back', 'It cannot start.');
+  expect(pi.restart).toHaveBeenCalledOnce();
+});
+
+it('extends the test over an outage', async () => {
+  const [pi, startedMs] = [await onTrial({ isUp: false }), clock.monotonicMs()];
+  await eventually(() => expect([pi.commands, clock.monotonicMs() - startedMs > 150_000]).toEqual([['a'], true]));
+  await pi.outcome('testing');
+  pi.part.linkUp();
+  pi.acknowledged = 1;
+  await pi.outcome('applied');
+});
