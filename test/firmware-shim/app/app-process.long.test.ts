@@ -80,7 +80,7 @@ it('skips a reading that throws, and fails at the third in a row', async () => {
   expect(skipped).toEqual([2, 4, 5].map((n) => `The program failed at main.ts:2: At ${n}.`));
 });
 
-it('takes a switch command that does not end for a hang', async () => {
+it('takes a switch command that does not end for a hang [full]', async () => {
   const { child } = run('return { read() {}, switches: { fan: (isOn) => isOn && new Promise(() => {}) } };', {
     limits: { hangMs: 1_000 },
   });
@@ -116,7 +116,7 @@ it("gives the program mesh time, its folder and Node.js, but not systemd's varia
   expect([shown.NOTIFY_SOCKET, shown.WATCHDOG_USEC]).toEqual([undefined, undefined]);
 });
 
-it('ends a blocked program and its subprocess when the shim is killed', async () => {
+it('ends a blocked program and its subprocess when the shim is killed [full]', async () => {
   const { file } = write(`const { pid } = (await import('node:child_process')).spawn('sleep', ['60']);
     console.log(process.pid, pid); for (const end = Date.now() + 60_000; Date.now() < end; );`);
   const shim = spawn(process.execPath, [ENTRY, 'shim', '--app', file]);

@@ -175,7 +175,7 @@ it('refuses a program that it does not trust, and resumes a trial after the shim
   await eventually(() => expect(pi.output).toContain('started with 3'));
 }, 120_000);
 
-it('runs a local program, and turns its switch off after it is killed', async () => {
+it('runs a local program, and turns its switch off after it is killed [full]', async () => {
   const pi = await startPi(['--app=main.ts']);
   await pi.start();
   await pi.has({ meta: { runsApps: false }, metrics: { app_status: 'ok' } });
@@ -188,4 +188,18 @@ it('runs a local program, and turns its switch off after it is killed', async ()
   await pi.end('SIGTERM');
   await pi.start({ gpio: { outputs: { valve: 17 } } });
   await pi.has({ metrics: { app_status: expect.stringContaining('has a switch named valve, which the shim uses') } });
+}, 120_000);
+
+it('keeps the program through an update of the shim, which a failing program does not fail [full]', async () => {
+  const pi = await startPi();
+  await pi.start();
+  await pi.has({ meta: { runsApps: true } });
+  await pi.site.ended((await pi.deploy('greenhouse', 1, FILES)).id);
+  await pi.deploy('broken', 2, { 'broken.ts': BROKEN });
+  await pi.reports({ appUpdate: { version: 2, state: 'trial' } });
+  await pi.site.put(1, Buffer.from(await bundleShim()));
+  expect(await pi.site.ended((await pi.site.begin({})).id)).toMatchObject({ phase: 'done' });
+  await pi.reports({ update: { version: 1, state: 'done' }, appUpdate: { version: 2, state: 'returned' } });
+  await pi.has({ metrics: { water: 6, app_status: 'ok' } });
+  expect(await pi.call('twice', { n: 2 })).toBe(4);
 }, 120_000);
