@@ -1,4 +1,5 @@
 /* The entry point of the child process that runs the user's program. It reports failures, and leaves the consequences to the shim. */
+import { registerHooks } from 'node:module';
 import { loadDefinition } from '../../core/device/apps/index.ts';
 import {
   type DefinitionRun,
@@ -20,10 +21,11 @@ import type { ChildMessage, Request, Requests } from './messages.ts';
 /** An exception in `read` skips that reading. The program has failed if it is the first reading, or after this many in a row. */
 const SKIPPED_MAX = 3;
 /** What a program gets for `lattice-mesh`, which is not installed on a Pi. */
-const LIBRARY = `data:text/javascript,${encodeURIComponent(`
+const LIBRARY = `
 export const { defineDevice, LatticeError } = globalThis[Symbol.for('lattice-mesh')];
 const absent = () => { throw new Error('The shim has the connection; a program gets only defineDevice from lattice-mesh'); };
-export { absent as connect, absent as history, absent as subscribe };`)}`;
+export { absent as connect, absent as history, absent as subscribe };`;
+const LIBRARY_URL = 'file:///node_modules/lattice-mesh/index.mjs';
 
 const write = process.send?.bind(process);
 const send = (message: ChildMessage): unknown => write?.(message, () => {});
@@ -46,7 +48,7 @@ const fail = (error: unknown): unknown => send({ type: 'failed', how: howOf(erro
 const requests: Requests = {
   async start({ file, name, settings: saved }) {
     device = name;
-    const definition = await loadDefinition(file, LIBRARY);
+    const definition = await loadDefinition(file, LIBRARY_URL);
     settings = SettingsFile.inMemory({
       schemas: settingSchemasOf(definition),
       defaults: defaultsOf(definition),
@@ -94,6 +96,11 @@ const requests: Requests = {
   },
 };
 
+// A data: URL would not serve `require`.
+registerHooks({
+  load: (url, context, next) =>
+    url === LIBRARY_URL ? { format: 'module', source: LIBRARY, shortCircuit: true } : next(url, context),
+});
 ignoreFramesOf(import.meta.filename);
 Object.assign(globalThis, { [Symbol.for('lattice-mesh')]: { defineDevice, LatticeError } });
 // Some packages report to their process manager if they find this.

@@ -33,7 +33,10 @@ export default defineDevice({
     };
   },
 });`;
-const FILES = { 'main.ts': GREENHOUSE, 'node_modules/probe/index.js': 'module.exports = () => 7;' };
+const FILES = {
+  'main.ts': GREENHOUSE,
+  'node_modules/probe/index.js': "require('lattice-mesh'); module.exports = () => 7;",
+};
 const BROKEN = `export default { metrics: { other: {} }, start: () => ({ read() {
   throw new Error('No bus');
 } }) };`;
