@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
@@ -41,6 +42,8 @@ const POLL_MS = 250;
 const RETRY_MS = 5_000;
 /** A report is limited to 8 KiB, and has other settings too. */
 const REPORT_BYTES_MAX = { items: 2_500, echo: 2_000 };
+
+const digestOf = ({ data }: SignedChange): string => hash('sha256', data);
 
 export interface SetupDeps {
   start: (config: ShimConfig, parts: OpenPart[]) => Promise<Shim>;
@@ -109,11 +112,13 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
     const refuse = (reason: string): Refusal[] => [{ setting: SETUP_SETTING, reason }];
     const changes = signedChangesIn(setting);
     if (changes === undefined) return refuse('It is not signed. Use `lattice device set`.');
-    if (!changes.every((change) => isSignedFor(change, { ...file, to: state.keys.publicKey }, keys)))
+    const fresh = changes.filter(({ version }) => version > lastVersion());
+    if (!fresh.every((change) => isSignedFor(change, { ...file, to: state.keys.publicKey }, keys)))
       return refuse('It is not signed for this installation of this Pi with a key that the Pi trusts.');
-    if (changes.every(({ version }) => version < lastVersion()))
-      return refuse(`It is older than change ${lastVersion()}.`);
-    queue = changes;
+    // The last change stays in the shadow, and its key may have been rotated since.
+    if (fresh.length === 0 && changes.length > 0 && !changes.some((change) => digestOf(change) === state.lastDigest))
+      return refuse(`It is not newer than change ${lastVersion()}.`);
+    queue = fresh;
     // Reporting the setting clears the shadow's delta.
     if (JSON.stringify(setting).length <= REPORT_BYTES_MAX.echo) echo = setting;
     working ??= work().finally(() => {
@@ -154,11 +159,11 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
 
   async function take(signed: SignedChange): Promise<void> {
     const { version } = signed;
-    const after = await check(signed).catch(messageOf);
-    if (typeof after === 'string') return record({ version, state: 'refused', reason: after });
+    const [after, lastDigest] = [await check(signed).catch(messageOf), digestOf(signed)];
+    if (typeof after === 'string') return record({ version, state: 'refused', reason: after }, { lastDigest });
     const id = await boot.bootId();
     const booted = state.booted?.id === id ? state.booted : { id, sensors: await boot.sensors() };
-    await record({ version, state: 'testing' }, { booted });
+    await record({ version, state: 'testing' }, { booted, lastDigest });
     try {
       if (await reload(withOverrides(file, after.overrides))) await passGate();
       await boot.write(after.sensors, signal);
@@ -176,8 +181,10 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   /** Resolves with whether it restarted the shim. */
   async function reload(next: ShimConfig): Promise<boolean> {
     if (isDeepStrictEqual(next, config) || signal.aborted) return false;
-    await shim?.stop();
-    [shim, host, config, gate] = [undefined, undefined, next, newGate()];
+    const old = shim;
+    [shim, host] = [undefined, undefined];
+    await old?.stop();
+    [config, gate] = [next, newGate()];
     shim = await deps.start(config, [part]);
     return true;
   }
@@ -214,7 +221,8 @@ export async function startWithSetup(file: ShimConfig, deps: SetupDeps): Promise
   return {
     sensors: first.sensors,
     counts: () => (shim ?? first).counts(),
-    isWell: () => shim?.isWell() ?? true,
+    // False during a restart, so that the watchdog ends one that hangs.
+    isWell: () => shim?.isWell() ?? false,
     async stop() {
       stopping.abort();
       await working;

@@ -13,6 +13,8 @@ export interface SetupState {
   /** Only those of confirmed changes, so a shim that starts never runs one that is on trial. */
   overrides: Override[];
   changes: ChangeOutcome[];
+  /** Identifies the last change. */
+  lastDigest?: string;
   /** The sensors with which the machine booted, once a change has replaced them. */
   booted?: { id: string; sensors: string[] } | undefined;
 }

@@ -71,8 +71,12 @@ export function setupRoutes(route: Route, parts: Site, installer: () => Promise<
       const remedy = queue.length > 0 ? 'Wait until the Pi has taken the earlier ones' : 'Split it, or shorten its map';
       throw usage(`The change does not fit into the shadow. ${remedy}.`);
     }
-    // Counts only, since a command may hold a secret. The signature identifies the change.
-    const given = Object.fromEntries(Object.entries(options).map(([option, value]) => [option, [value].flat().length]));
+    // Names only, since a command may hold a secret. The signature identifies the change.
+    const { sensors, remove, map, columns, every, ...inputs } = options;
+    const set = Object.entries(inputs).flatMap(([kind, all]) =>
+      all.map((text) => /^[\w.-]+(?==)/.exec(text)?.[0] ?? kind),
+    );
+    const given = { set: [...(sensors ?? []), ...set].join(), remove: remove?.join() ?? '' };
     const details = { site, device: name, version: next.version, signature: changes.at(-1)?.signature ?? '', ...given };
     await auditedRequest(admin, request, details, async () =>
       fleet.shadows?.desire(

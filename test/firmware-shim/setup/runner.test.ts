@@ -37,10 +37,11 @@ async function onTrial({ throws = false, isUp = true } = {}) {
   const shim = await startWithSetup(file, { start, restart: pi.restart, clock, log: pino({ enabled: false }) });
   onTestFinished(() => shim.stop().then(() => rmSync(dataDir, { recursive: true })));
   const target = { site: 'home', device: 'pi', to: pi.part.reported().setupState.key, version: 1 };
-  pi.part.apply({ setup: [sealChange(changeOf({ command: ['a=true'] }), target, key)] });
+  const setup = [sealChange(changeOf({ command: ['a=true'] }), target, key)];
+  pi.part.apply({ setup });
   const outcome = (state, reason?) =>
     eventually(() => expect(pi.part.reported().setupState.changes).toEqual([{ version: 1, state, reason }]));
-  return Object.assign(pi, { outcome });
+  return Object.assign(pi, { outcome, setup, account: host.account });
 }
 
 it('rolls back a change with which no reading is acknowledged', async () => {
@@ -63,4 +64,12 @@ it('extends the test over an outage', async () => {
   pi.part.linkUp();
   pi.acknowledged = 1;
   await pi.outcome('applied');
+});
+
+it('does not refuse the change that it has taken after a rotation of the key', async () => {
+  const pi = await onTrial();
+  await pi.outcome('testing');
+  pi.account.releaseKeys = [siteArtifactKey('the next site key').publicKey];
+  expect(pi.part.apply({ setup: pi.setup })).toEqual([]);
+  expect(pi.part.apply({ setup: [{ ...pi.setup[0], data: 'altered' }] })).toHaveLength(1);
 });

@@ -60,7 +60,7 @@ describe("a change of a Pi's sensors and inputs", () => {
     await desire('one', { commands: { a: { run: `touch ${pi.root}/ran` } } });
     await refusal('one', /is not signed\./);
     await desire('one', [first]);
-    await refusal('one', /older than change 2/);
+    await refusal('one', /not newer than change 2/);
     await desire('one', [{ ...first, version: 3 }]);
     await refusal('one', /not signed for/);
     await desire('two', [first]);

@@ -37,7 +37,8 @@ function noticeOf({ changes, queued, refusal, isOnline }: PiSetup): { text: stri
   if (state === 'waiting') return { text: `The change is waiting. ${reason}` };
   if (queued.length > 0)
     return { text: isOnline ? 'Sending the change…' : 'The Pi is offline, and takes the change when it returns.' };
-  return reason ? { text: `The last change was ${state}. ${reason}`, isFault: true } : undefined;
+  const cause = reason.replace(/`lattice device add.*`/, 'choose Install on a Pi');
+  return reason ? { text: `The last change was ${state}. ${cause}`, isFault: true } : undefined;
 }
 
 export function SetupCard({ params }: { params: DeviceParams }) {
@@ -55,12 +56,10 @@ export function SetupCard({ params }: { params: DeviceParams }) {
   const notice = setup && noticeOf(setup);
   return (
     <Card title="Sensors and inputs" id="setup" actions={setup && button('Add', 'add', 'Add a sensor or input')}>
-      <div role="status">
-        {!setup && <p class="card-body hint">{error?.message ?? 'Loading…'}</p>}
-        {notice && <p class={notice.isFault ? 'card-body fault' : 'card-body'}>{notice.text}</p>}
-        {setup?.needsReboot && (
-          <p class="card-body">The Pi needs a reboot for its sensors. {button('Reboot', 'reboot')}</p>
-        )}
+      <div role="status" class={!setup || notice || setup.needsReboot ? 'card-body' : undefined}>
+        {!setup && <p class="hint">{error?.message ?? 'Loading…'}</p>}
+        {notice && <p class={notice.isFault ? 'fault' : undefined}>{notice.text}</p>}
+        {setup?.needsReboot && <p>The Pi needs a reboot for its sensors. {button('Reboot', 'reboot')}</p>}
       </div>
       {setup && (
         <Table
@@ -71,8 +70,8 @@ export function SetupCard({ params }: { params: DeviceParams }) {
           columns={[
             { label: 'Name', cell: ({ name }) => name },
             { label: 'Kind', cell: ({ kind }) => (kind === 'bus' ? 'Bus' : KINDS[kind]?.label) },
-            { label: 'Details', cell: ({ detail }) => detail, class: 'wide' },
-            { label: 'Status', cell: ({ status }) => status, class: 'wide' },
+            { label: 'Details', cell: ({ detail }) => detail },
+            { label: 'Status', cell: ({ status }) => status ?? '–' },
             isOperator && {
               label: 'Actions',
               class: 'row-actions',
