@@ -18,6 +18,7 @@ export const SITE_WIDE = {
     'GET /clients',
     'GET /devices/:site/:device/rejections',
     'POST /devices/:site/:device/trace',
+    'GET /devices/:site/:device/setup',
     'GET /devices/:site/:device/shadow',
     'GET /v1/fleet/desired/:site/:device',
     'GET /v1/fleet/status',

@@ -90,6 +90,8 @@ describe("a change of a Pi's sensors and inputs", () => {
 
     await pi.stop();
     await offline('loft');
+    await node.cli('device set loft --command cancelled=true');
+    await node.cli('shadow set loft setup null');
     for (const options of ['--remove nothing', '--command a=true', '--modbus m=tcp://127.0.0.1:1/1 --map sdm120'])
       expect(await node.cli(`device set loft ${options}`)).toContain('loft is offline, and takes it');
     await pi.start();
