@@ -208,7 +208,8 @@ export async function startShim(
           },
         });
   updater?.start();
-  uplink.start();
+  // A Pi that waits for approval has no login to try.
+  uplink.start(config.enrolment === undefined);
   sampling.start();
   inputs?.start();
   for (const part of parts) part.start?.();

@@ -37,7 +37,8 @@ export interface Uplink {
   counts(): { recorded: number; acknowledged: number; dropped: number };
   /** Publishes the reply to a method call; resolves when it is acknowledged, or at once while offline. */
   answer(reply: DeviceReply): Promise<void>;
-  start(): void;
+  /** With `connects` false, it only buffers. */
+  start(connects?: boolean): void;
   /** While connected, waits up to `drainMs` for acknowledgements. Then publishes `offline` and closes the buffer. */
   stop(drainMs: number): Promise<void>;
 }
@@ -174,10 +175,10 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
       new Promise((resolve) => {
         if (!link.publish('reply', JSON.stringify(reply), { qos: 1 }, resolve)) resolve();
       }),
-    start() {
+    start(connects = true) {
       publisher.start();
       live?.start();
-      link.start();
+      if (connects) link.start();
     },
     async stop(drainMs) {
       try {

@@ -52,6 +52,7 @@ it('makes two devices of one image, with the readings from before their approval
   const third = await boot(card, '10000000aaaa0003');
   await eventually(() => expect(third.shim.output).toContain('used up'));
   expect((await direct(node, node.endpoints, 'GET /devices')).body).toEqual([]);
+  expect(one.shim.output).not.toContain('AUTH_FAILED');
   await two.shim.end('SIGKILL');
 
   const approvedMs = Date.now();
