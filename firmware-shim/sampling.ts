@@ -2,11 +2,13 @@ import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { Recorder } from '../core/device/uplink/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
+import { INPUT_STATUS } from '../core/protocol/device-meta.ts';
 import { type Declared, declaring, type Values } from '../core/protocol/index.ts';
 import { serial } from '../core/structures/index.ts';
 import { type Clock, repeat, type Timer } from '../core/time/index.ts';
 import type { ShimConfig } from './config.ts';
 import { GpioInputs } from './gpio/index.ts';
+import { HARDWARE_STATUS, type HardwareCheck } from './hardware-check.ts';
 import { Reporting } from './reporting.ts';
 import type { SensorFs } from './sensor-fs.ts';
 import { SensorNames } from './sensor-names.ts';
@@ -19,10 +21,12 @@ export interface SamplingDeps {
   log: Logger;
   settings: () => Settings;
   recorder: Pick<Recorder, 'record' | 'recordOwn'>;
+  checkHardware?: HardwareCheck | undefined;
 }
 
 /** How late a sample may be before the shim counts as unhealthy; it allows for slow drivers and SD cards. */
 const LATE_MS_MAX = 30_000;
+const FIRST_CHECK_MS = 30_000;
 
 /** Samples the machine's sensors periodically and records the values selected for publishing. */
 export class Sampling {
@@ -36,6 +40,7 @@ export class Sampling {
   #isStopping = false;
   #inFlight: Promise<unknown> = Promise.resolve();
   readonly #slowWrites = serial();
+  readonly #openedMs: number;
   #doneMs: number;
   #latest: Values = {};
 
@@ -44,7 +49,8 @@ export class Sampling {
     this.#config = config;
     this.#deps = deps;
     this.names = names;
-    this.#doneMs = clock.monotonicMs();
+    this.#openedMs = clock.monotonicMs();
+    this.#doneMs = this.#openedMs;
     this.#sensors = new Sensors({
       fs,
       clock,
@@ -79,7 +85,8 @@ export class Sampling {
   /** Reads and publishes all sensors. A slow sensor that is still measuring returns its previous value. */
   async readNow(): Promise<Values> {
     const values = await this.#sample(true);
-    return { ...this.#latest, ...values };
+    const failed = Object.fromEntries(this.#sensors.failing.map((name) => [name, null]));
+    return { ...this.#latest, ...failed, ...values };
   }
 
   /** Records the values of a serial port, command or Modbus unit. `tsMs` defaults to now. Never rejects. */
@@ -95,6 +102,7 @@ export class Sampling {
     this.#timer?.cancel();
     this.#timer = repeat(this.#deps.clock, this.intervalMs, async () => {
       await this.#sample(false);
+      await this.#checkHardware();
     });
   }
 
@@ -104,6 +112,16 @@ export class Sampling {
     this.#timer?.cancel();
     await this.#inputs.stop();
     await Promise.all([this.#inFlight, this.#slowWrites.idle()]);
+  }
+
+  /** Publishes what is missing whenever that changes. A sensor first gets time to respond. */
+  async #checkHardware(): Promise<void> {
+    const { checkHardware, clock, log } = this.#deps;
+    if (checkHardware === undefined || clock.monotonicMs() - this.#openedMs < FIRST_CHECK_MS) return;
+    const status = (await checkHardware(this.#sensors.working)) ?? INPUT_STATUS.ok;
+    if (status === this.#latest[HARDWARE_STATUS] || this.#isStopping) return;
+    if (status !== INPUT_STATUS.ok) log.warn({ status }, 'hardware is missing');
+    await this.recordInput({ [HARDWARE_STATUS]: status });
   }
 
   #sample(isAll: boolean): Promise<Values> {

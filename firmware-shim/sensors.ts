@@ -117,6 +117,11 @@ export class Sensors {
     return keys.filter((key) => (this.#failing.get(key)?.samples ?? 0) < FAILING_MAX.samples);
   }
 
+  /** The metrics whose last sample failed. */
+  get failing(): string[] {
+    return Array.from(this.#names.entries()).flatMap(([key, name]) => (this.#failing.has(key) ? name : []));
+  }
+
   async #scan(driver: DriverName): Promise<Measurement[]> {
     const { fs, onLate } = this.#options;
     const found = await this.#scheduler.run<Sample | Device>({

@@ -12,6 +12,7 @@ import { type Clock, systemClock, waitAtMost } from '../core/time/index.ts';
 import { type AppPart, openApp } from './app/index.ts';
 import { openShimCalls, type ShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';
+import { HARDWARE_STATUS, openHardwareCheck } from './hardware-check.ts';
 import { inputNames } from './inputs/config.ts';
 import type { InputDeps } from './inputs/input.ts';
 import type { OpenPart, ShimPart } from './part.ts';
@@ -62,6 +63,8 @@ export async function startShim(
   // A shim that has run under such a name keeps it.
   if (config.siteKey !== undefined && !existsSync(join(config.dataDir, 'readings'))) assertUnreserved(config.device);
   const { tls, meta, osBootId } = await prepareUplink(config);
+  const checkHardware = meta.inputs?.includes(HARDWARE_STATUS) ? undefined : await openHardwareCheck(config, fs);
+  if (checkHardware !== undefined) meta.inputs = [...(meta.inputs ?? []), HARDWARE_STATUS];
   const parts: ShimPart[] = [];
   const uplink: Uplink = await openUplink(config, {
     clock,
@@ -118,6 +121,7 @@ export async function startShim(
     clock,
     log: logger,
     recorder,
+    checkHardware,
     settings: () => settings.current,
   });
   const inputDeps: InputDeps = {

@@ -69,6 +69,32 @@ it('records an SCD4x once, when it has finished, and the other sensors meanwhile
   await sampling.stop();
 });
 
+it('publishes missing hardware once after half a minute, and never gives a failed sensor its earlier value', async () => {
+  const files = { ...LIGHT };
+  const { fs, clock, after } = machine(files, () => 0);
+  const folder = await FakeSysfs.create({});
+  onTestFinished(() => folder.remove());
+  const recorded: Values[] = [];
+  const sampling = await Sampling.open(shimConfigSchema.parse({ dataDir: folder.root }), {
+    fs,
+    clock,
+    log: pino({ enabled: false }),
+    settings: () => ({}),
+    checkHardware: async () => 'No response.',
+    recorder: { record: async () => {}, recordOwn: async (values) => void recorded.push(values as Values) },
+  });
+  const statuses = () => recorded.flatMap((values) => values['hardware_status'] ?? []);
+  await sampling.readNow();
+  sampling.start();
+  await after(29_000);
+  expect(statuses()).toEqual([]);
+  await after(20_000);
+  expect(statuses()).toEqual(['No response.']);
+  await sampling.stop();
+  for (const path of Object.keys(files)) delete files[path];
+  expect(await sampling.readNow()).toMatchObject({ illuminance: null });
+});
+
 it('reads 30 DS18B20 probes, two at a time', async () => {
   const { fs, clock, blocked, after } = machine(PROBES, (path) => (path.endsWith('w1_slave') ? 1_500 : 0));
   const values = await after(23_000, new Sensors({ fs, clock }).read());

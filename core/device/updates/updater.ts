@@ -62,6 +62,8 @@ interface Download {
   release: WantedRelease;
   /** Aborted when another release is desired. */
   superseded: AbortController;
+  /** Why the last attempt failed. */
+  fault?: { code: string; reason: string };
 }
 
 /** Follows the release that the device's shadow desires: downloads it, restarts, checks its health, and reports. */
@@ -186,8 +188,8 @@ export class Updater {
     const version = runningVersion(this.#state);
     if (trial !== undefined) return { version, attempt: trial.attempt, state: 'trial' };
     if (this.#fetching !== undefined) {
-      const { release } = this.#fetching;
-      return { version: release.version, attempt: release.attempt, state: 'fetching' };
+      const { release, fault } = this.#fetching;
+      return { version: release.version, attempt: release.attempt, state: 'fetching', ...fault };
     }
     if (failed !== undefined && this.#desired?.wanted?.version !== version) {
       const { isReturned, ...why } = failed;
@@ -267,6 +269,8 @@ export class Updater {
           return;
         }
         onFault(error);
+        fetching.fault = { code, reason: messageOf(error) };
+        this.#options.onChange();
         await delay(clock, backoffMs(failures, random, RETRY), signal);
       }
     }

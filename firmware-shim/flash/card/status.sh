@@ -18,6 +18,8 @@ elif ! systemctl --quiet is-active lattice-shim.service; then
 else
   case $status in
     Connected*) summary='Connected to a broker.' ;;
+    'Waiting for approval'*) summary='The Pi waits for approval. See lattice device waiting, or Devices in the console.' ;;
+    ENROLMENT_REFUSED*) summary='The site refused to enrol this Pi; see the Shim line below.' ;;
     CERTIFICATE_INVALID*expired*) summary="The broker's certificate has expired, or the Pi's clock is ahead." ;;
     CERTIFICATE_INVALID*'not valid yet'*) summary="The Pi's clock is behind the start date of the broker's certificate. Give it an NTP server." ;;
     CERTIFICATE_INVALID*'wrong CA'*) summary="The CA on this card did not sign the broker's certificate. Check the broker address, or run lattice flash --reprovision on this card." ;;
@@ -47,6 +49,6 @@ fi
     # Unquoted, because it is a list of arguments.
     journalctl --boot --no-pager --output cat --lines 30 $units
   fi
-} 2>&1 | sed -E 's|://[^/ ]*@|://|g; s/((password|siteKey):).*/\1 (hidden)/' >"$file.new"
+} 2>&1 | sed -E 's|://[^/ ]*@|://|g; s/((password|siteKey|token):).*/\1 (hidden)/' >"$file.new"
 mv "$file.new" "$file"
 sync -f "$file"

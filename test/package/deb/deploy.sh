@@ -99,6 +99,7 @@ ok 'it takes a new sensor that a script reads, and says that a kernel sensor nee
 says 'connected to the site' paste_line
 says reboot lattice device set gh-1 --sensors ds18b20
 grep -x dtoverlay=w1-gpio /boot/firmware/config.txt
+systemctl restart lattice-shim
 eventually says 'No response from ds18b20' not lattice status
 eventually shows 'moisture +12'
 eventually shows 'tank +73\.5'
