@@ -15,8 +15,8 @@ export async function bundleShim(): Promise<string> {
 /** Bundles the source. The file is copied to devices on its own, so it ends with the licenses of its libraries. */
 export async function buildShim(): Promise<{ code: string; moduleIds: string[] }> {
   const { rolldown } = await import('rolldown');
-  // Omits modbus-serial's optional native add-on; core/serial opens ports without it.
-  const resolve = { alias: { serialport: false as const } };
+  // Omits modbus-serial's optional native add-on; core/serial opens ports without it. A deployed program needs no amaro.
+  const resolve = { alias: { serialport: false as const, amaro: false as const } };
   // Drops the modules of core/ that an index.ts only re-exports: the HTTP poller's import of node:http alone costs megabytes.
   // core/net has a module that is imported for its side effect.
   const treeshake = { moduleSideEffects: (id: string) => !/\/core\/(?!net\/).*\.ts$/.test(id) };

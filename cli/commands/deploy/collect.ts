@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join, relative, resolve, sep } from 'node:path';
-import type { AppFile } from '../../../core/device/apps/index.ts';
+import { type AppFile, STRIPPED_MARK } from '../../../core/device/apps/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { platformOf, suits } from './addon.ts';
 import { filesIn, foldersAbove } from './folders.ts';
@@ -92,7 +92,8 @@ export function collectProgram(file: string, options: CollectOptions): { entry: 
   const root = foldersAbove(dirname(entry)).find((at) =>
     paths.every((path) => path.startsWith(join(at, sep))),
   ) as string;
-  const own = paths.map((source) => ({ path: relative(root, source), source }));
+  const own = paths.map((source) => ({
+ path: relative(root, source), source, ...(/\.m?ts$/.test(source) && { text: local.get(source)?.code + STRIPPED_MARK }) }));
   const packages = packageFiles(
     needed.map((one) => ({ ...one, from: relative(root, one.from) || '.' })),
     options,

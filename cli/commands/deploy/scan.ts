@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
-import module from 'node:module';
 import { type AnyNode, type Program, parse } from 'acorn';
+import { typeStripper } from '../../../core/device/apps/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+
+const withoutTypes = await typeStripper();
 
 export interface Import {
   /** Undefined if it is computed at run time. */
@@ -15,6 +17,8 @@ export interface Import {
 }
 
 export interface Scanned {
+  /** Without types. */
+  code: string;
   imports: Import[];
   /** Undefined if only running the module would show them. */
   exports: string[] | undefined;
@@ -26,7 +30,7 @@ export const invalid = (message: string): LatticeError => new LatticeError('DEVI
 
 /** Reads a module without running it. Throws DEVICE_DEFINITION_INVALID for a syntax error. */
 export function scan(file: string): Scanned {
-  const { body } = parsed(file);
+  const { body, code } = parsed(file);
   const imports: Import[] = [];
   const visit = (node: AnyNode, isOptional: boolean): void => {
     const isRequire = node.type === 'CallExpression' && nameOf(node.callee) === 'require';
@@ -48,16 +52,16 @@ export function scan(file: string): Scanned {
   const listed = body.flatMap(exportedBy);
   const exports = isModule && !listed.includes(undefined) ? (listed as string[]) : undefined;
   const value = body.find((node) => node.type === 'ExportDefaultDeclaration')?.declaration;
-  const hasDefault = isModule ? listed.includes('default') : readFileSync(file, 'utf8').includes('module.exports');
-  return { imports, exports, mayBeDefinition: hasDefault && (value === undefined || mayBeDefinition(value)) };
+  const hasDefault = isModule ? listed.includes('default') : code.includes('module.exports');
+  return { code, imports, exports, mayBeDefinition: hasDefault && (value === undefined || mayBeDefinition(value)) };
 }
 
-function parsed(file: string): Program {
+function parsed(file: string): Program & { code: string } {
   const text = readFileSync(file, 'utf8');
   try {
-    const code = /\.[cm]?ts$/.test(file) ? withoutTypes(text) : text;
+    const code = /\.[cm]?ts$/.test(file) ? withoutTypes(text, file) : text;
     const as = (sourceType: 'module' | 'commonjs') =>
-      parse(code, { ecmaVersion: 'latest', sourceType, locations: true });
+      ({ ...parse(code, { ecmaVersion: 'latest', sourceType, locations: true }), code });
     try {
       return as('module');
     } catch (error) {
@@ -65,23 +69,10 @@ function parsed(file: string): Program {
       return as('commonjs');
     }
   } catch (error) {
-    const { loc, stack = '' } = error as Error & { loc?: { line: number } };
-    const line = loc?.line ?? /^:(\d+)\n/.exec(stack)?.[1];
+    const line = (error as { loc?: { line: number } }).loc?.line;
     throw invalid(
       `${file}${line === undefined ? '' : `:${line}`}: ${messageOf(error).replace(/(\.| \(\d+:\d+\))?$/, '.')}`,
     );
-  }
-}
-
-/** Types become spaces, so lines keep their numbers, and `import type` disappears. */
-function withoutTypes(text: string): string {
-  // Node.js warns that the function is experimental, which is no concern of the user's.
-  const { emitWarning } = process;
-  process.emitWarning = () => {};
-  try {
-    return module.stripTypeScriptTypes(text);
-  } finally {
-    process.emitWarning = emitWarning;
   }
 }
 

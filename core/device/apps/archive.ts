@@ -17,6 +17,8 @@ export interface AppFile {
   path: string;
   /** The file on disk. */
   source: string;
+  /** Replaces its content. */
+  text?: string | undefined;
 }
 
 const pathSchema = z.string().refine((path) => path.split('/').every((name) => !/^\.{0,2}$|\0/.test(name)), {
@@ -46,17 +48,18 @@ function checked(header: unknown): z.infer<typeof headerSchema> {
 /** Writes the same bytes for the same files. An archive without an entry runs no program. Throws ARTIFACT_INVALID past a limit. */
 export async function packApp(entry: string | undefined, files: AppFile[], to: string): Promise<void> {
   const sorted = files.toSorted((one, other) => (one.path < other.path ? -1 : 1));
-  const listed = sorted.map(async ({ path, source }, at) => {
+  const listed = sorted.map(async ({ path, source, text }, at) => {
     const stats = await stat(source);
     if (!stats.isFile()) throw invalid(`${source} is not a regular file.`);
     if (sorted[at - 1]?.path === path) throw invalid(`The program has two files named ${path}.`);
-    return { path, sizeBytes: stats.size, isExecutable: (stats.mode & 0o100) !== 0 };
+    const sizeBytes = text === undefined ? stats.size : Buffer.byteLength(text);
+    return { path, sizeBytes, isExecutable: (stats.mode & 0o100) !== 0 };
   });
   const header = checked({ entry, files: await Promise.all(listed) });
   async function* contents(): AsyncGenerator<Buffer> {
     yield Buffer.from(`${JSON.stringify(header)}\n`);
-    for (const [at, { source }] of sorted.entries()) {
-      const bytes = await readFile(source);
+    for (const [at, { source, text }] of sorted.entries()) {
+      const bytes = text === undefined ? await readFile(source) : Buffer.from(text);
       if (bytes.length !== header.files[at]?.sizeBytes) throw invalid(`${source} changed while it was packed.`);
       yield bytes;
     }

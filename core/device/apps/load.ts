@@ -1,16 +1,19 @@
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import module from 'node:module';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
 import { type DeviceDefinition, defineDevice, placeOf } from '../definition/index.ts';
+import { STRIPPED_MARK, typeStripper } from './strip-types.ts';
 
 const PACKAGE = 'lattice-mesh';
 /** The URLs of the user's own modules. */
 const own = new Set<string>();
 let library: string | undefined;
+/** Set if this Node.js does not strip types itself. */
+let strip: ((text: string, file: string) => string) | undefined;
 
 /**
- * Imports a definition with Node.js's own type stripping. `libraryAs` is the URL of a module that replaces `lattice-mesh`, in npm packages
+ * Imports a definition, which may be TypeScript. `libraryAs` is the URL of a module that replaces `lattice-mesh`, in npm packages
  * too. Throws CONFIG_UNREADABLE or DEVICE_DEFINITION_INVALID.
  */
 export async function loadDefinition(file: string, libraryAs?: string): Promise<DeviceDefinition> {
@@ -20,7 +23,8 @@ export async function loadDefinition(file: string, libraryAs?: string): Promise<
     throw new LatticeError('CONFIG_UNREADABLE', `${file} does not exist.`, { remedy });
   }
   const url = pathToFileURL(realpathSync(file)).href;
-  if (own.size === 0) module.registerHooks({ resolve });
+  if (!process.features.typescript) strip ??= await typeStripper();
+  if (own.size === 0) module.registerHooks({ resolve, load });
   own.add(url);
   const invalid = (cause: unknown, place = file): LatticeError => {
     const message = `${place}: ${messageOf(cause).replace(/\.?$/, '.')}`;
@@ -52,6 +56,13 @@ const resolve: module.ResolveHookSync = (specifier, context, next) => {
   if (!isRelative && !own.has(specifier)) return found;
   own.add(found.url);
   return found.url.endsWith('.ts') ? { ...found, format: 'module-typescript' } : found;
+};
+
+const load: module.LoadHookSync = (url, context, next) => {
+  if (!own.has(url) || !/\.m?ts$/.test(url)) return next(url, context);
+  const text = readFileSync(new URL(url), 'utf8');
+  const source = text.endsWith(STRIPPED_MARK) ? text : strip?.(text, fileURLToPath(url));
+  return source === undefined ? next(url, context) : { format: 'module', source, shortCircuit: true };
 };
 
 /** A missing module's error names its importer, and its stack has only the loader's frames. */

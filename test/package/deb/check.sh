@@ -85,7 +85,7 @@ boot_pi() {
   local step=$1 image=$2 hierarchy
   new_root
   # The package supplies the libraries of a Node.js that came from Debian.
-  dpkg-deb --fsys-tarfile "${deb}_amd64.deb" | tar -xC "$root" ./usr/lib/lattice/node
+  dpkg-deb --fsys-tarfile "${deb}_amd64.deb" | tar -xC "$root" ./usr/lib/lattice
   cp -r "$work/shared/$image" "$root/boot/firmware"
   systemd-id128 new >"$root/etc/machine-id"
   add_service "bash /check/fleet-pi.sh $step"
