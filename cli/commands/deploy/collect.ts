@@ -93,7 +93,10 @@ export function collectProgram(file: string, options: CollectOptions): { entry: 
     paths.every((path) => path.startsWith(join(at, sep))),
   ) as string;
   const own = paths.map((source) => ({
- path: relative(root, source), source, ...(/\.m?ts$/.test(source) && { text: local.get(source)?.code + STRIPPED_MARK }) }));
+    path: relative(root, source),
+    source,
+    ...(/\.m?ts$/.test(source) && { text: local.get(source)?.code + STRIPPED_MARK }),
+  }));
   const packages = packageFiles(
     needed.map((one) => ({ ...one, from: relative(root, one.from) || '.' })),
     options,

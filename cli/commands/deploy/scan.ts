@@ -60,8 +60,10 @@ function parsed(file: string): Program & { code: string } {
   const text = readFileSync(file, 'utf8');
   try {
     const code = /\.[cm]?ts$/.test(file) ? withoutTypes(text, file) : text;
-    const as = (sourceType: 'module' | 'commonjs') =>
-      ({ ...parse(code, { ecmaVersion: 'latest', sourceType, locations: true }), code });
+    const as = (sourceType: 'module' | 'commonjs') => ({
+      ...parse(code, { ecmaVersion: 'latest', sourceType, locations: true }),
+      code,
+    });
     try {
       return as('module');
     } catch (error) {

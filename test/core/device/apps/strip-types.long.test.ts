@@ -13,7 +13,10 @@ beforeAll(async () => {
   writeFileSync(at('shim.mjs'), await bundleShim());
   writeFileSync(at('level.ts'), 'export const level: number = 42;');
   const start = 'start: (): object => ({ read: () => ({ level }) })';
-  writeFileSync(at('tank.ts'), `import { level } from './level.js';\nexport default { metrics: { level: {} }, ${start} };`);
+  writeFileSync(
+    at('tank.ts'),
+    `import { level } from './level.js';\nexport default { metrics: { level: {} }, ${start} };`,
+  );
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -24,8 +27,17 @@ function run(file: string) {
 }
 
 it('a deployed TypeScript program runs on a Node.js without TypeScript support', async () => {
-  const { entry, files } = collectProgram(at('tank.ts'), { include: [], platforms: new Map(), warn: expect.unreachable });
+  const { entry, files } = collectProgram(at('tank.ts'), {
+    include: [],
+    platforms: new Map(),
+    warn: expect.unreachable,
+  });
   await packApp(entry, files, at('archive'));
-  expect(run(String(await unpackApp(at('archive'), at('unpacked'))))).toMatchObject({ status: 0, stdout: '{"level":42}\n' });
+  await unpackApp(at('archive'), at('unpacked'));
+  expect(run(at('unpacked/tank.ts'))).toMatchObject({
+    stderr: '',
+    status: 0,
+    stdout: '{"level":42}\n',
+  });
   expect(run(at('tank.ts')).stderr).toContain('Send the file with `lattice deploy`');
 });
