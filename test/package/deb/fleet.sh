@@ -46,6 +46,6 @@ flash barn
 lattice token revoke "$(lattice token list | awk '/barn/ { print $1 }')"
 boot four barn
 eventually shows four revoked
-says '^\[\]$' lattice device waiting --json
-ok 'an exhausted and a revoked token enrol none'
+says '"waiting":\[\]' lattice device waiting --json
 lattice device call gh-1 ping
+ok 'an exhausted and a revoked token enrol none'
