@@ -1,7 +1,7 @@
 # Shared by the scenarios, which check.sh runs inside a container. A scenario prints its commands' output only if it fails.
 set -Eeuo pipefail
 exec 3>&1 >/tmp/output 2>&1
-trap '[ $BASH_SUBSHELL != 0 ] || { tail -40 /tmp/output; journalctl -qn 15 -u lattice; echo "FAILED near line $LINENO of $0: $BASH_COMMAND"; } >&3' ERR
+trap '[ $BASH_SUBSHELL != 0 ] || { tail -40 /tmp/output; journalctl -qn 15 -u lattice; echo "FAILED near line $LINENO ${BASH_LINENO[*]} of $0: $BASH_COMMAND"; } >&3' ERR
 export DEBIAN_FRONTEND=noninteractive
 data=/var/lib/lattice
 
