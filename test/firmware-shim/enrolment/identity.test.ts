@@ -49,6 +49,38 @@ it('has neither the login nor the data of the Pi that its card was cloned from',
   expect([pi.has('data/readings'), pi.has('data/login.json')]).toEqual([false, false]);
 });
 
+it.each([
+  ['unreadable for one boot', ['a1', '', 'a1']],
+  ['unreadable at the first boot', ['', 'a1', '', 'a1']],
+])('keeps its login and readings if the serial number is %s', async (_case, [atFirst, ...later]) => {
+  const pi = machine({ [SERIAL]: atFirst!, 'etc/machine-id': MACHINE_ID, 'data/readings/1.log': 'unsent' });
+  const { device, savePassword } = await pi.open();
+  await savePassword('1.password');
+  for (const serial of later) {
+    pi.write(SERIAL, serial);
+    expect(await pi.open()).toMatchObject({ device, password: '1.password' });
+  }
+  expect(pi.has('data/readings/1.log')).toBe(true);
+  pi.write(SERIAL, 'b2');
+  expect(await pi.open()).toMatchObject({ device: 'pi-b2', password: undefined });
+});
+
+it('tells machines without a serial number apart by their machine id', async () => {
+  const pi = machine({ 'etc/machine-id': MACHINE_ID });
+  const { device } = await pi.open();
+  pi.write('etc/machine-id', 'f'.repeat(32));
+  const clone = await pi.open();
+  expect([clone.formerDevice, clone.device === device]).toEqual([device, false]);
+});
+
+it('does not delete a site that shares its folder', async () => {
+  const pi = machine({ [SERIAL]: 'a1', 'data/secrets.json': '{}' });
+  await pi.open();
+  pi.write(SERIAL, 'b2');
+  await expect(pi.open()).rejects.toThrow('holds a site');
+  expect(pi.has('data/secrets.json')).toBe(true);
+});
+
 it.each(['a new token', 'a damaged file'])('asks again after %s, and keeps its readings', async (cause) => {
   const pi = machine({ [SERIAL]: 'a1', 'data/readings/1.log': 'unsent' });
   const first = await pi.open();
