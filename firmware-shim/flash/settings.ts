@@ -53,7 +53,7 @@ export interface IdentityOptions {
   json?: boolean;
   yes?: boolean;
   reprovision?: boolean;
-  /** Set for a fleet's cards. It creates their token, and is called last, when everything else is known to be valid. */
+  /** Set for a fleet's cards. Creates their token. */
   enrol?(brokers: readonly string[]): Promise<Enrolment>;
 }
 

@@ -4,6 +4,7 @@
 #   install.sh register   at first boot: enables a service that runs the installation until it succeeds
 #   install.sh run        installs, starts the shim, and removes the secrets from the boot partition
 #   install.sh join BOOT_PARTITION restart|try-restart   installs on a running system, for join.sh
+#   install.sh identity   prints SITE/DEVICE of the installed shim, if there is one
 #
 # LATTICE_ROOT replaces / in tests.
 set -eu
@@ -43,9 +44,20 @@ scrub() {
   rm -f "$1"
 }
 
-# Prints the device identity in a configuration file.
+is_fleet() { grep -qs '^enrolment:' "$1"; }
+setting() { sed -n "s/^$1: *//p" "$2" | tr -d "\"'"; }
+
+# The shim can write this file, so root neither opens it nor takes more than letters and digits from it.
+enrolled_serial() {
+  runuser -u lattice -- timeout 5 head -c 1000 "$root/var/lib/lattice/enrolment.json" 2>/dev/null |
+    LC_ALL=C sed -n '1s/.*"serial":"\([0-9a-z]*\)".*/\1/p' | tr -cd 0-9a-z
+}
+
+# Prints SITE/DEVICE of a configuration file. That of a fleet names no device, and stands for the one that this Pi enrolled as.
 identity_in() {
-  grep -sE '^(device|site):' "$1"
+  [ -f "$1" ] || return 0
+  if is_fleet "$1"; then device=pi-$(enrolled_serial); else device=$(setting device "$1"); fi
+  printf '%s/%s\n' "$(setting site "$1")" "$device"
 }
 
 is_new_identity() {
@@ -63,15 +75,26 @@ install_watchdog() {
   systemctl daemon-reexec
 }
 
-# Adds the keys of `flash --ssh-key` to the first user of a system that has booted before, and changes nothing else about the account.
+# Adds the keys of `flash --ssh-key` to the first user of a system that has booted before, whose name and password stay.
 add_ssh_keys() {
-  user=$(getent passwd 1000 | cut -d: -f1)
-  [ -f "$card/authorized_keys" ] && [ -n "$user" ] || return 0
+  account=$(getent passwd 1000) || return 0
+  [ -f "$card/authorized_keys" ] || return 0
+  user=${account%%:*}
+  # Raspberry Pi OS gives its first user no shell until someone sets that user up.
+  case $account in */nologin) usermod -s /bin/bash "$user" ;; esac
   # Runs as that user, since root must not follow links in a home folder.
   runuser -u "$user" -- sh -ec 'umask 077; mkdir -p "$1"; cd "$1"
     while read -r key; do grep -qsxF -- "$key" authorized_keys || printf "\n%s\n" "$key" >>authorized_keys; done' \
-    sh "$root$(getent passwd 1000 | cut -d: -f6)/.ssh" <"$card/authorized_keys" || return 0
+    sh "$root$(echo "$account" | cut -d: -f6)/.ssh" <"$card/authorized_keys" || return 0
   systemctl enable --now --no-block ssh || true
+}
+
+# Gives each Pi of a fleet its own host name.
+name_host() {
+  serial=$(cat "$root/proc/device-tree/serial-number" 2>/dev/null | tr A-Z a-z | tr -cd 0-9a-z)
+  is_fleet "$card/shim.yaml" && [ -n "$serial" ] && hostnamectl set-hostname "pi-$serial" || return 0
+  grep -qsw "pi-$serial" "$root/etc/hosts" || printf '\n127.0.1.1 %s\n' "pi-$serial" >>"$root/etc/hosts"
+  systemctl try-restart --no-block avahi-daemon.service || true
 }
 
 install_shim() {
@@ -165,6 +188,7 @@ run() {
     enable_wifi
     add_ssh_keys
     install_shim
+    name_host
     systemctl restart --no-block lattice-shim.service
     mv "$card/shim.yaml" "$card/installed"
   fi
@@ -175,5 +199,6 @@ case ${1-} in
   register) register ;;
   run) run; exit 0 ;;
   join) boot=$2; join "$3" ;;
-  *) echo "usage: install.sh register|run|join" >&2; exit 2 ;;
+  identity) identity_in "$root/etc/lattice/shim.yaml" ;;
+  *) echo "usage: install.sh register|run|join|identity" >&2; exit 2 ;;
 esac

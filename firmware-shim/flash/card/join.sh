@@ -10,7 +10,6 @@ boot=$root/boot/firmware
 fail() { printf '%s Nothing was installed.\n' "$1" >&2; exit 1; }
 # Every download is verified by a pin or a checksum, so -k is safe, and the clock may be wrong.
 download() { curl -fk --connect-timeout 20 --speed-limit 100 --speed-time 60 "$@"; }
-configured() { sed -n "s/^$1: *//p" "$config" | tr -d "\"'"; }
 
 [ -d "$root/run/systemd/system" ] || fail 'This needs Linux with systemd. Paste the line on the Pi.'
 # A 32-bit Raspberry Pi OS often has a 64-bit kernel.
@@ -23,10 +22,6 @@ esac
 ! grep -qsE 'overlayroot=tmpfs|boot=overlay' "$root/proc/cmdline" || fail 'Turn off the overlay file system in raspi-config first.'
 [ ! -e "$root/var/lib/lattice/secrets.json" ] ||
   fail 'This machine runs a Lattice site, in the folder that the shim would use. For its own sensors, see: lattice shim --help.'
-was=
-[ ! -f "$config" ] || was=$(configured site)/$(configured device)
-[ -z "$was" ] || [ "$was" = "$site/$node" ] || [ "${1-}" = replace ] ||
-  fail "This Pi is already $was. To make it $site/$node and delete its unsent readings, add \" -s replace\" to the line."
 for overlay in $overlays; do
   [ -w "$boot/config.txt" ] || fail "Sensors need a Raspberry Pi's config.txt, which is missing or read-only."
   sensor=$(echo "$overlay" | sed -n 's/^dtoverlay=i2c-sensor,\([^,]*\).*/\1/p')
@@ -41,6 +36,9 @@ trap 'exit 1' HUP INT TERM
 pasted_in=$PWD
 cd "$work"
 unpack
+was=$(sh ./install.sh identity)
+[ -z "$was" ] || [ "$was" = "$site/$node" ] || [ "${1-}" = replace ] ||
+  fail "This Pi is already $was. To make it $site/$node and delete its unsent readings, add \" -s replace\" to the line."
 
 runs() { chmod 755 node && ./node -e 'process.exit(+(parseInt(process.versions.node) < 24))' && ./node --check shim.mjs; }
 from_site() { download -s --pinnedpubkey "$pins" -o archive "$url/node?arch=$arch" && gzip -dc <archive >node && runs 2>/dev/null; }
@@ -66,7 +64,7 @@ download -sS --pinnedpubkey "$pins" -o settings.sh -H 'Content-Type: application
 . ./settings.sh
 if [ "$was" = "$site/$node" ]; then
   # Replaces only the login, so that the owner's settings, such as GPIO lines, stay.
-  login='/^[A-Za-z]/ { isLogin = /^(brokers|username|password|siteKey|caFile|certFile|keyFile|updates):/ } /^#/ { isLogin = 0 }'
+  login='/^[A-Za-z]/ { isLogin = /^(device|enrolment|brokers|username|password|siteKey|caFile|certFile|keyFile|updates):/ } /^#/ { isLogin = 0 }'
   { awk "$login isLogin" shim.yaml; awk "$login !isLogin && !/^---/" "$config"; } >merged
   mv merged shim.yaml
 fi

@@ -22,7 +22,8 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
       : undefined;
   const settings = Object.assign(userData.contents, { flow: false });
   settings.set('hostname', nodeOf(node));
-  settings.set('manage_etc_hosts', nodeOf(true));
+  // `true` rewrites /etc/hosts at every boot, which would drop the host name that card/install.sh gives a fleet's Pi.
+  settings.set('manage_etc_hosts', nodeOf(identity.enrolment ? 'localhost' : true));
   if (hasBooted(read)) keepLogins(settings);
   else addLogin(settings, identity, read);
   const enableSsh = identity.sshKeys.length > 0 || read('user-data')?.includes(ENABLE_SSH) ? ENABLE_SSH : '';

@@ -11,7 +11,7 @@ export interface Enrolment {
 }
 
 export interface NodeIdentity {
-  /** The device name and host name. On a fleet's card, only the host name. */
+  /** The device name and host name. On a fleet's card, only the host name until the Pi has its own. */
   node: string;
   site: string;
   /** The instance id. It is new for each flash, which makes the device run its first-boot setup. */

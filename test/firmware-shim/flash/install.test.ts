@@ -16,8 +16,12 @@ beforeEach(() => {
   for (const name of ['systemctl', 'groupadd', 'useradd', 'usermod', 'chgrp', 'getent', 'sync']) {
     writeFileSync(at('bin', name), '#!/bin/sh\n', { mode: 0o755 });
   }
+  writeFileSync(at('bin/runuser'), '#!/bin/sh\nshift 3; exec "$@"\n', { mode: 0o755 });
+  writeFileSync(at('bin/hostnamectl'), `#!/bin/sh\necho "$*" >${at('hostnamectl')}\n`, { mode: 0o755 });
 });
 afterEach(() => rmSync(folder, { recursive: true }));
+
+const FLEET = '';
 
 /** Runs a card's first-boot installer on a private root. */
 function install(device: string, inputs = '', outcome = { status: 0, stderr: '' }): void {
@@ -27,7 +31,10 @@ function install(device: string, inputs = '', outcome = { status: 0, stderr: '' 
     release: '1\n',
     'node.gz': gzipSync('node'),
     'shim.mjs.gz': gzipSync('shim'),
-    'shim.yaml': `device: ${device}\nsite: home\npassword: ${Math.random()}\n${inputs}`,
+    'shim.yaml':
+      device === FLEET
+        ? `site: home\nenrolment:\n  token: ${Math.random()}\n`
+        : `device: ${device}\nsite: home\npassword: ${Math.random()}\n${inputs}`,
   };
   const sums = Object.entries(files).map(([name, content]) => `${sha256(Buffer.from(content))}  ${name}\n`);
   for (const [name, content] of Object.entries({ ...files, SHA256SUMS: sums.join('') })) {
@@ -112,4 +119,51 @@ it("adds a card's SSH keys to the owner's, once", () => {
     install('kitchen');
   }
   expect(read('root/home/ann/.ssh/authorized_keys')).toBe("ssh-rsa OLD\nssh-ed25519 NEW ann's \\n $HOME\n");
+});
+
+it.each([
+  ['/usr/sbin/nologin', true],
+  ['/usr/bin/zsh', false],
+])('gives a first user with the shell %s one for its new SSH keys: %s', (shell, isChanged) => {
+  writeFileSync(at('bin/getent'), `#!/bin/sh\necho pi:x:1000:1000::/home/pi:${shell}\n`);
+  writeFileSync(at('bin/usermod'), `#!/bin/sh\necho "$*" >>${at('usermod')}\n`);
+  write('boot/lattice/authorized_keys', 'ssh-ed25519 NEW\n');
+  install('kitchen');
+  expect(read('usermod').includes('-s /bin/bash pi')).toBe(isChanged);
+});
+
+it("keeps the program and the site's inputs, but no OTA release of the shim", () => {
+  const paths = ['app/releases/state.json', 'setup.json', 'releases/state.json'];
+  install('kitchen');
+  for (const path of paths) write(`root/var/lib/lattice/${path}`, '{}');
+  install('kitchen');
+  expect(paths.map((path) => existsSync(at('root/var/lib/lattice', path)))).toEqual([true, true, false]);
+});
+
+it.each([
+  [FLEET, FLEET, true],
+  [FLEET, 'pi-a1', true],
+  ['pi-a1', FLEET, true],
+  [FLEET, 'kitchen', false],
+  ['kitchen', FLEET, false],
+])(
+  'takes a fleet\'s card for the enrolled device: "%s", then "%s", keeps the readings: %s',
+  (first, second, isKept) => {
+    install(first);
+    write('root/var/lib/lattice/enrolment.json', '{"serial":"a1","secret":"s"}');
+    write('root/var/lib/lattice/readings/1.log', 'unsent');
+    install(second);
+    expect(existsSync(at('root/var/lib/lattice/readings'))).toBe(isKept);
+  },
+);
+
+it("names a fleet's Pi after its serial number, if it has one", () => {
+  install(FLEET);
+  write('root/proc/device-tree/serial-number', '10000000A3C91F2E\0');
+  install('kitchen');
+  expect(existsSync(at('hostnamectl'))).toBe(false);
+  install(FLEET);
+  install(FLEET);
+  expect(read('hostnamectl')).toBe('set-hostname pi-10000000a3c91f2e\n');
+  expect(read('root/etc/hosts')).toBe('\n127.0.1.1 pi-10000000a3c91f2e\n');
 });

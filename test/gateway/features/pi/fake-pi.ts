@@ -11,6 +11,7 @@ import { RELEASE } from '../../../../firmware-shim/flash/node-runtime.ts';
 const COMMANDS = {
   ...Object.fromEntries(['groupadd', 'useradd', 'usermod', 'chgrp', 'getent', 'sync'].map((name) => [name, ''])),
   sudo: 'exec "$@"',
+  runuser: 'shift 3; exec "$@"',
   id: 'echo 0',
   uname: 'echo aarch64',
   getconf: 'echo 64',

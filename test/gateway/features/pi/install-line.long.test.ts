@@ -53,6 +53,22 @@ describeWithPeers('an install line', ['curl'], () => {
       expect(() => pi.read('var/lib/lattice/buffer')).toThrow('ENOENT');
     });
 
+    it('keeps the readings of a Pi from a fleet image, and replaces its token with a login', async () => {
+      const pi = fakePi();
+      const enrolment = 'enrolment:\n  token: old\n  gateways:\n    - https://127.0.0.1:1\n';
+      pi.write('etc/lattice/shim.yaml', `site: home\n${enrolment}dataDir: /var/lib/lattice\n`);
+      pi.write('var/lib/lattice/buffer', 'unsent');
+      pi.write('var/lib/lattice/enrolment.json', '{"serial":"\x1b[2J$(reboot)"}');
+      const line = await lineFor('pi-a1');
+      expect(await pi.paste(line)).toContain('already home/pi-. To');
+      pi.write('var/lib/lattice/enrolment.json', '{"serial":"a1","secret":"s"}');
+      expect(await pi.paste(await lineFor('pi-b2'))).toContain('already home/pi-a1');
+      expect(await pi.paste(line)).toContain('connected to the site');
+      expect(pi.read('var/lib/lattice/buffer')).toBe('unsent');
+      expect([pi.config().device, pi.config().enrolment]).toEqual(['pi-a1', undefined]);
+      await logIn(pi.config());
+    });
+
     it("adds to the Pi's sensors, and names those that it removes", async () => {
       const pi = fakePi();
       const paste = async (sensors: string) => pi.paste(await lineFor(`attic --sensors ${sensors}`));
