@@ -3,6 +3,7 @@ import { io } from '../../core/command/io.ts';
 import { bytes, oneLine } from '../../core/command/output.ts';
 import { labelSheet } from './labels.ts';
 import type { CardSettings } from './plan/card-settings.ts';
+import { KEYS_PATH } from './plan/first-boot.ts';
 import type { FirstBoot } from './plan/first-boots.ts';
 import type { NodeIdentity } from './plan/identity.ts';
 import type { PlannedFile } from './plan/plan.ts';
@@ -27,17 +28,17 @@ function keptOf({ before, after, identity }: CardPlan): CardSettings {
 
 /** Says what a card keeps and lacks. One that `mayHaveBooted` can have settings that its boot partition no longer shows. */
 export function settingsNotes(plan: CardPlan, mayHaveBooted: boolean): string[] {
-  const { identity, before, after, hasSensors } = plan;
+  const { identity, files, before, after, hasSensors } = plan;
   const { user, sshKeys, wifi } = keptOf(plan);
   const keys = sshKeys.length > 0 && `${sshKeys.length} SSH ${sshKeys.length === 1 ? 'key' : 'keys'}`;
   const kept = [user && `the user ${user}`, keys, wifi && `the Wi-Fi network "${wifi}"`].filter(Boolean);
+  const isOtherUser = identity.sshKeys.length > 0 && user && user !== identity.user;
   const unless = mayHaveBooted ? ', unless an earlier boot set that up' : '';
   return [
     kept.length > 0 && `Kept from the card's settings: ${kept.join(', ')}.`,
-    identity.sshKeys.length > 0 &&
-      user &&
-      user !== identity.user &&
-      `--ssh-key logs in as ${user}, not ${identity.user}.`,
+    files.some(({ path }) => path === KEYS_PATH)
+      ? 'The card has booted before, so --ssh-key logs in as the first user that it already has.'
+      : isOtherUser && `--ssh-key logs in as ${user}, not ${identity.user}.`,
     identity.wifi && before.wifi && `--wifi-ssid replaces the card's settings for "${before.wifi}".`,
     !after.wifi &&
       `No Wi-Fi${unless}: the Pi needs a network cable. To change that, add --wifi-ssid and --wifi-country.`,

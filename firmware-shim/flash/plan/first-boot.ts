@@ -31,7 +31,7 @@ export function findFirstBoot(read: ReadBootFile, fallback?: FirstBoot): FirstBo
 }
 
 /** card/install.sh gives these keys to the system's first user. */
-const KEYS_PATH = 'lattice/authorized_keys';
+export const KEYS_PATH = 'lattice/authorized_keys';
 
 export function firstBootFiles(form: FirstBoot, identity: NodeIdentity, read: ReadBootFile): FirstBootFiles {
   if (identity.sshKeys.length === 0 || form === 'rpi-preseed' || !hasBooted(read)) return filesOf(form, identity, read);

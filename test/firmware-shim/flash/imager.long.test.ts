@@ -132,6 +132,15 @@ it("still starts Imager's script when --init names another mechanism", async () 
   expect(read('cmdline.txt')).toMatch(/systemd\.run=.*ds=nocloud/);
 });
 
+it('says who gets the SSH keys of a card that has booted', async () => {
+  const booted = { ...BOOT_FILES['cloud-init'], 'issue.txt': 'Raspberry Pi reference', 'cmdline.txt': 'rootwait\n' };
+  for (const user of ['', 'user: { name: ann }\n']) {
+    const { stderr } = await flashed({ ...booted, 'user-data': `#cloud-config\n${user}` }, ...ADD_KEY);
+    expect(stderr).toContain('--ssh-key logs in as the first user that it already has');
+    expect(stderr).not.toMatch(/\bpi\b/);
+  }
+});
+
 it('says what a card lacks', async () => {
   const said = async (...args: string[]) => (await flashed(BOOT_FILES['cloud-init'], ...args)).stderr;
   expect(await said()).toMatch(/No Wi-Fi: .*\nNo sensors: .*\n.*but without Wi-Fi or sensors:/);
