@@ -1,6 +1,7 @@
 import { messageOf } from '../core/errors/index.ts';
 import type { ShimConfig } from './config.ts';
-import { overlayOf, SENSOR_MODELS } from './drivers/catalog.ts';
+import { SENSOR_MODELS } from './drivers/catalog.ts';
+import { enabledSensors } from './flash/plan/sensors.ts';
 import { toolsVersion } from './gpio/tools.ts';
 import type { SensorFs } from './sensor-fs.ts';
 
@@ -18,7 +19,8 @@ export async function openHardwareCheck(
 ): Promise<HardwareCheck | undefined> {
   const bootConfig = (await fs.read('boot/firmware/config.txt')) ?? (await fs.read('boot/config.txt')) ?? '';
   const isRead = { w1: drivers.oneWire, iio: drivers.iio, hwmon: drivers.hwmon, power_supply: drivers.powerSupply };
-  const requested = requestedIn(bootConfig).filter(({ subsystem }) => isRead[subsystem]);
+  // `read` trims the newline that ends our block.
+  const requested = requestedIn(`${bootConfig}\n`).filter(({ subsystem }) => isRead[subsystem]);
   let needsTools = Object.keys({ ...gpio.inputs, ...gpio.outputs }).length > 0;
   if (requested.length === 0 && !needsTools) return undefined;
   return async (working) => {
@@ -36,17 +38,13 @@ export async function openHardwareCheck(
 
 /** `mark` matches the part of a sensor's key that tells one chip of its kind from another. */
 function requestedIn(bootConfig: string) {
-  const block = /^# lattice: sensors$.*?^# lattice: end$/ms.exec(bootConfig.replaceAll('\r', ''))?.[0] ?? '';
-  return [...block.matchAll(/^dtoverlay=(.*?)(?:,(?:addr|gpiopin)=(\w+))?$/gm)].flatMap(([, overlay, place]) => {
-    const models = Object.entries(SENSOR_MODELS).filter(([name]) => overlayOf(name) === overlay);
-    const [, model] = models[0] ?? [];
+  return enabledSensors(bootConfig).flatMap((name) => {
+    const [kind = '', place] = name.split('@');
+    const model = SENSOR_MODELS[kind];
     if (model === undefined) return [];
     const { subsystem, addresses, driver } = model;
-    const address = Number(place ?? addresses[0])
-      .toString(16)
-      .padStart(4, '0');
+    const address = Number(place ?? addresses[0]).toString(16);
     const onPin = subsystem === 'w1' ? '^oneWire .*' : `${driver}[^/]*`;
-    const name = models.map(([each]) => each).join('/') + (place === undefined ? '' : `@${place}`);
-    return { name, subsystem, mark: new RegExp(addresses.length > 0 ? `-${address}\\b` : onPin) };
+    return { name, subsystem, mark: new RegExp(addresses.length > 0 ? `-${address.padStart(4, '0')}\\b` : onPin) };
   });
 }

@@ -43,7 +43,7 @@ it('tells sensors of one kind apart', async () => {
   const { problem } = await pi(['bme280', 'bme280@0x77', 'dht22@17', 'dht22@18']);
   await plug('soc/fe804000.i2c/i2c-1/1-0076', 0);
   await plug('dht11@11', 1);
-  expect(await problem()).toContain('from bme280@0x77 or dht11/dht22@17 or dht11/dht22@18.');
+  expect(await problem()).toContain('from bme280@0x77 or dht22@17 or dht22@18.');
   await plug('soc/fe804000.i2c/i2c-1/1-0077', 2);
   await plug('dht11@12', 3);
   expect(await problem()).toBeUndefined();
