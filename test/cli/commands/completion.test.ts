@@ -8,7 +8,7 @@ const bash = (command: string, ...args: string[]): string =>
 
 it.each([
   ['st', 'status store'],
-  ['device r', 'rotate remove rename'],
+  ['device r', 'rotate remove reject rename'],
   ['time --w', '--watch'],
   ['completion ', 'bash zsh fish'],
   ['user add grafana --role ', 'reader staff operator client'],

@@ -1,12 +1,14 @@
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { stringify } from 'yaml';
+import { parse, stringify } from 'yaml';
 import { queryStore } from '../../../cli/clients/store-query.ts';
-import { flashCard, temporaryFolder, waitingAt } from '../../gateway/features/enrolment/support.ts';
+import { ask, flash, flashCard, temporaryFolder, waitingAt } from '../../gateway/features/enrolment/support.ts';
 import { direct } from '../../gateway/features/tokens/support.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
+import { describeWithPeers } from '../../support/peers.ts';
+import { BOOT_FILES, fatFile, makePiImage } from '../flash/pi-image.ts';
 import { ShimProcess } from '../shim-process.ts';
 
 let node: TestNode;
@@ -93,4 +95,19 @@ it('creates no token or label in a dry run, or for a card that cannot be written
   ] as const)
     await expect(flashCard(node, ...args.split(' '))).rejects.toThrow(reason);
   expect([await node.json('token list'), await labels()]).toEqual(before);
+});
+
+describeWithPeers('an image file', ['mcopy', 'fsck.fat', 'sfdisk'], () => {
+  it('gets a token that the site accepts, and no login', async () => {
+    const folder = temporaryFolder();
+    const [image, written] = [
+      await makePiImage(join(folder, 'os.img'), BOOT_FILES['cloud-init']),
+      join(folder, 'gh.img'),
+    ];
+    await flash(node, image, written, '--fleet', 'barn');
+    const { enrolment, password } = parse(String(fatFile(written, 'lattice/shim.yaml')));
+    expect([password, await ask(node, enrolment.token, 'c3')]).toEqual([undefined, { id: expect.any(String) }]);
+    expect(parse(String(fatFile(written, 'user-data'))).manage_etc_hosts).toBe('localhost');
+    expect(JSON.parse(await flash(node, written, '--verify'))).toMatchObject({ node: 'barn' });
+  });
 });

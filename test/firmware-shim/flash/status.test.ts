@@ -8,7 +8,7 @@ const SCRIPT = join(import.meta.dirname, '../../../firmware-shim/flash/card/stat
 const MOCKS = {
   systemctl: 'case $2 in is-failed) [ -n "$FAILED" ];; is-active) [ -z "$STOPPED" ];; *) echo "$STATUS";; esac',
   ip: 'echo "$ADDRESS"',
-  journalctl: 'echo "log of $*"; echo "password: hunter2"',
+  journalctl: 'echo "log of $*"; echo "password: hunter2"; echo "token: hunter2"',
   sync: '',
 };
 let folder: string;
@@ -29,6 +29,8 @@ it.each<[Record<string, string>, RegExp]>([
   [{ STOPPED: '1' }, /^The shim is not running.*log of .*lattice-shim/s],
   [{ STATUS: 'UNREACHABLE: ENETUNREACH' }, /^The Pi has no network address.*log of .*wpa_supplicant/s],
   [{ STATUS: 'UNREACHABLE: mqtt://pi:hunter2@hub', ADDRESS: 'eth0 UP' }, /^No broker is reachable.*\/\/hub.*eth0 UP/s],
+  [{ STATUS: 'Waiting for approval as pi-a1, with the id 3f9a.' }, /^The Pi waits for approval.*the id 3f9a/s],
+  [{ STATUS: 'ENROLMENT_REFUSED: The enrolment token was revoked.' }, /^The site refused to enrol.*was revoked/s],
   [{ STATUS: 'AUTH_FAILED: rejected' }, /^The broker rejected the device password/],
   [{ STATUS: 'AUTH_FAILED: rejected the client certificate' }, /^The broker rejected the client certificate/],
   [{ STATUS: 'CERTIFICATE_INVALID: has an expired certificate' }, /^The broker's certificate has expired/],

@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,29 +16,21 @@ export function temporaryFolder(): string {
   return folder;
 }
 
+/** Runs `lattice flash` for this node's site. Resolves with its output. */
+export function flash(node: TestNode, ...args: string[]) {
+  const root = temporaryFolder();
+  const [binary, broker] = [join(root, 'node'), `mqtt://127.0.0.1:${node.endpoints.brokers[0]!.port}`];
+  writeFileSync(binary, `${'\x7fELF'.padEnd(18)}\xb7\0`, 'latin1');
+  return node.cli('flash', ...args, '--broker', broker, '--node-binary', binary, '--cache', root, '--json');
+}
+
 /** Runs `lattice flash` on a new boot partition. */
 export async function flashCard(node: TestNode, ...args: string[]) {
-  const root = temporaryFolder();
-  const [boot, binary] = [join(root, 'boot'), join(root, 'node')];
-  mkdirSync(boot);
+  const boot = temporaryFolder();
   for (const [name, text] of Object.entries(BOOT_FILES.firstrun)) writeFileSync(join(boot, name), text);
-  writeFileSync(binary, `${'\x7fELF'.padEnd(18)}\xb7\0`, 'latin1');
-  const broker = `mqtt://127.0.0.1:${node.endpoints.brokers[0]!.port}`;
-  const output = await node.cli(
-    'flash',
-    boot,
-    '--broker',
-    broker,
-    '--node-binary',
-    binary,
-    '--cache',
-    root,
-    '--json',
-    ...args,
-  );
   return {
     boot,
-    printed: JSON.parse(output),
+    printed: JSON.parse(await flash(node, boot, ...args)),
     config: () => parse(readFileSync(join(boot, 'lattice/shim.yaml'), 'utf8')),
   };
 }
