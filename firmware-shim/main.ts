@@ -9,6 +9,7 @@ import { systemClock } from '../core/time/index.ts';
 import { LogRing } from './commands/index.ts';
 import { type ShimConfig, shimConfigSchema } from './config.ts';
 import { withEnrolment } from './enrolment/index.ts';
+import type { HeldLines } from './gpio/index.ts';
 import { printOnce } from './once.ts';
 import type { OpenPart } from './part.ts';
 import { startShim } from './shim.ts';
@@ -65,18 +66,19 @@ export async function runShim(options: RunShimOptions = {}): Promise<number> {
       isToRestart = true;
       restart.resolve();
     };
-    const start = (changed: ShimConfig, more: OpenPart[]) =>
+    const start = (changed: ShimConfig, more: OpenPart[], heldLines?: HeldLines) =>
       startShim(changed, {
         log,
         parts: [...parts, ...more],
+        heldLines,
         app: options.app,
         onStatus,
         recentLog: (linesMax) => ring.last(linesMax),
         restart: onRestart,
       });
-    const shim = config.updates
-      ? await (await import('./setup/index.ts')).startWithSetup(config, { start, restart: onRestart, log })
-      : await start(config, []);
+    const setup = config.updates && (await import('./setup/index.ts'));
+    const deps = { start, restart: onRestart, log, clock: systemClock };
+    const shim = await (setup ? setup.startWithSetup(config, deps) : start(config, []));
     log.info({ sensors: shim.sensors, socketPath }, 'shim started');
     const manager = notifyServiceManager({
       env: process.env,

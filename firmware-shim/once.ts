@@ -8,12 +8,15 @@ import { nodeSensorFs } from './sensor-fs.ts';
 import { SensorNames } from './sensor-names.ts';
 import { Sensors } from './sensors.ts';
 
+const say = (text: string): unknown => io().stderr.write(`${escapeControls(text)}\n`);
+
 /** Prints one reading of the sensors and the configured commands. Resolves with exit code 1 if it is empty, or a command failed. */
 export async function printOnce(sysfsRoot: string, config: ShimConfig | undefined): Promise<number> {
   const names = new SensorNames();
   const isEnabled = (driver: keyof ShimConfig['drivers']): boolean => config?.drivers[driver] ?? true;
   const metrics = await new Sensors({ fs: nodeSensorFs(sysfsRoot), clock, names, isEnabled }).read();
-  const hasFailed = config !== undefined && !(await runCommands(config, names, metrics));
+  const inputs = config?.updates ? (await import('./setup/index.ts')).withSavedInputs(config, say) : config;
+  const hasFailed = inputs !== undefined && !(await runCommands(inputs, names, metrics));
   const tsMs = clock.wallMs();
   io().stdout.write(`${encodeReading({ tsMs, seq: undefined, boot: undefined, timeQuality: 'est', metrics })}\n`);
   if (Object.keys(metrics).length > 0) return Number(hasFailed);
@@ -27,7 +30,6 @@ async function runCommands(
   names: SensorNames,
   metrics: Values,
 ): Promise<boolean> {
-  const say = (text: string): unknown => io().stderr.write(`${escapeControls(text)}\n`);
   // A running shim may hold the port, and opening it resets most Arduinos.
   for (const name of Object.keys({ ...serial, ...modbus })) say(`${name}: --once reads no serial port or Modbus unit.`);
   const [{ runCommand }, { Input }] = await Promise.all([import('./inputs/command.ts'), import('./inputs/input.ts')]);

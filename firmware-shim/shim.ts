@@ -12,6 +12,7 @@ import { type Clock, systemClock, waitAtMost } from '../core/time/index.ts';
 import { type AppPart, openApp } from './app/index.ts';
 import { openShimCalls, type ShimCalls } from './commands/index.ts';
 import type { ShimConfig } from './config.ts';
+import type { HeldLines } from './gpio/index.ts';
 import { HARDWARE_STATUS, openHardwareCheck } from './hardware-check.ts';
 import { inputNames } from './inputs/config.ts';
 import type { InputDeps } from './inputs/input.ts';
@@ -54,6 +55,8 @@ export async function startShim(
     /** Exits so that another release can start. Without it, updates are off. */
     restart?: () => void;
     parts?: readonly OpenPart[];
+    /** Keeps the GPIO outputs' values after `stop`. */
+    heldLines?: HeldLines | undefined;
     /** The file of a program to run instead of a deployed one. */
     app?: string | undefined;
   },
@@ -176,6 +179,7 @@ export async function startShim(
     meta,
     recentLog,
     outputs: inputs?.outputs,
+    heldLines: deps.heldLines,
     nowMs: () => timestamps.nowMs(),
     read: async () => {
       await app?.read();

@@ -46,10 +46,8 @@ export type SetupOptions = z.infer<typeof setupOptionsSchema>;
 export interface PiSetup extends SetupReport {
   /** What a new change must be signed for. */
   next: ChangeTarget;
-  /** The versions of the changes that the Pi has not taken yet. */
-  queued: number[];
-  /** Why the Pi does not take them. */
-  refusal?: string | undefined;
+  /** The first version of the changes that were last queued together. `changes` also has those that are still queued. */
+  since: number;
   isOnline: boolean;
 }
 
@@ -99,7 +97,7 @@ export const PI = {
   ),
   setup: operation('GET /devices/:site/:device/setup', "A Pi's sensors and inputs, and its latest changes.", {
     ...ofDevice,
-    response: objectOf<PiSetup>(),
+    response: objectOf<PiSetup | { unavailable: string }>(),
   }),
   change: operation('POST /devices/:site/:device/setup', "Sign and queue a change of a Pi's sensors and inputs.", {
     ...ofDevice,

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { LOG_LINES, type RecentLines, shortened } from '../../core/device/calls/index.ts';
+import { LOG_LINES, type RecentLines } from '../../core/device/calls/index.ts';
 
 const LINE_LENGTH_MAX = 1_000;
 
@@ -10,7 +10,7 @@ export class LogRing {
   #boot: string | undefined;
 
   write(text: string): void {
-    this.#lines.push(shortened(text.trimEnd(), LINE_LENGTH_MAX));
+    this.#lines.push(shortened(text.trimEnd()));
     this.#written++;
     if (this.#lines.length > LOG_LINES.max) this.#lines.shift();
   }
@@ -19,4 +19,21 @@ export class LogRing {
     this.#boot ??= randomUUID();
     return Object.assign(this.#lines.slice(-linesMax), { position: { boot: this.#boot, end: this.#written } });
   }
+}
+
+/** Shortens a log line's longest values, so that it stays valid JSON. Other text is cut. */
+function shortened(line: string): string {
+  if (line.length <= LINE_LENGTH_MAX) return line;
+  try {
+    const entries = Object.entries(JSON.parse(line) as object);
+    for (let keep = LINE_LENGTH_MAX; keep > 8; keep = Math.floor(keep * 0.9)) {
+      const cut = entries.map(([name, value]) => {
+        const text = typeof value === 'string' ? value : JSON.stringify(value);
+        return [name, text.length > keep ? `${text.slice(0, keep)}…` : value];
+      });
+      const text = JSON.stringify(Object.fromEntries(cut));
+      if (text.length <= LINE_LENGTH_MAX) return text;
+    }
+  } catch {}
+  return line.slice(0, LINE_LENGTH_MAX);
 }

@@ -8,7 +8,7 @@ import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { DeviceMeta, DeviceReply, Values } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
-import { GpioOutputs, type Output } from '../gpio/index.ts';
+import { GpioOutputs, type HeldLines, type Output } from '../gpio/index.ts';
 import type { SensorFs } from '../sensor-fs.ts';
 
 export interface ShimCallsDeps {
@@ -22,6 +22,7 @@ export interface ShimCallsDeps {
   recentLog: (linesMax: number) => readonly string[];
   /** Outputs besides the GPIO lines. */
   outputs: ReadonlyMap<string, Output> | undefined;
+  heldLines?: HeldLines | undefined;
   answer: (reply: DeviceReply) => Promise<void>;
 }
 
@@ -45,7 +46,7 @@ export async function openShimCalls(config: ShimConfig, deps: ShimCallsDeps): Pr
   const { clock, log, fs, meta, nowMs, read, recentLog, answer } = deps;
   const { rebootCommand, gpio, dataDir } = config;
   const records = await CallLog.open(join(dataDir, 'calls'), clock);
-  const outputs = new GpioOutputs({ lines: gpio.outputs, others: deps.outputs, clock });
+  const outputs = new GpioOutputs({ lines: gpio.outputs, others: deps.outputs, held: deps.heldLines, clock });
   const own = [...Object.keys(gpio.outputs), ...(deps.outputs?.keys() ?? [])];
   const machine = {
     identify: async () => ({ ...meta, host: hostname(), ...(await boardOf(fs)) }),

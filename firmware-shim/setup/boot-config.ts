@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { errnoOf, LatticeError } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import { configLines, enabledSensors, I2C_OVERLAY_PATH, withSensors } from '../flash/plan/sensors.ts';
+import { configLines, enabledSensors, I2C_OVERLAY_PATH, PI_UART, withSensors } from '../flash/plan/sensors.ts';
 
 /*
  * The shim cannot write config.txt. It writes the wanted sensors to a request file, whereupon lattice-sensors.path runs `writeSensors`
@@ -43,19 +43,32 @@ export async function writeSensors(request: string, bootConfig: string): Promise
   }
 }
 
+export type BootConfig = ReturnType<typeof bootConfigIn>;
+/** The sensors with which the machine booted. */
+export type Booted = { id: string; sensors: string[] };
+
 /** The shim's part. `root` replaces / in tests. */
 export function bootConfigIn(root: string, clock: Clock) {
   const boot = join(root, existsSync(join(root, 'boot/firmware/config.txt')) ? 'boot/firmware' : 'boot');
   const text = async (): Promise<string> => (await read(join(boot, 'config.txt'))) ?? '';
   const has = async (sensors: string[]): Promise<boolean> => text().then((now) => withSensors(now, sensors) === now);
+  const sensors = async (): Promise<string[]> => enabledSensors(await text());
+  const booted = async (known: Booted | undefined): Promise<Booted> => {
+    const id = (await read(join(root, 'proc/sys/kernel/random/boot_id'))) ?? '';
+    return known?.id === id ? known : { id, sensors: await sensors() };
+  };
   return {
-    has,
-    sensors: async (): Promise<string[]> => enabledSensors(await text()),
-    bootId: async (): Promise<string> => (await read(join(root, 'proc/sys/kernel/random/boot_id'))) ?? '',
-    /** join.sh leaves this file when it changes the sensors. */
-    isMarkedForReboot: (): boolean => existsSync(join(root, 'run/lattice-needs-reboot')),
+    sensors,
+    booted,
+    async describe(known: Booted | undefined): Promise<{ sensors: string[]; needsReboot: boolean }> {
+      // join.sh leaves this file when it changes the sensors.
+      const isMarked = existsSync(join(root, 'run/lattice-needs-reboot'));
+      const isChanged = known !== undefined && (await booted(known)) === known && !(await has(known.sensors));
+      return { sensors: await sensors(), needsReboot: isMarked || isChanged };
+    },
     /** Throws unless this machine can take the sensors. */
-    async check(sensors: string[]): Promise<void> {
+    async checkSensors(sensors: string[]): Promise<void> {
+      if (await has(sensors)) return;
       if (!existsSync(join(boot, 'config.txt'))) throw failure("Sensors need a Raspberry Pi's config.txt.");
       if (!existsSync(join(root, 'etc/systemd/system/lattice-sensors.path')))
         throw failure(
@@ -64,8 +77,10 @@ export function bootConfigIn(root: string, clock: Clock) {
       const overlay = await read(join(boot, I2C_OVERLAY_PATH));
       configLines({ sensors }, (path) => (path === I2C_OVERLAY_PATH ? overlay : undefined));
     },
-    /** Throws unless a port of the GPIO header is on, and free of the login console. */
-    async checkUart(port: string): Promise<void> {
+    /** Throws if the text names the serial port of the GPIO header, and that is off or carries the login console. */
+    async checkUart(inputs: string): Promise<void> {
+      const port = PI_UART.exec(inputs)?.[0];
+      if (port === undefined) return;
       const hasConsole = /\bconsole=(?:serial0|ttyAMA0|ttyS0)\b/.test((await read(join(root, 'proc/cmdline'))) ?? '');
       if (!hasConsole && existsSync(join(root, port))) return;
       const remedy =

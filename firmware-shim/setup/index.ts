@@ -1,1 +1,2 @@
 export { startWithSetup } from './runner.ts';
+export { withSavedInputs } from './state.ts';

@@ -4,7 +4,7 @@ import { assertName } from '../../../core/accounts/index.ts';
 import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { type ChangeOutcome, sealChange } from '../../../core/device/setup/index.ts';
+import { type ChangeOutcome, isFailure, outcomeText, sealChange } from '../../../core/device/setup/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -26,7 +26,6 @@ type Options = SetOptions &
   Omit<SetupOptions, 'map'> & { map: string[]; inputs?: boolean; reboot?: boolean; key?: string } & {
     [other in 'poll' | 'header' | 'node']?: unknown;
   };
-type Outcome = Omit<ChangeOutcome, 'state'> & { state: ChangeOutcome['state'] | 'queued' };
 
 export const hasPiOptions = (options: Options): boolean =>
   [...CHANGES, 'inputs' as const, 'reboot' as const, 'key' as const].some((name) => options[name] !== undefined);
@@ -35,8 +34,7 @@ export const hasPiOptions = (options: Options): boolean =>
 export async function isPi(device: string, { data }: SetOptions): Promise<boolean> {
   const endpoints = loadEndpoints(resolve(data));
   const params = { site: endpoints.site, device };
-  const entry = await callGateways(endpoints, DEVICES.get, { params }).catch(() => undefined);
-  return entry?.meta?.manufacturer === 'lattice-shim';
+  return (await callGateways(endpoints, PI.setup, { params }).catch(() => undefined)) !== undefined;
 }
 
 /** Changes a Pi's sensors and inputs, waits for the outcome, and prints what the Pi has. */
@@ -46,87 +44,82 @@ export async function setPi(device: string, options: Options): Promise<number> {
     throw new LatticeError('USAGE', 'A Pi takes no --poll, --header or --node.');
   const endpoints = loadEndpoints(resolve(options.data));
   const params = { site: endpoints.site, device };
-  const read = (): Promise<PiSetup> => callGateways(endpoints, PI.setup, { params });
-  const given = [...CHANGES, 'modbus' as const, 'every' as const].filter(
-    (name) => [options[name] ?? []].flat().length > 0,
-  );
-  const wanted: SetupOptions = Object.fromEntries(given.map((name) => [name, options[name]]));
-  if (options.map.length > 0) wanted.map = options.map.map(loadMap);
-  const change =
-    Object.keys(wanted).length > 0 ? changeOf(wanted, (text) => io().stderr.write(`${text}\n`)) : undefined;
+  const read = async (): Promise<PiSetup> => {
+    const setup = await callGateways(endpoints, PI.setup, { params });
+    if ('unavailable' in setup) throw new LatticeError('USAGE', setup.unavailable);
+    return setup;
+  };
+  const wanted = wantedIn(options);
+  const change = wanted && changeOf(wanted, (text) => io().stderr.write(`${text}\n`));
   if (options.key !== undefined && !existsSync(options.key))
     throw new LatticeError('USAGE', `${options.key} does not exist. \`lattice artifact key FILE\` creates a key.`);
   let setup = await read();
   const labels =
     (options.label ?? options.location ?? options.silentAfter) === undefined ? {} : await setLabel(device, options);
-  let outcome: Outcome | undefined;
-  if (change !== undefined) {
+  let changes = setup.changes.filter(({ version }) => version >= setup.since);
+  if (wanted && change) {
     const key = options.key && (await loadOrCreateSigningKey(resolve(options.key), { isMirrored: false }));
     const body = key ? { signed: sealChange(change, setup.next, key) } : wanted;
     const { version } = await callGateways(endpoints, PI.change, { params, body });
-    [setup, outcome] = await awaitOutcome(read, version);
+    setup = await awaitOutcome(read, version);
+    changes = [outcomeOf(setup, version)];
   }
-  const isFailed = outcome?.state === 'refused' || outcome?.state === 'rolled back';
-  const isRebooting = options.reboot === true && setup.needsReboot && (outcome?.state ?? 'applied') === 'applied';
+  const isApplied = !change || changes.every(({ state }) => state === 'applied');
+  const isRebooting = options.reboot === true && setup.needsReboot && isApplied;
   if (isRebooting) await callGateways(endpoints, DEVICES.call, { params, body: { method: 'reboot', params: {} } });
-  const { items, omitted, needsReboot, queued, isOnline, changes } = setup;
-  const rows = items.map(({ name, kind, detail, status = '' }) => [name, kind, detail, status]);
-  const [last, [version]] = [changes.at(-1), queued];
-  const isQueued = version !== undefined && last?.state !== 'testing' && last?.state !== 'waiting';
-  const shown = outcome ?? (isQueued ? { version, state: 'queued' as const } : last);
+  const { items, omitted, needsReboot } = setup;
   const reboot = isRebooting ? 'It is rebooting.' : `Run \`lattice device set ${device} --reboot\`.`;
   const text = [
-    shown && outcomeText(device, shown, isOnline),
-    outcome === undefined && setup.refusal && oneLine(`The Pi refuses the shadow's setting. ${setup.refusal}`, 300),
-    rows.length > 0 ? table(['NAME', 'KIND', 'DETAIL', 'STATUS'], rows) : `${device} has no added sensors or inputs.`,
-    omitted > 0 && `${omitted} more are not shown.`,
-    needsReboot
-      ? `${device} needs a reboot for its sensors. ${reboot}`
-      : options.reboot && !isFailed && 'No reboot is needed now.',
+    setupText(device, { ...setup, changes }),
+    needsReboot && `${device} needs a reboot for its sensors. ${reboot}`,
+    !needsReboot && options.reboot && isApplied && 'No reboot is needed.',
   ];
-  const json = {
-    ...labels,
-    ...params,
-    change: shown,
-    refusal: setup.refusal,
-    items,
-    omitted,
-    queued,
-    needsReboot,
-    isRebooting,
-  };
+  const json = { ...labels, ...params, changes, items, omitted, needsReboot, isRebooting };
   printResult(options.json, json, text.filter(Boolean).join('\n\n'));
-  return isFailed ? EXIT.failed : EXIT.ok;
+  return change && changes.some(isFailure) ? EXIT.failed : EXIT.ok;
 }
 
-async function awaitOutcome(read: () => Promise<PiSetup>, version: number): Promise<[PiSetup, Outcome]> {
+/** Undefined if the options ask for no change. */
+function wantedIn(options: Options): SetupOptions | undefined {
+  const given = [...CHANGES, 'modbus' as const, 'every' as const].filter(
+    (name) => [options[name] ?? []].flat().length > 0,
+  );
+  const wanted: SetupOptions = Object.fromEntries(given.map((name) => [name, options[name]]));
+  if (options.map.length > 0) wanted.map = options.map.map(loadMap);
+  return Object.keys(wanted).length > 0 ? wanted : undefined;
+}
+
+const outcomeOf = ({ changes }: PiSetup, version: number): ChangeOutcome =>
+  changes.find((each) => each.version === version) ?? { version, state: 'queued' };
+const isOpen = (outcome: ChangeOutcome): boolean => outcome.state !== 'applied' && !isFailure(outcome);
+
+/** Prints the progress, and gives up on a Pi that is offline. */
+async function awaitOutcome(read: () => Promise<PiSetup>, version: number): Promise<PiSetup> {
   const startedMs = systemClock.monotonicMs();
-  let [onlineMs, said] = [Number.NEGATIVE_INFINITY, ''];
+  let onlineMs = Number.NEGATIVE_INFINITY;
+  let state = 'queued';
   for (; ; await delay(systemClock, POLL_MS)) {
-    const [setup, nowMs] = [await read(), systemClock.monotonicMs()];
-    const outcome: Outcome =
-      setup.changes.find((each) => each.version === version) ??
-      (setup.refusal === undefined
-        ? { version, state: 'queued' }
-        : { version, state: 'refused', reason: setup.refusal });
-    if (setup.isOnline || (outcome.state === 'testing' && said === '')) onlineMs = nowMs;
-    const isOpen = ['queued', 'waiting', 'testing'].includes(outcome.state);
-    if (!isOpen || nowMs - onlineMs > OFFLINE_MS || nowMs - startedMs > WAIT_MS_MAX) return [setup, outcome];
-    const progress = outcome.state === 'testing' ? 'The Pi is testing the change…' : outcome.reason;
-    if (progress && progress !== said) io().stderr.write(`${oneLine(progress, 300)}\n`);
-    said = progress ?? said;
+    const setup = await read();
+    const outcome = outcomeOf(setup, version);
+    const hasMoved = outcome.state !== state;
+    const nowMs = systemClock.monotonicMs();
+    if (setup.isOnline || hasMoved) onlineMs = nowMs;
+    if (!isOpen(outcome) || nowMs - onlineMs > OFFLINE_MS || nowMs - startedMs > WAIT_MS_MAX) return setup;
+    if (hasMoved) io().stderr.write(`${oneLine(outcomeText(outcome, true), 300)}\n`);
+    state = outcome.state;
   }
 }
 
-function outcomeText(device: string, { version, state, reason = '' }: Outcome, isOnline: boolean): string {
-  const later = `See the outcome with \`lattice device set ${device} --inputs\`.`;
-  const text = {
-    applied: 'is applied.',
-    refused: 'was REFUSED.',
-    'rolled back': 'was ROLLED BACK.',
-    testing: `is being tested. ${later}`,
-    waiting: 'is waiting.',
-    queued: `is queued${isOnline ? '' : `: ${device} is offline, and takes it when it returns`}. ${later}`,
-  }[state];
-  return oneLine(`Change ${version} ${text} ${reason.replace('add NAME', `add ${device}`)}`.trim(), 600);
+function setupText(device: string, { changes, items, omitted, isOnline }: PiSetup): string {
+  const outcomes = changes.map((each) =>
+    oneLine(outcomeText(each, isOnline).replace('add NAME', `add ${device}`), 600),
+  );
+  if (changes.some(isOpen)) outcomes.push(`See the outcome with \`lattice device set ${device} --inputs\`.`);
+  const rows = items.map(({ name, kind, detail, status = '' }) => [name, kind, detail, status]);
+  const parts = [
+    outcomes.join('\n'),
+    rows.length > 0 ? table(['NAME', 'KIND', 'DETAIL', 'STATUS'], rows) : `${device} has no added sensors or inputs.`,
+    omitted > 0 && `${omitted} more are not shown.`,
+  ];
+  return parts.filter(Boolean).join('\n\n');
 }

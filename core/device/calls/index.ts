@@ -4,7 +4,7 @@ export { CallLog } from './call-log.ts';
 export { CallServer, type CallServerOptions } from './call-server.ts';
 export { CALLER_HEARS, DeviceCaller, type DeviceCallerOptions } from './caller.ts';
 export { type LogLine, type LogPage, logText, notice } from './log-line.ts';
-export { LOG_LINES, type RecentLines, shortened } from './logs-method.ts';
+export { LOG_LINES, type RecentLines } from './logs-method.ts';
 export { type Method, method } from './method.ts';
 export { readLog } from './read-log.ts';
 export { type CallRecords, MemoryCallRecords } from './records.ts';

@@ -1,15 +1,13 @@
 import { z } from 'zod';
+import { seal } from '../../encryption/index.ts';
 import { type Method, method } from './method.ts';
-import { seal } from './sealed.ts';
 
 export const LOG_LINES = { max: 200, usual: 50 } as const;
-/** The limit of a line in the plain answer. */
-const PLAIN_LENGTH_MAX = 500;
 
 /** The last lines of a log, oldest first. `end` is the number of lines written since the start that `boot` identifies. */
 export type RecentLines = readonly string[] & { position?: { boot: string; end: number } };
 
-/** Without `key`, answers with a list of lines. With it, the answer is sealed, and has only the lines after `cursor`. */
+/** Without `key`, answers with a list of lines. With it, the answer is encrypted to that key, and has only the lines after `cursor`. */
 export function logsMethod(recent: (linesMax: number) => RecentLines): Method {
   const schema = z.strictObject({
     lines: z.int().min(1).max(LOG_LINES.max).default(LOG_LINES.usual),
@@ -18,7 +16,7 @@ export function logsMethod(recent: (linesMax: number) => RecentLines): Method {
   });
   const answer = ({ lines, key, cursor }: z.output<typeof schema>): unknown => {
     const all = recent(cursor === undefined ? lines : LOG_LINES.max);
-    if (key === undefined || all.position === undefined) return all.map((line) => shortened(line, PLAIN_LENGTH_MAX));
+    if (key === undefined || all.position === undefined) return [...all];
     const { boot, end } = all.position;
     const [seenBoot, seen] = cursor?.split(':') ?? [boot, end - all.length];
     const unseen = end - (seenBoot === boot ? Number(seen) : 0);
@@ -27,21 +25,4 @@ export function logsMethod(recent: (linesMax: number) => RecentLines): Method {
     return seal({ lines: fresh, cursor: `${boot}:${end}`, missed, isRestarted: seenBoot !== boot }, key);
   };
   return method(schema, answer, { isRecorded: false });
-}
-
-/** Shortens a log line's longest values, so that it stays valid JSON. Other text is cut. */
-export function shortened(line: string, lengthMax: number): string {
-  if (line.length <= lengthMax) return line;
-  try {
-    const entries = Object.entries(JSON.parse(line) as object);
-    for (let keep = lengthMax; keep > 8; keep = Math.floor(keep * 0.9)) {
-      const cut = entries.map(([name, value]) => {
-        const text = typeof value === 'string' ? value : JSON.stringify(value);
-        return [name, text.length > keep ? `${text.slice(0, keep)}…` : value];
-      });
-      const text = JSON.stringify(Object.fromEntries(cut));
-      if (text.length <= lengthMax) return text;
-    }
-  } catch {}
-  return line.slice(0, lengthMax);
 }

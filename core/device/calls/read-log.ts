@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
+import { newKeyPair, type Sealed, unseal } from '../../encryption/index.ts';
 import { codeOf, LatticeError } from '../../errors/index.ts';
 import { type LogPage, notice, parseLogLine } from './log-line.ts';
 import { LOG_LINES } from './logs-method.ts';
-import { newKeyPair, type Sealed, unseal } from './sealed.ts';
 
 const POLL_MS = 1_000;
 /** A 0.6.0 shim writes each answer to its card. */
@@ -16,8 +16,8 @@ type Call = (params: Record<string, unknown>) => Promise<unknown>;
 
 /** Reads a device's log through its `logs` method. Rejects as `call` does, and with DEVICE_CALL_FAILED for an unknown answer. */
 export async function readLog(call: Call, request: Request): Promise<LogPage> {
-  const { key, privateKey } = newKeyPair();
-  const answer = await call({ ...request, key }).catch((error: unknown) => {
+  const keys = newKeyPair();
+  const answer = await call({ ...request, key: keys.publicKey }).catch((error: unknown) => {
     if (codeOf(error) !== 'DEVICE_ARGUMENTS_INVALID') throw error;
     return call({ lines: request.cursor === undefined ? request.lines : LOG_LINES.max });
   });
@@ -25,7 +25,7 @@ export async function readLog(call: Call, request: Request): Promise<LogPage> {
     const texts = z.array(z.string());
     if (Array.isArray(answer)) return plainPage(texts.parse(answer), request);
     const schema = z.object({ lines: texts, cursor: z.string(), missed: z.int(), isRestarted: z.boolean() });
-    const { lines, cursor, missed, isRestarted } = schema.parse(unseal(answer as Sealed, privateKey));
+    const { lines, cursor, missed, isRestarted } = schema.parse(unseal(answer as Sealed, keys));
     const notices = [
       ...(isRestarted ? [RESTARTED] : []),
       ...(missed > 0

@@ -22,8 +22,6 @@ export interface InputOptions {
 
 /** Starts the last part of shim.yaml. card/install.sh keeps that part if a reprovisioned card has none. */
 export const INPUTS_MARK = '# Inputs\n';
-/** The names of the UART on the Pi's GPIO header. */
-export const PI_UART = /\/dev\/(?:serial0|ttyAMA0|ttyS0)\b/;
 
 /** The inputs' part of shim.yaml; undefined if no option names one. Throws USAGE, CONFIG_UNREADABLE and CONFIG_INVALID. */
 export function inputsYaml(options: InputOptions, warn: (text: string) => void): string | undefined {

@@ -11,6 +11,8 @@ const GPIO_PINS = Array.from({ length: 24 }, (_, index) => DEFAULT_GPIO + index)
 /** The longest line in config.txt; the Pi's firmware ignores the rest of a longer one. */
 const LINE_LENGTH_MAX = 98;
 export const I2C_OVERLAY_PATH = 'overlays/i2c-sensor.dtbo';
+/** The names of the UART on the Pi's GPIO header. */
+export const PI_UART = /\/dev\/(?:serial0|ttyAMA0|ttyS0)\b/;
 
 interface Placement {
   name: string;

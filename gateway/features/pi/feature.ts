@@ -76,7 +76,7 @@ function routes(app: FastifyInstance, parts: Site): void {
     }
   };
 
-  setupRoutes(route, parts, installer);
+  setupRoutes(route, parts, { installer, hasInstallLine: (login) => tokens().has(login) });
   route(PI.sensors, async ({ query }) => (await installer()).checkSensors(query.check?.match(/[^,]+/g) ?? []));
   route(PI.line, async ({ params, body: { sensors }, user }, request): Promise<InstallLine> => {
     const device = devices.inPath(params);

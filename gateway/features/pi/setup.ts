@@ -1,15 +1,14 @@
-import { allSiteKeys } from '../../../core/auth/index.ts';
 import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
 import {
-  isSignedFor,
+  CHANGES_MAX,
+  type ChangeOutcome,
   SETUP_REPORT,
   SETUP_SETTING,
   type SetupReport,
-  signChange,
   signedChangesIn,
 } from '../../../core/device/setup/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { PI, type PiInstaller, type PiSetup } from '../../../core/operations/pi.ts';
+import { PI, type PiInstaller, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import type { Route } from '../../api/router.ts';
 import type { Site } from '../../wiring/index.ts';
@@ -19,73 +18,91 @@ const QUEUE_BYTES_MAX = 7_000;
 
 const usage = (text: string): LatticeError => new LatticeError('USAGE', text);
 
+interface SetupDeps {
+  installer: () => Promise<PiInstaller>;
+  hasInstallLine: (login: string) => Promise<boolean>;
+}
+
 /** Reads and changes a Pi's sensors and inputs, through its shadow. */
-export function setupRoutes(route: Route, parts: Site, installer: () => Promise<PiInstaller>): void {
+export function setupRoutes(route: Route, parts: Site, { installer, hasInstallLine }: SetupDeps): void {
   const { config, devices, fleet, admin } = parts;
   const { site } = config;
 
-  function read(name: string) {
+  /** Resolves with `unavailable` for a Pi that takes no changes. Throws USAGE for any other device. */
+  async function read(name: string) {
     const [entry, device] = [devices.entry(name), devices.ownName(name)];
-    const shadow = fleet.shadows?.get(site, device);
-    const { desired = {}, reported = {} } = shadow?.state ?? {};
+    const isPolled = admin.authenticator.directory.records.get(device)?.poll !== undefined;
+    if (entry === undefined && !isPolled && (await hasInstallLine(device)))
+      return { unavailable: `${name} has not connected yet.` };
     if (!devices.has(name)) throw usage(devices.warning([name]) || `There is no device named ${name}.`);
-    if (entry?.meta?.manufacturer !== 'lattice-shim') throw usage(`${name} is not a Pi, or has not connected yet.`);
-    if (entry.meta.updates === false) throw usage(`${name} takes no changes, since its shim.yaml has no \`updates\`.`);
-    const report = reported[SETUP_REPORT] as SetupReport | undefined;
-    if (!Array.isArray(report?.changes) || !Array.isArray(report.items))
-      throw usage(
-        `${name} has not reported its inputs. If its shim is 0.6.0 or older, update it with \`lattice rollout\`.`,
-      );
+    if (isPolled || entry?.meta?.manufacturer !== 'lattice-shim')
+      throw usage(`${name} is not a Pi, or has not connected yet.`);
+    if (entry.meta.updates === false)
+      return { unavailable: `${name} takes no changes, since its shim.yaml has no \`updates\`.` };
+    const { state, version: shadowVersion = 0 } = fleet.shadows?.get(site, device) ?? {};
+    const report = state?.reported?.[SETUP_REPORT] as SetupReport | undefined;
+    if (!Array.isArray(report?.changes) || !Array.isArray(report.items)) {
+      const remedy = 'If its shim is 0.6.0 or older, update it with `lattice rollout`.';
+      return { unavailable: `${name} has not reported its inputs. ${remedy}` };
+    }
+    const refusals = [state?.reported?.['refused']].flat() as { setting: string; reason: string; version: number }[];
+    const refusal = refusals.find((each) => each?.setting === SETUP_SETTING && each.version === shadowVersion);
+    const sent = signedChangesIn(state?.desired?.[SETUP_SETTING]) ?? [];
     const taken = report.changes.findLast(({ state }) => state !== 'waiting')?.version ?? 0;
-    const target = { site, device, to: report.key };
-    const refusals = [reported['refused'] ?? []].flat() as { setting?: string; reason: string; version: number }[];
-    const refusal = refusals.find(
-      (each) => each?.setting === SETUP_SETTING && each.version === shadow?.version,
-    )?.reason;
-    // A change that the Pi refuses is dropped with the next one. Versions must be consecutive, so that no forged one can use them up.
-    const queue = (signedChangesIn(desired[SETUP_SETTING]) ?? [])
-      .filter(({ version }) => version > taken)
-      .filter(({ version }, at) => refusal === undefined && version === taken + at + 1);
-    const items = report.items.map((item) => {
-      const status = entry.metrics[`${item.name}_status`];
-      return typeof status === 'string' ? { ...item, status } : item;
-    });
-    const next = { ...target, version: taken + queue.length + 1 };
-    const isOnline = entry.availability === 'online';
-    const setup: PiSetup = { ...report, items, next, queued: queue.map(({ version }) => version), refusal, isOnline };
-    return { setup, queue, shadowVersion: shadow?.version ?? 0 };
+    // Refused changes are dropped with the next one. Versions must be consecutive, so that no forged one can use them up.
+    const queue = sent
+      .filter(({ version }) => refusal === undefined && version > taken)
+      .filter(({ version }, at) => version === taken + at + 1);
+    const outcomes = new Map<number, ChangeOutcome>(report.changes.map((each) => [each.version, each]));
+    for (const { version } of queue) if (!outcomes.has(version)) outcomes.set(version, { version, state: 'queued' });
+    if (refusal) {
+      // The Pi refuses the setting as a whole, even one without a new change.
+      const fresh = sent.map(({ version }) => version).filter((version) => version > taken);
+      for (const version of [...fresh, sent.at(-1)?.version ?? taken + 1])
+        outcomes.set(version, { version, state: 'refused', reason: refusal.reason });
+    }
+    const setup: PiSetup = {
+      ...report,
+      items: report.items.map((item) => {
+        const status = entry.metrics[`${item.name}_status`];
+        return typeof status === 'string' ? { ...item, status } : item;
+      }),
+      changes: [...outcomes.values()],
+      since: sent[0]?.version ?? taken,
+      next: { site, device, to: report.key, version: taken + queue.length + 1 },
+      isOnline: entry.availability === 'online',
+    };
+    return { setup, queue, shadowVersion };
   }
 
-  route(PI.setup, ({ params }) => read(devices.inPath(params)).setup);
+  route(PI.setup, async ({ params }) => {
+    const found = await read(devices.inPath(params));
+    return found.setup === undefined ? found : found.setup;
+  });
   route(PI.change, async ({ params, body: { signed, ...options }, user }, request) => {
-    const [name, files, key] = [devices.inPath(params), await installer(), siteArtifactKey(config.siteKey)];
-    const { setup, queue, shadowVersion } = read(name);
-    const { next } = setup;
+    const [name, files] = [devices.inPath(params), await installer()];
+    const { unavailable, setup, queue, shadowVersion } = await read(name);
+    if (setup === undefined) throw usage(unavailable);
+    const { device, version } = setup.next;
     if (signed && Object.keys(options).length > 0) throw usage('Give either `signed` or options.');
-    if (signed && signed.version !== next.version) throw usage(`${name} was changed meanwhile. Try again.`);
-    // After a rotation of the site key, the queued changes get the new key's signature too.
-    const siteKeys = allSiteKeys(config).map((each) => siteArtifactKey(each).publicKey);
-    const earlier = queue.map((each) => (isSignedFor(each, next, siteKeys) ? signChange(each, next, key) : each));
-    const changes = [...earlier, signed ?? files.sealChange(options, next, key)];
-    if (JSON.stringify(changes).length > QUEUE_BYTES_MAX) {
+    if (signed && signed.version !== version) throw usage(`${name} was changed meanwhile. Try again.`);
+    const change = signed ?? files.sealChange(options, setup.next, siteArtifactKey(config.siteKey));
+    const changes = [...queue, change];
+    if (changes.length > CHANGES_MAX || JSON.stringify(changes).length > QUEUE_BYTES_MAX) {
       const remedy = queue.length > 0 ? 'Wait until the Pi has taken the earlier ones' : 'Split it, or shorten its map';
       throw usage(`The change does not fit into the shadow. ${remedy}.`);
     }
-    // Names only, since a command may hold a secret. The signature identifies the change.
-    const { sensors, remove, map, columns, every, ...inputs } = options;
-    const set = Object.entries(inputs).flatMap(([kind, all]) =>
-      all.map((text) => /^[\w.-]+(?==)/.exec(text)?.[0] ?? kind),
-    );
-    const given = { set: [...(sensors ?? []), ...set].join(), remove: remove?.join() ?? '' };
-    const details = { site, device: name, version: next.version, signature: changes.at(-1)?.signature ?? '', ...given };
-    await auditedRequest(admin, request, details, async () =>
-      fleet.shadows?.desire(
-        site,
-        next.device,
-        { state: { desired: { [SETUP_SETTING]: changes } }, version: shadowVersion },
-        user,
-      ),
-    );
-    return { version: next.version };
+    const update = { state: { desired: { [SETUP_SETTING]: changes } }, version: shadowVersion };
+    const details = { site, device: name, version, signature: change.signature, ...namesIn(options) };
+    await auditedRequest(admin, request, details, async () => fleet.shadows?.desire(site, device, update, user));
+    return { version };
   });
+}
+
+/** For the audit log, which gets no command line, since one may hold a secret. */
+function namesIn({ sensors = [], remove = [], map, columns, every, ...inputs }: SetupOptions) {
+  const names = Object.entries(inputs).flatMap(([kind, all]) =>
+    all.map((text) => /^[\w.-]+(?==)/.exec(text)?.[0] ?? kind),
+  );
+  return { set: [...sensors, ...names].join(), remove: remove.join() };
 }

@@ -92,6 +92,8 @@ export function installTokens(records: Collection<Token>, clock: Clock, siteKey:
       records.change(login, undefined, (known) =>
         !known || known.revocations.endsWith(`,${lockOut}`) ? known : { ...known, revocations: 'locked out' },
       ),
+    /** Also true for a used or an expired line, until that is deleted. */
+    has: async (login: string): Promise<boolean> => (await records.get(login)) !== undefined,
     find: async (login: string, token: string, accounts: AccountDirectory): Promise<Token> =>
       checked(await records.get(login), login, token, accounts),
     /** Succeeds once in the whole site, since it is a compare-and-swap. */

@@ -1,9 +1,11 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
+import { RELEASES } from '../../compatibility/releases.ts';
 import { BOOT_CONFIG, sitePi } from '../../firmware-shim/setup/site-pi.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
+import { releasedShim } from '../../support/released-shim.ts';
 import { launchBrowser } from '../support/browser.ts';
 import { auditPage } from '../support/page-audit.ts';
 
@@ -43,5 +45,29 @@ describeWithPeers("the console's card for a Pi's sensors and inputs", ['chromium
     await click('Remove tank');
     await click('Remove', dialog);
     await card.getByText('echo …').waitFor({ state: 'detached' });
+  });
+
+  it('makes no failing request for a shim without updates, one of 0.6.0, or one that is offline', async () => {
+    const node = await TestNode.start();
+    onTestFinished(() => node.destroy());
+    const released = readFileSync(releasedShim(RELEASES['0.6.0'] as string, node.dataDir), 'utf8');
+    const pis = [await sitePi(node, 'fixed', { updates: undefined }), await sitePi(node, 'old', {}, released)];
+    for (const pi of pis) onTestFinished(pi.destroy);
+    const browser = await launchBrowser();
+    onTestFinished(() => browser.close());
+    const page = await browser.context.newPage();
+    const open = (name: string) => page.goto(new URL(`/devices/${name}`, page.url()).href);
+    await page.goto(node.endpoints.console);
+    const failed: string[] = [];
+    page.on('response', (each) => /\/(setup|logs)\b/.test(each.url()) && !each.ok() && failed.push(each.url()));
+    await open('old');
+    await page.locator('#setup').getByText('update it with').waitFor();
+    await page.getByRole('log').getByText('connected').waitFor();
+    await open('fixed');
+    await page.getByRole('log').getByText('connected').waitFor();
+    expect(await page.locator('#setup').count()).toBe(0);
+    await pis[0].stop();
+    await page.locator('#log').getByText('The Pi is offline').waitFor();
+    expect([failed, await page.getByRole('log').textContent()]).toEqual([[], expect.stringContaining('connected')]);
   });
 });

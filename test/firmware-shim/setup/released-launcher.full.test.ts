@@ -33,8 +33,8 @@ it('under the launcher of 0.6.0, changes and crashes cost neither the release no
   for (const name of ['a', 'b', 'c', 'd'])
     expect(await node.cli(`device set shed --command ${name}=true`)).toContain('is applied');
   const crash = () => node.cli('device set shed --command', 'bad=kill -9 $PPID');
-  await expect(crash()).rejects.toThrow('ROLLED BACK');
-  await expect(crash()).rejects.toThrow('ROLLED BACK');
+  await expect(crash()).rejects.toThrow('rolled back');
+  await expect(crash()).rejects.toThrow('rolled back');
   await pi.stop();
   await eventually(async () => expect(await node.cli('device show shed')).toMatch(/offline/i));
   await crash();

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
@@ -9,6 +9,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { shimConfigSchema } from '../../../firmware-shim/config.ts';
 import { changeOf } from '../../../firmware-shim/flash/plan/change.ts';
 import { startWithSetup } from '../../../firmware-shim/setup/index.ts';
+import { ReleaseFolder } from '../../../firmware-shim/updates/index.ts';
 import { eventually } from '../../support/eventually.ts';
 
 const key = siteArtifactKey('a site key');
@@ -41,7 +42,7 @@ async function onTrial({ throws = false, isUp = true } = {}) {
   pi.part.apply({ setup });
   const outcome = (state, reason?) =>
     eventually(() => expect(pi.part.reported().setupState.changes).toEqual([{ version: 1, state, reason }]));
-  return Object.assign(pi, { outcome, setup, account: host.account });
+  return Object.assign(pi, { outcome, setup, account: host.account, shim, dataDir, target });
 }
 
 it('rolls back a change with which no reading is acknowledged', async () => {
@@ -72,4 +73,24 @@ it('does not refuse the change that it has taken after a rotation of the key', a
   pi.account.releaseKeys = [siteArtifactKey('the next site key').publicKey];
   expect(pi.part.apply({ setup: pi.setup })).toEqual([]);
   expect(pi.part.apply({ setup: [{ ...pi.setup[0], data: 'altered' }] })).toHaveLength(1);
+});
+
+it('refuses a queue whose first change has the version of another that it took', async () => {
+  const pi = await onTrial();
+  await pi.outcome('testing');
+  const setup = [1, 2].map((version) => sealChange(changeOf({ command: ['b=true'] }), { ...pi.target, version }, key));
+  expect(pi.part.apply({ setup })).toEqual([{ setting: 'setup', reason: 'It is not newer than change 1.' }]);
+});
+
+it.each([
+  ['leaves a change to the release that interrupts its test', { runs: 'a', trial: { attempt: 1, starts: 0 } }, []],
+  ['rolls back a change whose test any other stop interrupts', {}, ['rolled back']],
+])('%s', async (_, update, outcomes) => {
+  const pi = await onTrial({ isUp: false });
+  await pi.outcome('testing');
+  const folder = new ReleaseFolder({ directory: join(pi.dataDir, 'releases'), onDamaged: expect.unreachable });
+  await folder.save({ ...(await folder.load()), ...update });
+  await pi.shim.stop();
+  const { changes, overrides } = JSON.parse(readFileSync(join(pi.dataDir, 'setup.json'), 'utf8'));
+  expect([changes.map(({ state }) => state), overrides]).toEqual([outcomes, []]);
 });

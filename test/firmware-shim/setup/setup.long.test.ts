@@ -64,10 +64,10 @@ describe("a change of a Pi's sensors and inputs", () => {
     await desire('one', [{ ...first, version: 3 }]);
     await refusal('one', /not signed for/);
     await desire('two', [first]);
-    await refusal('two', /not signed for/);
+    await refusal('two', /for another Pi/);
     const key = join(pi.root, 'own.pem');
     const { publicKey } = await node.json(`artifact key ${key}`);
-    await expect(node.cli(`device set one --key ${key} --command b=true`)).rejects.toThrow(/with 1: .*REFUSED.*key/);
+    await expect(node.cli(`device set one --key ${key} --command b=true`)).rejects.toThrow(/with 1: .*refused.*key/);
     expect([await namesOf('one'), await namesOf('two'), existsSync(`${pi.root}/ran`)]).toEqual([[], [], false]);
 
     await pi.stop();
@@ -82,7 +82,7 @@ describe("a change of a Pi's sensors and inputs", () => {
       pi.exited(),
       node.cli('device set loft --sensors ds18b20 --command', 'bad=kill -9 $PPID'),
     ];
-    const failed = expect(changed).rejects.toThrow(/with 1: .*ROLLED BACK.*crash or a power cut/);
+    const failed = expect(changed).rejects.toThrow(/with 1: .*rolled back.*crash or a power cut/);
     await exited;
     await pi.start();
     await failed;
@@ -93,11 +93,47 @@ describe("a change of a Pi's sensors and inputs", () => {
     await node.cli('device set loft --command cancelled=true');
     await node.cli('shadow set loft setup null');
     for (const options of ['--remove nothing', '--command a=true', '--modbus m=tcp://127.0.0.1:1/1 --map sdm120'])
-      expect(await node.cli(`device set loft ${options}`)).toContain('loft is offline, and takes it');
+      expect(await node.cli(`device set loft ${options}`)).toContain('the Pi is offline, and takes it');
     await pi.start();
-    await eventually(async () => expect((await stateOf('loft')).change).toEqual({ version: 4, state: 'applied' }));
+    await eventually(async () =>
+      expect((await stateOf('loft')).changes.at(-1)).toEqual({ version: 4, state: 'applied' }),
+    );
     expect(await namesOf('loft')).toEqual(['a', 'm']);
-    expect((await shadowOf('loft')).reported.setupState.changes[1].reason).toContain('nothing named nothing');
+    expect(await node.cli('device set loft --inputs')).toMatch(
+      /^Change 2 was refused.*nothing named nothing.*4 is applied/s,
+    );
+  });
+
+  it('leaves an output on, and turns it off if it removes it', async () => {
+    const pi = await startPi('coop', { gpio: { outputs: { heater: 18, lamp: 23 } } });
+    for (const output of ['heater', 'lamp'])
+      await node.cli('device call coop gpio', JSON.stringify({ output, value: true }));
+    await node.cli('device set coop --remove lamp');
+    expect(await pi.gpio.log()).toEqual(['18=1', '23=1', '23 released', '23=0', '23 released']);
+    await node.cli('device call coop gpio', JSON.stringify({ output: 'heater', value: false }));
+    await pi.stop();
+    expect((await pi.gpio.log()).slice(5)).toEqual(['18 released', '18=0', '18 released']);
+  });
+
+  it('is run by --once, outlasts a damaged file, and is reported as lost after a new image', async () => {
+    const pi = await startPi('well');
+    await node.cli('device set well --command', 'tank=echo level=42');
+    await pi.stop();
+    pi.write('data/setup.json', '\0'.repeat(100));
+    expect(JSON.parse((await pi.once()).stdout)).toMatchObject({ level: 42 });
+    await pi.start();
+    expect(JSON.parse(pi.read('data/setup.json')).overrides).toHaveLength(1);
+    await pi.stop();
+    rmSync(join(pi.root, 'data'), { recursive: true });
+    await pi.start();
+    await eventually(async () => expect(await node.cli('device set well --inputs')).toMatch(/reinstalled.*again/));
+    expect(await node.cli('device set well --command a=true')).toMatch(/^Change 1 is applied\.\n\n/);
+  });
+
+  it('does not turn a Pi that has yet to connect into a polled device', async () => {
+    await node.json('device add new --kind pi');
+    const changed = node.cli('device set new --modbus tcp://127.0.0.1:1/1 --map sdm120');
+    await expect(changed).rejects.toThrow('new has not connected yet');
   });
 
   it('says what a Pi cannot take', async () => {

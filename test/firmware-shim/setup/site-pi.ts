@@ -3,9 +3,11 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, watch, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
 import { bundleShim } from '../../../firmware-shim/flash/shim-bundle.ts';
 import { eventually } from '../../support/eventually.ts';
 import type { TestMesh } from '../../support/mesh.ts';
+import { FakeGpioTools } from '../gpio/fake-tools.ts';
 
 export const BOOT_CONFIG = 'boot/firmware/config.txt';
 
@@ -41,9 +43,14 @@ export async function sitePi(node: TestMesh, device: string, more: object = {}, 
   const asRoot = () =>
     execFile(process.execPath, [shim, '--write-sensors', request], { cwd: join(root, 'boot/firmware') });
   const watcher = watch(dirname(request), (_, name) => name === 'sensors' && existsSync(request) && asRoot());
+  const gpio = await FakeGpioTools.create(join(root, 'bin'), 2);
+  const env = { ...process.env, PATH: `${gpio.folder}:${process.env.PATH}` };
+  const args = [shim, '--config', join(root, 'shim.yaml')];
   let child: ChildProcess | undefined;
   const pi = {
     root,
+    gpio,
+    once: () => promisify(execFile)(process.execPath, [...args, '--once']),
     write,
     output: '',
     read: (path: string): string => readFileSync(join(root, path), 'utf8'),
@@ -52,7 +59,7 @@ export async function sitePi(node: TestMesh, device: string, more: object = {}, 
     async start(changed: object = {}): Promise<void> {
       write('shim.yaml', JSON.stringify({ ...config, ...changed }));
       pi.output = '';
-      child = spawn(process.execPath, [shim, '--config', join(root, 'shim.yaml')]);
+      child = spawn(process.execPath, args, { env });
       for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (pi.output += text));
       await eventually(async () => {
         if (!pi.output.includes('"connected"')) throw new Error(pi.output);

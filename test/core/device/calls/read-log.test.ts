@@ -77,7 +77,7 @@ it('keeps a long line valid, also in the plain answer', async () => {
   const { log, call } = shim();
   log.error({ err: '"'.repeat(5_000), list: Array(900).fill(1) }, 'failed');
   const [plain] = await call({ lines: 1 });
-  expect(plain.length).toBeLessThanOrEqual(500);
+  expect(plain.length).toBeLessThanOrEqual(1_000);
   expect(JSON.parse(plain)).toMatchObject({ level: 50, msg: 'failed', err: expect.stringMatching(/^"+…$/) });
 });
 

@@ -13,6 +13,7 @@ import { DeviceActions } from './actions.tsx';
 import { CallCard } from './call.tsx';
 import { kindOf } from './credentials.tsx';
 import { HistoryCard } from './history.tsx';
+import { LogCard } from './logs.tsx';
 import { MetricsCard, useMetricViews } from './metrics.tsx';
 import { Rejections } from './rejections.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
@@ -75,6 +76,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   // Shadows, calls and passwords derived from the site key exist only on Lattice's own topics. Calls also need availability.
   const isNative = entry !== undefined && entry.input === undefined;
   const takesCalls = isNative && entry.availability !== undefined;
+  const isShim = entry?.meta?.manufacturer === 'lattice-shim';
   const poll = entry?.meta?.poll;
   const hasLogin = isNative || row?.hasAccount === true;
   return (
@@ -94,7 +96,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
             name={name}
             row={row}
             kind={kindOf(entry?.input)}
-            mayBePi={entry === undefined || entry.meta?.manufacturer === 'lattice-shim'}
+            mayBePi={entry === undefined || isShim}
             {...{ hasLogin, isPolled }}
           />
         )
@@ -133,7 +135,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
           )}
         </div>
       </Card>
-      {seesAll && entry?.meta?.manufacturer === 'lattice-shim' && <SetupCard params={params} />}
+      {seesAll && isShim && entry.meta?.updates !== false && <SetupCard params={params} />}
       <MetricsCard
         params={params}
         name={name}
@@ -147,6 +149,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         {seesAll && <ShadowCard params={params} isSupported={takesCalls} />}
         {isOperator && takesCalls && <CallCard params={params} />}
       </div>
+      {isOperator && isShim && <LogCard key={name} params={params} isOnline={entry.availability === 'online'} />}
     </Page>
   );
 }

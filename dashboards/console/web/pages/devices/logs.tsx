@@ -3,26 +3,22 @@ import { type LogPage, logText } from '../../../../../core/device/calls/log-line
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Card, CopyButton, ErrorMessage } from '../../components/index.ts';
-import { useGateway, useResource } from '../../hooks.ts';
+import { useResource } from '../../hooks.ts';
 
 const LINES_MAX = 500;
 
-/** The log of a device with the shim; nothing for any other. */
-export function LogCard({ params }: { params: DeviceParams }) {
-  const { data } = useGateway(DEVICES.get, { params });
-  return data?.meta?.manufacturer === 'lattice-shim' ? <Log key={params.device} params={params} /> : null;
-}
-
-function Log({ params }: { params: DeviceParams }) {
+export function LogCard({ params, isOnline }: { params: DeviceParams; isOnline: boolean }) {
   const [isFollowing, setFollowing] = useState(false);
   const shown = useRef<LogPage | undefined>(undefined);
-  const load = async (signal: AbortSignal): Promise<string> => {
+  const load = async (signal: AbortSignal): Promise<void> => {
     const { cursor, lines = [] } = shown.current ?? {};
     const page = await gateway(DEVICES.logs, { params, query: cursor === undefined ? {} : { cursor } });
     if (!signal.aborted) shown.current = { ...page, lines: [...lines, ...page.lines].slice(-LINES_MAX) };
-    return shown.current?.lines.map(logText).join('\n') ?? '';
   };
-  const { data: text, error } = useResource('log', load, isFollowing ? (shown.current?.pollMs ?? 2_000) : undefined);
+  const pollMs = isFollowing ? (shown.current?.pollMs ?? 2_000) : undefined;
+  const { error } = useResource(isOnline ? 'log' : undefined, load, pollMs);
+  // The lines stay while the Pi is offline.
+  const text = shown.current?.lines.map(logText).join('\n');
   const box = useRef<HTMLPreElement>(null);
   useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [text]);
   const actions = (
@@ -37,9 +33,10 @@ function Log({ params }: { params: DeviceParams }) {
     <Card title="Log" id="log" actions={actions}>
       <div class="card-body">
         <ErrorMessage error={error} />
+        {!isOnline && <p class="hint">The Pi is offline, and its log is on the Pi.</p>}
         {/* biome-ignore lint/a11y/noNoninteractiveTabindex: a keyboard must be able to scroll it. */}
         <pre ref={box} class="device-log" role="log" aria-label="Log lines" tabIndex={0}>
-          {text ?? (error ? '' : 'Loading…')}
+          {text ?? (isOnline && !error ? 'Loading…' : '')}
         </pre>
       </div>
     </Card>

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
-import type { SetupItem } from '../../../../../core/device/setup/report.ts';
+import { isFailure, outcomeText, type SetupItem } from '../../../../../core/device/setup/report.ts';
 import { SHIPPED_MAPS } from '../../../../../core/modbus/shipped-maps.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
-import { PI, type PiSetup, type SetupOptions } from '../../../../../core/operations/pi.ts';
+import { PI, type SetupOptions } from '../../../../../core/operations/pi.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Card, Empty, FormDialog, SelectField, Table, TextField } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
@@ -29,20 +29,9 @@ const KINDS = {
 type Kind = keyof typeof KINDS;
 const MODELS = Object.entries(SHIPPED_MAPS).map(([name, { description }]) => [name, description] as const);
 
-/** The state of the latest change, unless it was applied. */
-function noticeOf({ changes, queued, refusal, isOnline }: PiSetup): { text: string; isFault?: boolean } | undefined {
-  const { state, reason = '' } = changes.at(-1) ?? {};
-  if (refusal) return { text: `The Pi refused the last change. ${refusal}`, isFault: true };
-  if (state === 'testing') return { text: 'The Pi is testing the change. This takes about half a minute.' };
-  if (state === 'waiting') return { text: `The change is waiting. ${reason}` };
-  if (queued.length > 0)
-    return { text: isOnline ? 'Sending the change…' : 'The Pi is offline, and takes the change when it returns.' };
-  const cause = reason.replace(/`lattice device add.*`/, 'choose Install on a Pi');
-  return reason ? { text: `The last change was ${state}. ${cause}`, isFault: true } : undefined;
-}
-
 export function SetupCard({ params }: { params: DeviceParams }) {
-  const { data: setup, error, reload } = useGateway(PI.setup, { params }, 2_000);
+  const { data, error, reload } = useGateway(PI.setup, { params }, 2_000);
+  const [setup, unavailable] = data && 'unavailable' in data ? [undefined, data.unavailable] : [data];
   const [dialog, setDialog] = useState<'add' | 'reboot' | SetupItem>();
   const isOperator = useIsOperator();
   const send = (body: SetupOptions) => gateway(PI.change, { params, body }).then(reload);
@@ -53,12 +42,16 @@ export function SetupCard({ params }: { params: DeviceParams }) {
         {text}
       </button>
     );
-  const notice = setup && noticeOf(setup);
+  const notices = setup?.changes.filter(({ version, state }) => version >= setup.since && state !== 'applied') ?? [];
   return (
     <Card title="Sensors and inputs" id="setup" actions={setup && button('Add', 'add', 'Add a sensor or input')}>
-      <div role="status" class={!setup || notice || setup.needsReboot ? 'card-body' : undefined}>
-        {!setup && <p class="hint">{error?.message ?? 'Loading…'}</p>}
-        {notice && <p class={notice.isFault ? 'fault' : undefined}>{notice.text}</p>}
+      <div role="status" class={!setup || notices.length > 0 || setup.needsReboot ? 'card-body' : undefined}>
+        {!setup && <p class="hint">{unavailable ?? error?.message ?? 'Loading…'}</p>}
+        {notices.map((each) => (
+          <p key={each.version} class={isFailure(each) ? 'fault' : undefined}>
+            {outcomeText(each, setup?.isOnline === true).replace(/`lattice device add.*`/, 'choose Install on a Pi')}
+          </p>
+        ))}
         {setup?.needsReboot && <p>The Pi needs a reboot for its sensors. {button('Reboot', 'reboot')}</p>}
       </div>
       {setup && (
