@@ -96,16 +96,17 @@ const isOpen = (outcome: ChangeOutcome): boolean => outcome.state !== 'applied' 
 /** Prints the progress, and gives up on a Pi that is offline. */
 async function awaitOutcome(read: () => Promise<PiSetup>, version: number): Promise<PiSetup> {
   const startedMs = systemClock.monotonicMs();
-  let onlineMs = Number.NEGATIVE_INFINITY;
+  let onlineMs: number | undefined;
   let state = 'queued';
   for (; ; await delay(systemClock, POLL_MS)) {
     const setup = await read();
     const outcome = outcomeOf(setup, version);
-    const hasMoved = outcome.state !== state;
+    const isTesting = setup.changes.some((each) => each.state === 'testing');
     const nowMs = systemClock.monotonicMs();
-    if (setup.isOnline || hasMoved) onlineMs = nowMs;
-    if (!isOpen(outcome) || nowMs - onlineMs > OFFLINE_MS || nowMs - startedMs > WAIT_MS_MAX) return setup;
-    if (hasMoved) io().stderr.write(`${oneLine(outcomeText(outcome, true), 300)}\n`);
+    if (setup.isOnline || (isTesting && onlineMs === undefined)) onlineMs = nowMs;
+    const isOffline = onlineMs === undefined || nowMs - onlineMs > OFFLINE_MS;
+    if (!isOpen(outcome) || isOffline || nowMs - startedMs > WAIT_MS_MAX) return setup;
+    if (outcome.state !== state) io().stderr.write(`${oneLine(outcomeText(outcome, true), 300)}\n`);
     state = outcome.state;
   }
 }

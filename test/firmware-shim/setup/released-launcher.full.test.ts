@@ -30,7 +30,10 @@ it('under the launcher of 0.6.0, changes and crashes cost neither the release no
   await node.cli('artifact put shim', join(pi.root, 'new.mjs'));
   await node.cli('rollout start shim --device shed');
   await eventually(() => node.cli('device set shed --inputs'));
-  for (const name of ['a', 'b', 'c', 'd'])
+  // The release restarts during its trial, so the first change may find the Pi offline.
+  await node.cli('device set shed --command a=true');
+  await eventually(async () => expect(await node.cli('device set shed --inputs')).toContain('is applied'), 60_000);
+  for (const name of ['b', 'c', 'd'])
     expect(await node.cli(`device set shed --command ${name}=true`)).toContain('is applied');
   const crash = () => node.cli('device set shed --command', 'bad=kill -9 $PPID');
   await expect(crash()).rejects.toThrow('rolled back');
