@@ -20,6 +20,8 @@ import type { ChildMessage, Request, Requests } from './messages.ts';
 
 /** An exception in `read` skips that reading. The program has failed if it is the first reading, or after this many in a row. */
 const SKIPPED_MAX = 3;
+/** The site rejects a shadow report that is too large, and rollouts of the shim need that report too. */
+const SETTINGS_MAX = { count: 64, bytes: 2_048 };
 /** What a program gets for `lattice-mesh`, which is not installed on a Pi. */
 const LIBRARY = `
 export const { defineDevice, LatticeError } = globalThis[Symbol.for('lattice-mesh')];
@@ -49,9 +51,12 @@ const requests: Requests = {
   async start({ file, name, settings: saved }) {
     device = name;
     const definition = await loadDefinition(file, LIBRARY_URL);
+    const defaults = defaultsOf(definition);
+    if (Object.keys(defaults).length > SETTINGS_MAX.count || JSON.stringify(defaults).length > SETTINGS_MAX.bytes)
+      throw new Error(`It has more than ${SETTINGS_MAX.count} settings or ${SETTINGS_MAX.bytes} bytes of them`);
     settings = SettingsFile.inMemory({
       schemas: settingSchemasOf(definition),
-      defaults: defaultsOf(definition),
+      defaults,
       accept: (all, changed) => running?.device.offerSettings(all, changed),
     });
     await settings.apply(saved);

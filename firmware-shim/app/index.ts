@@ -27,7 +27,7 @@ export async function openApp(config: ShimConfig, deps: AppDeps): Promise<AppPar
         part = await open();
         if (!isStopped) part.start();
       }
-      return part?.apply(desired) ?? [];
+      return isStopped ? [] : (part?.apply(desired) ?? []);
     },
     reported: () => part?.reported() ?? {},
     saved: () => part?.program.saved ?? {},

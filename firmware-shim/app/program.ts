@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { method } from '../../core/device/calls/index.ts';
@@ -35,7 +36,7 @@ export class Program {
   /** Set while the program serves requests. */
   #child: AppProcess | undefined;
   /** When this run had its first reading with a value, and the count of acknowledged readings until then. */
-  #first: { atMs: number; acknowledged: number } | undefined;
+  #first: { atMs: number; acknowledged: number; askAtMs?: number; hasReadAgain?: boolean } | undefined;
   #methodsInFlight = 0;
 
   constructor(config: ShimConfig, deps: AppDeps, state: AppState) {
@@ -63,11 +64,18 @@ export class Program {
     return picked(this.#state.saved, this.settingNames);
   }
 
-  /** Runs the program until it fails or `ended` resolves, and leaves its switches off. Resolves with the failure, as AppProcess does. */
-  async run(entry: Entry, ended: Promise<void>): Promise<string | undefined> {
+  /** Runs the program until it fails or the signal aborts, and leaves its switches off. Resolves with the failure, as AppProcess does. */
+  run(entry: Entry, signal: AbortSignal): Promise<string | undefined> {
+    const ended = Promise.withResolvers<void>();
+    const listener = addAbortListener(signal, () => ended.resolve());
+    return this.#run(entry, ended.promise).finally(() => listener[Symbol.dispose]());
+  }
+
+  async #run(entry: Entry, ended: Promise<void>): Promise<string | undefined> {
     const { clock, log, uplink, shadow } = this.#deps;
     const home = join(this.#config.dataDir, 'app', 'home');
-    await makePrivateDirectory(home);
+    // Without it, the child fails to start, which is reported.
+    await makePrivateDirectory(home).catch(() => {});
     const options: AppProcessOptions = {
       ...entry,
       home,
@@ -126,24 +134,21 @@ export class Program {
   }
 
   /**
-   * For the health gate of the next run: a function that returns 1 once the run is healthy. It is healthy if a reading of its own was
-   * acknowledged, and `read` still returns `stayMs` later. Otherwise a program could pass before its hang is detected.
+   * Whether a reading of this run was acknowledged, and `read` still returned `stayMs` later; polling this asks for that `read`. Otherwise
+   * a program could pass its trial before its hang is detected.
    */
-  healthCheck(stayMs: number): () => number {
+  isHealthy(stayMs: number): boolean {
     const { clock, updates } = this.#deps;
-    let [askAtMs, hasRead] = [0, false];
-    return () => {
-      const [child, first, nowMs] = [this.#child, this.#first, clock.monotonicMs()];
-      if (child === undefined || first === undefined) return 0;
-      if (!hasRead && nowMs >= Math.max(askAtMs, first.atMs + stayMs)) {
-        askAtMs = nowMs + READ_TIMEOUT_MS;
-        const onRead = (): void => {
-          hasRead = true;
-        };
-        child.ask('call', 'read', {}).then(onRead, () => {});
-      }
-      return Number(hasRead && updates.acknowledged() > first.acknowledged);
-    };
+    const [child, first, nowMs] = [this.#child, this.#first, clock.monotonicMs()];
+    if (child === undefined || first === undefined) return false;
+    if (!first.hasReadAgain && nowMs >= Math.max(first.askAtMs ?? 0, first.atMs + stayMs)) {
+      first.askAtMs = nowMs + READ_TIMEOUT_MS;
+      const onRead = (): void => {
+        first.hasReadAgain = true;
+      };
+      child.ask('call', 'read', {}).then(onRead, () => {});
+    }
+    return first.hasReadAgain === true && updates.acknowledged() > first.acknowledged;
   }
 
   async read(): Promise<void> {
@@ -208,8 +213,7 @@ export class Program {
   }
 
   async #adopt(description: Description | undefined, isWatched = true): Promise<void> {
-    const { fields = [], switches = [] } = this.#state.description ?? {};
-    const gone = fields.filter((field) => !description?.fields.includes(field) && !switches.includes(field));
+    const gone = this.#state.description?.fields.filter((field) => !description?.fields.includes(field)) ?? [];
     await this.#state.change({ description });
     this.#offer(isWatched);
     for (const field of description?.fields ?? []) {

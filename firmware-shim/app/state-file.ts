@@ -9,6 +9,8 @@ const settings = z.record(z.string(), z.json());
 const schema = z.object({
   /** The artifact name of each version that the device has or wants. */
   artifacts: z.record(z.string(), z.string()).default({}),
+  /** The last version that has run for ten minutes. */
+  stableVersion: z.int().optional(),
   /** The settings that the shadow has set. */
   saved: settings.default({}),
   /** That of the last program that started, so that the site keeps its switches and units during a restart. */

@@ -6,36 +6,41 @@
  *   app/home/       its working folder, which updates keep
  *   app/state.json  see state-file.ts
  */
+import { once } from 'node:events';
 import { join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import type { Refusal } from '../../core/device/link/index.ts';
 import {
   APP_PREFIX,
   APP_TRACK,
   afterFailure,
+  GATE_LIMITS,
   parseWanted,
   recordFor,
   runningVersion,
   Updater,
+  type UpdateState,
 } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../core/files/index.ts';
 import type { Json, ShadowState } from '../../core/protocol/index.ts';
-import { delay, type Timer } from '../../core/time/index.ts';
+import { delay } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
 import { ReleaseFolder, STABLE_MS, started, updaterOptions } from '../updates/index.ts';
 import type { AppDeps } from './deps.ts';
-import { localEntry, unpacked } from './entry.ts';
+import { type Entry, localEntry, unpacked } from './entry.ts';
 import { Program } from './program.ts';
 import { type AppState, openAppState } from './state-file.ts';
 
-/** The wait after a failure. A confirmed program waits longer, since its hardware may only be late after a boot. */
+/** The wait after a failure. */
 const RETRY_MS = { trial: 1_000, confirmed: 10_000 };
 
-/** Does for the user's program what the launcher does for the shim: runs the selected release, and rolls back one that keeps failing. */
+/**
+ * Does for the user's program what the launcher does for the shim: runs the selected release, and rolls back one that keeps failing.
+ * A program that has once run for STABLE_MS is only restarted, since the likely cause is then its hardware, which a rollback does not fix.
+ */
 export class Supervisor {
   readonly program: Program;
-  /** Each run has its own, as each run of the shim does. */
+  /** Replaced at each restart that it asks for, as the shim's is. */
   updater: Updater | undefined;
   readonly #config: ShimConfig;
   readonly #deps: AppDeps;
@@ -45,7 +50,7 @@ export class Supervisor {
   readonly #stopping = new AbortController();
   readonly #firstOpened = Promise.withResolvers<void>();
   #desired: Json | undefined;
-  #endRun = (): void => {};
+  #run: AbortController | undefined;
   #running: Promise<void> | undefined;
 
   static async open(config: ShimConfig, deps: AppDeps): Promise<Supervisor> {
@@ -79,7 +84,7 @@ export class Supervisor {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    this.#endRun();
+    this.#run?.abort();
     await this.#running;
   }
 
@@ -112,82 +117,92 @@ export class Supervisor {
     const { file, clock } = this.#deps;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
-      const { promise: ended, resolve } = Promise.withResolvers<void>();
-      this.#endRun = resolve;
+      this.#run = new AbortController();
       try {
-        if (file === undefined) await this.#runRelease(ended, resolve);
-        else if (await this.program.run(localEntry(file), ended)) await delay(clock, RETRY_MS.confirmed, signal);
+        if (file === undefined) await this.#runRelease(this.#run);
+        else if (await this.program.run(localEntry(file), signal)) await delay(clock, RETRY_MS.confirmed, signal);
       } catch (error) {
         this.#onFault(error);
         this.#firstOpened.resolve();
         await delay(clock, RETRY_MS.confirmed, signal);
       }
+      await this.updater?.stop();
     }
   }
 
-  async #runRelease(ended: Promise<void>, restart: () => void): Promise<void> {
+  /** Runs the selected release until `run` aborts, or until it must be rolled back. */
+  async #runRelease(run: AbortController): Promise<void> {
     const { clock, log, updates, uplink, shadow } = this.#deps;
-    const [folder, onFault, { program }] = [this.#folder, this.#onFault, this];
-    const { signal } = this.#stopping;
+    const [folder, onFault, { program }, { signal }] = [this.#folder, this.#onFault, this, run];
     const state = await started({ folder, onFault });
     const [archive, version] = [await folder.programOf(state), runningVersion(state)];
-    let record = recordFor(state, await folder.loadLaunched());
-    if (archive !== undefined) await folder.saveLaunched(record).catch(onFault);
-    const gate = { ...this.#config.updates };
-    // The gate passes once this count rises.
-    let health = (): number => 0;
+    const gate = { ...GATE_LIMITS, ...this.#config.updates };
+    let isRemoval = false;
     const updater = await Updater.open({
       ...updaterOptions(this.#config, updates),
       program: APP_PREFIX,
       nameOf: (version) => this.#state.artifacts[version],
       store: folder,
       gate,
-      acknowledged: () => health(),
-      restart,
+      // The gate passes once this count rises.
+      acknowledged: () => (isRemoval ? clock.monotonicMs() : Number(program.isHealthy(gate.stayMs))),
+      restart: () => run.abort(),
     });
     this.updater = updater;
     if (this.#desired !== undefined) updater.desire(this.#desired);
     this.#firstOpened.resolve();
-    let stable: Timer | undefined;
-    let how: string | undefined;
-    try {
-      const entry =
-        archive === undefined
-          ? undefined
-          : await unpacked(archive, version, join(folder.directory, '../program'), signal);
-      // A removal has nothing to prove.
-      if (entry === undefined) gate.stayMs = 0;
-      updater.start();
-      if (uplink.link.isUp) updater.linkUp();
-      shadow.report();
-      if (entry === undefined) {
-        health = () => clock.monotonicMs();
-        await program.clear(
-          state.failed?.isReturned && state.failed.version > version ? state.failed.reason : undefined,
-        );
-        await ended;
-      } else {
-        log.info({ artifact: this.#state.artifacts[version], version }, 'starting the program');
-        health = program.healthCheck(gate.stayMs ?? 0);
-        stable = clock.setTimer(STABLE_MS, () => {
-          record = { ...record, failures: 0 };
-          void folder.saveLaunched(record).catch(onFault);
-        });
-        how = await program.run(entry, ended);
-      }
-    } catch (error) {
-      how = `could not be installed: ${messageOf(error).replace(/\.$/, '')}`;
-      if (!signal.aborted) await program.showFailure(how);
+    const entry =
+      archive === undefined
+        ? undefined
+        : await unpacked(archive, version, join(folder.directory, '../program'), signal).catch(messageOf);
+    isRemoval = entry === undefined;
+    if (isRemoval) gate.stayMs = 0;
+    updater.start();
+    if (uplink.link.isUp) updater.linkUp();
+    shadow.report();
+    if (entry === undefined) {
+      const { failed } = state;
+      await program.clear(failed?.isReturned && failed.version > version ? failed.reason : undefined);
+      if (!signal.aborted) await once(signal, 'abort');
+      return;
     }
-    stable?.cancel();
-    await updater.stop();
-    if (how === undefined || signal.aborted) return;
-    // The updater has selected another release meanwhile, or has ended this stage of the trial.
-    if (updater.state.runs !== state.runs || !isDeepStrictEqual(updater.state.trial, state.trial)) return;
-    const next = afterFailure(updater.state, record, how);
-    await folder.saveLaunched(next.record).catch(onFault);
-    if (next.state === updater.state) return delay(clock, RETRY_MS[state.trial ? 'trial' : 'confirmed'], signal);
-    log.warn({ version, reason: next.state.failed?.reason }, 'rolling back the program');
-    await folder.save(next.state).catch(onFault);
+    let record = recordFor(state, await folder.loadLaunched());
+    await folder.saveLaunched(record).catch(onFault);
+    // The updater outlives a failure, so that a failing program cannot interrupt the download of its fix.
+    for (;;) {
+      const how = await this.#runOnce(entry, state, signal);
+      if (how === undefined || signal.aborted) return;
+      if (version !== this.#state.stableVersion) {
+        const next = afterFailure(state, record, how);
+        if (next.state !== state) {
+          await updater.stop();
+          // The updater may have selected another release meanwhile.
+          if (signal.aborted) return;
+          log.warn({ version, reason: next.state.failed?.reason }, 'rolling back the program');
+          return folder.save(afterFailure(updater.state, record, how).state).catch(onFault);
+        }
+        ({ record } = next);
+        await folder.saveLaunched(record).catch(onFault);
+      }
+      await delay(clock, RETRY_MS[state.trial ? 'trial' : 'confirmed'], signal);
+      if (typeof entry === 'string') return;
+    }
+  }
+
+  /** Resolves with the failure, if any. `entry` is a string if the release could not be unpacked, and says why. */
+  async #runOnce(entry: Entry | string, state: UpdateState, signal: AbortSignal): Promise<string | undefined> {
+    const { clock, log } = this.#deps;
+    const version = runningVersion(state);
+    if (signal.aborted) return undefined;
+    if (typeof entry === 'string') {
+      const how = `could not be installed: ${entry.replace(/\.$/, '')}`;
+      await this.program.showFailure(how);
+      return how;
+    }
+    log.info({ artifact: this.#state.artifacts[version], version }, 'starting the program');
+    const stable = clock.setTimer(STABLE_MS, () => {
+      if (state.trial === undefined) void this.#state.change({ stableVersion: version });
+    });
+    return this.program.run(entry, signal).finally(() => stable.cancel());
   }
 }

@@ -71,6 +71,16 @@ it.each([
   expect(await run(body, { limits }).child.failed).toMatch(how);
 });
 
+it.each([
+  ['large', { table: Array(1_000).fill(10) }],
+  ['many', Object.fromEntries(Array.from({ length: 130 }, (_, at) => [`s${at}`, 1]))],
+])("refuses settings too %s for the report that the shim's updates need", async (_, settings) => {
+  const { root, file } = write('');
+  writeFileSync(file, `export default { metrics: {}, settings: ${JSON.stringify(settings)}, start() { ${READ} } };`);
+  const { child } = run('', { root, file });
+  expect(await Promise.race([child.failed, child.started])).toMatch('more than 64 settings or 2048 bytes');
+});
+
 it('skips a reading that throws, and fails at the third in a row', async () => {
   const { child, readings, skipped } = run(
     'return { read() { if (++n === 2 || n > 3) throw new Error("At " + n); return { n }; } };',

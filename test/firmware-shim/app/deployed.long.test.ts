@@ -136,7 +136,7 @@ it('runs a deployed program, rolls back a broken one, and removes it', async () 
 
   const second = await pi.deploy('broken', 2, { 'broken.ts': BROKEN });
   const failure = 'failed at broken.ts:2: No bus.';
-  await pi.has({ metrics: { app_status: `The program ${failure}`, other: null, water: null, valve: false } });
+  await pi.has({ metrics: { app_status: `The program ${failure}`, other: null, water: null, valve: null } });
   expect(await pi.valve()).toBe('false');
   const { level } = (await pi.entry()).metrics;
   expect(await pi.site.ended(second.id)).toMatchObject({ phase: 'halted' });
@@ -148,7 +148,7 @@ it('runs a deployed program, rolls back a broken one, and removes it', async () 
   await pi.call('gpio', OPEN);
   const third = await pi.deploy('none', 3, {});
   expect(await pi.site.ended(third.id)).toMatchObject({ phase: 'done' });
-  await pi.has({ metrics: { water: null, valve: false }, meta: { inputs: ['tank_status'] } });
+  await pi.has({ metrics: { water: null, valve: null }, meta: { inputs: ['tank_status'] } });
   expect(await pi.valve()).toBe('false');
   await expect(pi.call('twice')).rejects.toMatchObject({ code: 'DEVICE_METHOD_UNKNOWN' });
   expect(pi.output.match(/shim started/g)).toHaveLength(1);

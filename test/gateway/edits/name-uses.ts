@@ -245,6 +245,7 @@ export const NO_NAMES = [
   'up',
   'serve',
   'sim',
+  'shim',
   'detect',
   'key rotate',
   'key reset',
