@@ -222,8 +222,8 @@ export class Program {
         this.#deps.log.warn({ field, metric }, 'another sensor has the name of a metric of the program');
     }
     await this.#deps.record(this.#all(gone, null));
-    // A failure stays the status until a reading ends it.
-    if (description !== undefined && !this.#input.hasStatus) await this.#input.report({}, WAITING);
+    // The first reading then changes the status, so that no dead-band holds it back from the trial. A failure stays the status until then.
+    if (description !== undefined && !this.#input.hasFailed) await this.#input.report({}, WAITING);
   }
 
   /** Updates the device's methods and its `meta` message. */

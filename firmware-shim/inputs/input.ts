@@ -34,8 +34,8 @@ export class Input {
     this.#key = `${INPUT_PREFIX}${name} `;
   }
 
-  get hasStatus(): boolean {
-    return this.#status !== undefined;
+  get hasFailed(): boolean {
+    return ![undefined, WAITING, OK].includes(this.#status);
   }
 
   get isOk(): boolean {

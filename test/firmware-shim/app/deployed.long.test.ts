@@ -206,3 +206,13 @@ it('keeps the program through an update of the shim, which a failing program doe
   await pi.has({ metrics: { water: 6, app_status: 'ok' } });
   expect(await pi.call('twice', { n: 2 })).toBe(4);
 }, 120_000);
+
+it('passes the trial of a program on a Pi that publishes once an hour [full]', async () => {
+  const pi = await startPi();
+  await pi.start({ updates: { stayMs: 200, withinMs: 30_000 } });
+  await pi.has({ meta: { runsApps: true } });
+  await pi.set({ publishIntervalMs: 3_600_000 });
+  await pi.reports({ publishIntervalMs: 3_600_000 });
+  const { id } = await pi.deploy('greenhouse', 1, FILES);
+  expect(await pi.site.ended(id)).toMatchObject({ phase: 'done', failures: [] });
+}, 120_000);
