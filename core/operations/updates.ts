@@ -17,6 +17,14 @@ export const ARTIFACTS = {
     console: true,
     response: z.array(artifacts.manifestSchema.extend({ publicKey: z.string(), atMs: z.number() })),
   }),
+  reported: operation(
+    'GET /artifacts/reported-programs',
+    'Get the highest version of a program that a device reports.',
+    {
+      ...slow,
+      response: z.object({ version: z.int() }),
+    },
+  ),
   release: operation(
     'GET /artifacts/releases/:name/:version',
     'Get a signed release. `version` is a number or `newest`.',

@@ -30,6 +30,7 @@ export const SITE_WIDE = {
     'GET /automations/history',
     'GET /automations/switches',
     'GET /artifacts',
+    'GET /artifacts/reported-programs',
     'GET /artifacts/releases/:name/:version',
     'GET /artifacts/chunks/:chunk',
     'GET /rollouts',

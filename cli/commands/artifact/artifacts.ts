@@ -15,7 +15,7 @@ import {
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { ARTIFACTS } from '../../../core/operations/updates.ts';
+import { ARTIFACTS, isApp } from '../../../core/operations/updates.ts';
 import { type CopiesReport, newestKey } from '../../../gateway/devices/artifacts/index.ts';
 import { callAudited } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -157,7 +157,9 @@ async function chunkAt(contents: FileHandle, position: number): Promise<Uint8Arr
 /** Counts removed versions too, since their numbers cannot be reused. */
 async function nextVersion(options: Options, { site }: Endpoints, name: string): Promise<number> {
   const newest = await openSite(options).coordinator.get(newestKey(site, name));
-  return 1 + Number(newest?.value ?? 0);
+  // After a restore, a Pi may have a version that the site has forgotten, and would take a new program of that number for its own.
+  const reported = isApp(name) ? (await callSite(options, ARTIFACTS.reported)).version : 0;
+  return 1 + Math.max(Number(newest?.value ?? 0), reported);
 }
 
 async function upload(

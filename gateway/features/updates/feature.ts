@@ -1,7 +1,10 @@
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { ARTIFACT_VERSION_MAX } from '../../../core/device/artifacts/index.ts';
+import { APP_TRACK, updateReportSchema } from '../../../core/device/updates/index.ts';
 import { keepBytesFor } from '../../../core/files/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
+import { ARTIFACTS } from '../../../core/operations/updates.ts';
 import type { SnapshotRecord } from '../../admin/index.ts';
 import { router } from '../../api/index.ts';
 import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../../devices/artifacts/index.ts';
@@ -78,6 +81,12 @@ async function start({
   });
   const desired = () => [...shadows.records.keys(site)].map((key) => shadows.records.agreed(key)?.settings ?? {});
   const makeRoom = (): Promise<void> => prunePrograms(artifacts, rollouts, desired);
+  const reportedVersion = (): number =>
+    [...shadows.records.keys(site)].reduce((highest, key) => {
+      const report = updateReportSchema.safeParse(shadows.records.reported(key).state[APP_TRACK.report]).data;
+      // A device must not be able to use up the versions.
+      return report && report.version < ARTIFACT_VERSION_MAX / 10 ? Math.max(highest, report.version) : highest;
+    }, 0);
   artifacts.start();
   rollouts.start();
   const stopped: AbortController = new AbortController();
@@ -94,6 +103,7 @@ async function start({
     routes(app) {
       void app.register(artifactRoutes(artifacts, rollouts, config, makeRoom));
       rolloutRoutes(router(app), rollouts);
+      router(app)(ARTIFACTS.reported, async () => ({ version: reportedVersion() }));
       app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));
     },
     findings: () => rollouts.findings(),

@@ -65,4 +65,9 @@ it('reports a refusal and a broken program, then deploys the fix and shows its o
     stderr: '',
     stdout: expect.stringContaining('WARN  program \\u001b[2Jready\n'),
   });
+
+  // As after a restore, a device has a version that the site has never published.
+  await run('pub mesh/v1/home/old/shadow/update {"state":{"reported":{"appUpdate":{"version":40,"state":"done"}}}}');
+  await eventually(async () => expect((await run('shadow get old --json')).stdout).toContain('appUpdate'));
+  expect((await deploy('pump', '', 'off-1')).stdout).toContain('pump@41');
 }, 120_000);
