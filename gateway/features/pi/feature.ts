@@ -4,6 +4,7 @@ import { type Audit, addDevice, rotateDevice } from '../../../core/accounts/inde
 import { issuedPassword, mergeGrants } from '../../../core/auth/index.ts';
 import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
+import { encodeWanted, FIRMWARE_TRACK } from '../../../core/device/updates/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { readPem } from '../../../core/files/index.ts';
 import { deviceBrokerUrls } from '../../../core/local-mesh/index.ts';
@@ -125,6 +126,12 @@ function routes(app: FastifyInstance, parts: Site): void {
       await tokens().redeem(login, token, editor.directory);
       return rotateDevice(editor, login, { audit });
     });
+    // The Pi would download its last OTA release again, in place of the new shim. A failure must not withhold the new password.
+    const [{ shadows }, { wanted }] = [parts.fleet, FIRMWARE_TRACK];
+    if (shadows?.get(site, login)?.state.desired?.[wanted] !== undefined)
+      await shadows
+        .desire(site, login, { state: { desired: { [wanted]: encodeWanted('keep') } } }, 'install line')
+        .catch((error) => request.log.warn({ reason: messageOf(error) }, 'could not withdraw the OTA release'));
     const secrets = {
       password: issuedPassword(siteKey, login, issue),
       releaseKeys: [siteArtifactKey(siteKey).publicKey],

@@ -10,6 +10,7 @@ import { RELEASE } from '../../../../firmware-shim/flash/node-runtime.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, type TestNode, TestSite } from '../../../support/in-process/index.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
+import { direct } from '../tokens/support.ts';
 import { fakePi } from './fake-pi.ts';
 
 let node: TestNode;
@@ -67,6 +68,19 @@ describeWithPeers('an install line', ['curl'], () => {
       expect(pi.read('var/lib/lattice/buffer')).toBe('unsent');
       expect([pi.config().device, pi.config().enrolment]).toEqual(['pi-a1', undefined]);
       await logIn(pi.config());
+    });
+
+    it('withdraws the OTA release, which would replace the new shim, and keeps the program', async () => {
+      const [pi, line, path] = [fakePi(), await lineFor('porch'), '/devices/home/porch/shadow'];
+      const [release, app] = [
+        ['shim@1', 'http://127.0.0.1:1'],
+        ['_app.fan@1', 'http://127.0.0.1:1'],
+      ];
+      const desired = async () => (await direct(node, node.endpoints, `GET ${path}`)).body.state.desired;
+      await direct(node, node.endpoints, `POST ${path}`, { state: { desired: { release, app } } });
+      await eventually(async () => expect(await desired()).toEqual({ release, app }));
+      expect(await pi.paste(line)).toContain('Installed');
+      await eventually(async () => expect(await desired()).toEqual({ release: ['keep'], app }));
     });
 
     it("adds to the Pi's sensors, and names those that it removes", async () => {
