@@ -38,9 +38,10 @@ export const DRIVER_NAMES = Object.keys(DRIVERS) as DriverName[];
 
 /** Devices that respond within this time share one reading. */
 const BATCH_MS = 2_000;
-/** A sensor is unavailable once this many samples in a row have failed, or its samples have failed for this long. */
-const FAILING_MAX = { samples: 3, ms: 30_000 };
 const THREAD_POOL_SIZE = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
+
+/** Whether a sensor counts as unavailable after this many failed samples in a row, the first of them `forMs` ago. */
+export const keepsFailing = (samples: number, forMs: number): boolean => samples >= 3 || forMs >= 30_000;
 
 type SensorValues = Record<string, MetricValue | null>;
 
@@ -68,7 +69,7 @@ export class Sensors {
   readonly #drivers: DriverName[];
   readonly #scheduler: ReadScheduler;
   /** The known sensors whose last sample failed. */
-  readonly #failing = new Map<string, { samples: number; sinceMs: number }>();
+  readonly #failing = new Map<string, { samples: number; sinceMs: number; isUnavailable?: boolean }>();
 
   constructor(options: SensorsOptions) {
     this.#options = options;
@@ -114,7 +115,7 @@ export class Sensors {
   /** The keys of the sensors that have given a value, and are not unavailable now. A key holds the sensor's place in sysfs. */
   get working(): string[] {
     const keys = Array.from(this.#names.entries(), ([key]) => key);
-    return keys.filter((key) => (this.#failing.get(key)?.samples ?? 0) < FAILING_MAX.samples);
+    return keys.filter((key) => !this.#failing.get(key)?.isUnavailable);
   }
 
   /** The metrics whose last sample failed. */
@@ -181,8 +182,8 @@ export class Sensors {
   #keepsFailing(key: string): boolean {
     const nowMs = this.#options.clock.monotonicMs();
     const failing = getOrCreate(this.#failing, key, () => ({ samples: 0, sinceMs: nowMs }));
-    failing.samples += nowMs - failing.sinceMs >= FAILING_MAX.ms ? FAILING_MAX.samples : 1;
-    return failing.samples >= FAILING_MAX.samples;
+    failing.isUnavailable = keepsFailing(++failing.samples, nowMs - failing.sinceMs);
+    return failing.isUnavailable;
   }
 }
 

@@ -5,6 +5,7 @@ import { declaredOf, type Poll, type ScheduledJob, Scheduler } from '../../core/
 import { type ModbusSettings, modbus } from '../../core/polling/modbus/index.ts';
 import { withIssues } from '../../core/protocol/index.ts';
 import type { Output } from '../gpio/index.ts';
+import { keepsFailing } from '../sensors.ts';
 import type { ModbusConfig } from './config.ts';
 import { Input, type InputDeps } from './input.ts';
 
@@ -26,13 +27,17 @@ export function openModbus(units: Record<string, ModbusConfig>, deps: InputDeps)
     const settings = modbusSettings(unit, config);
     const points = modbus.pointsOf(settings);
     const declared = declaredOf(points.map((point) => ({ ...point, name: `${unit}.${point.name}` })));
+    let failures = 0;
     const onPoll = (result: Poll | Error): void => {
       const { values, errors, issues }: Poll =
         result instanceof Error ? { values: {}, errors: [messageOf(result)] } : result;
       const named = points.map(({ name }) => [`${unit}.${name}`, values[name] ?? null]);
+      failures = errors.length === 0 ? 0 : failures + 1;
+      // As with a sensor, a point is only omitted until its unit keeps failing.
+      const isBrief = failures > 0 && input.isOk && !keepsFailing(failures, (failures - 1) * config.intervalMs);
       void input.report(
-        Object.fromEntries(named),
-        errors.join(' ') || undefined,
+        Object.fromEntries(isBrief ? named.filter(([, value]) => value !== null) : named),
+        (!isBrief && errors.join(' ')) || undefined,
         withIssues(declared, issues, `${unit}.`),
       );
     };

@@ -7,9 +7,12 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { openSerial } from '../../../core/serial/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
 import { LogRing } from '../../../firmware-shim/commands/index.ts';
 import { bundleShim } from '../../../firmware-shim/flash/shim-bundle.ts';
 import { type Shim, shimConfigSchema, startShim } from '../../../firmware-shim/index.ts';
+import { openModbus } from '../../../firmware-shim/inputs/modbus.ts';
+import { SensorNames } from '../../../firmware-shim/sensor-names.ts';
 import { eventually } from '../../support/eventually.ts';
 import { float32, MODBUS_PEERS, startModbusServer } from '../../support/modbus.ts';
 import { describeWithPeers } from '../../support/peers.ts';
@@ -230,6 +233,22 @@ describeWithPeers('a Modbus bus', MODBUS_PEERS, () => {
     await latest({ 'meter.voltage': null, meter_status: expect.stringContaining('it does not exist') });
     await server.serial(`${folder}/bus`);
     await latest({ 'meter.voltage': 230.5, 'meter.fan': true, meter_status: 'ok' });
+  });
+
+  it('has no values for two failed polls, and is unavailable from the third', async () => {
+    const server = await startModbusServer({ 1: { input: { 0: [7] } } });
+    onTestFinished(() => server.stop());
+    const recorded: object[] = [];
+    const meter = { url: server.url(1), map: { registers: [{ name: 'n', input: 0 }] }, intervalMs: 100 };
+    const record = async (values: object) => void recorded.push(values);
+    const deps = { clock: systemClock, log: pino({ enabled: false }), names: new SensorNames(), latestMs: Date.now };
+    const polling = openModbus({ meter }, { ...deps, record });
+    polling.start();
+    onTestFinished(() => polling.stop());
+    await eventually(() => expect(recorded).toContainEqual({ 'meter.n': 7 }));
+    await server.stop();
+    const failed = () => recorded.filter((values) => values['meter.n'] !== 7).slice(0, 3);
+    await eventually(() => expect(failed()).toEqual([{}, {}, { 'meter.n': null, meter_status: expect.any(String) }]));
   });
 });
 
