@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import type { Recorder } from '../core/device/uplink/index.ts';
 import { codeOf, messageOf } from '../core/errors/index.ts';
@@ -11,7 +12,7 @@ import { GpioInputs } from './gpio/index.ts';
 import { HARDWARE_STATUS, type HardwareCheck } from './hardware-check.ts';
 import { Reporting } from './reporting.ts';
 import type { SensorFs } from './sensor-fs.ts';
-import { SensorNames } from './sensor-names.ts';
+import { INPUT_PREFIX, SensorNames } from './sensor-names.ts';
 import { Sensors } from './sensors.ts';
 import { calibrated, type Settings } from './settings.ts';
 
@@ -112,6 +113,21 @@ export class Sampling {
     this.#timer?.cancel();
     await this.#inputs.stop();
     await Promise.all([this.#inFlight, this.#slowWrites.idle()]);
+  }
+
+  /** Makes the metrics of the inputs that `next` removes or changes unavailable. Never rejects. */
+  async endInputs(next: ShimConfig): Promise<void> {
+    const inputsOf = ({ serial, commands, modbus, gpio }: ShimConfig) =>
+      new Map(Object.entries({ ...serial, ...commands, ...modbus, ...gpio.inputs }));
+    const metrics = [...inputsOf(this.#config)].flatMap(([input, settings]) => {
+      if (isDeepStrictEqual(settings, inputsOf(next).get(input))) return [];
+      if (input in this.#config.gpio.inputs) return input;
+      const fields = [...this.names.entries()].filter(([key]) => key.startsWith(`${INPUT_PREFIX}${input} `));
+      const points =
+        input in this.#config.modbus ? Object.keys(this.#latest).filter((name) => name.startsWith(`${input}.`)) : [];
+      return [`${input}_status`, ...fields.map(([, name]) => name), ...points];
+    });
+    if (metrics.length > 0) await this.#record(Object.fromEntries(metrics.map((name) => [name, null])), true);
   }
 
   /** Publishes what is missing whenever that changes. A sensor first gets time to respond. */

@@ -31,8 +31,11 @@ export interface Shim {
   counts(): { recorded: number; acknowledged: number; dropped: number };
   /** Whether samples are taken on time and reach the disk. */
   isWell(): boolean;
-  /** Briefly drains in-flight readings, publishes `offline` and closes. Idempotent. */
-  stop(): Promise<void>;
+  /**
+   * Briefly drains in-flight readings, publishes `offline` and closes. Idempotent. The metrics of the inputs that the `next`
+   * configuration removes or changes become unavailable, so that nothing keeps acting on their last values.
+   */
+  stop(next?: ShimConfig): Promise<void>;
 }
 
 const DRAIN_TIMEOUT_MS = 2_000;
@@ -223,13 +226,14 @@ export async function startShim(
   for (const part of parts) part.start?.();
 
   let stopping: Promise<void> | undefined;
-  const stop = async (): Promise<void> => {
+  const stop = async (next = config): Promise<void> => {
     const sampled = sampling.stop();
     await updater?.stop();
     await Promise.all(parts.map((part) => part.stop?.()));
     await shadow.stop();
     await calls.stop();
     await waitAtMost(clock, SAMPLE_TIMEOUT_MS, Promise.all([sampled, inputs?.stop()]));
+    await waitAtMost(clock, SAMPLE_TIMEOUT_MS, sampling.endInputs(next));
     await socket?.close();
     await uplink.stop(DRAIN_TIMEOUT_MS);
   };
@@ -237,8 +241,8 @@ export async function startShim(
     sensors: Object.keys(first),
     counts: uplink.counts,
     isWell: () => sampling.isWell,
-    stop: () => {
-      stopping ??= stop();
+    stop: (next) => {
+      stopping ??= stop(next);
       return stopping;
     },
   };

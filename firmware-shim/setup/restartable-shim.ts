@@ -28,7 +28,7 @@ export class RestartableShim implements Shim {
   async start(config: ShimConfig, part: OpenPart): Promise<void> {
     const old = this.#shim;
     this.#shim = undefined;
-    await old?.stop();
+    await old?.stop(config);
     await this.#heldLines.keepOnly(config.gpio.outputs);
     this.#shim = await this.#start(config, [part], this.#heldLines);
     this.sensors = this.#shim.sensors;

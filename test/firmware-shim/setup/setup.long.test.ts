@@ -49,6 +49,10 @@ describe("a change of a Pi's sensors and inputs", () => {
     await pi.start();
     await eventually(async () => expect((await stateOf('shed')).needsReboot).toBe(false));
     expect(await namesOf('shed')).toEqual(['i2c', 'dht22@17', 'tank']);
+    const shown = await node.cli('device show shed');
+    expect(shown).toMatch(/^own +unavailable/m);
+    expect(shown).toMatch(/^own_status +unavailable/m);
+    expect(shown).toMatch(/^level +42/m);
   });
 
   it('is refused if it is unsigned, altered, replayed, for another Pi, or signed with another key', async () => {
