@@ -18,7 +18,7 @@ import type { Entry } from './entry.ts';
 import type { Description } from './messages.ts';
 import type { AppState } from './state-file.ts';
 
-const SHIM_METHODS = ['ping', 'identify', 'read', 'logs', 'reboot'];
+const SHIM_METHODS = ['ping', 'identify', 'read', 'logs', 'reboot', 'confirmOff'];
 /** Half of the shim's limit, so that methods that never return cannot block its own, or the switches. */
 const METHODS_IN_FLIGHT_MAX = 8;
 const READ_TIMEOUT_MS = 2_000;
@@ -38,6 +38,8 @@ export class Program {
   /** When this run had its first reading with a value, and the count of acknowledged readings until then. */
   #first: { atMs: number; acknowledged: number; askAtMs?: number; hasReadAgain?: boolean } | undefined;
   #methodsInFlight = 0;
+  /** The status, apart from `warning`. */
+  #problem: string | undefined;
 
   constructor(config: ShimConfig, deps: AppDeps, state: AppState) {
     this.#config = config;
@@ -62,6 +64,12 @@ export class Program {
 
   get saved(): ShadowState {
     return picked(this.#state.saved, this.settingNames);
+  }
+
+  /** Names the switches that may be on, until a program turns them off or an operator calls `confirmOff`. */
+  get warning(): string | undefined {
+    const names = this.#state.stuck.join(', ').slice(0, 80);
+    return names === '' ? undefined : `Switches may still be on: ${names}. Turn them off, then call confirmOff.`;
   }
 
   /** Runs the program until it fails or the signal aborts, and leaves its switches off. Resolves with the failure, as AppProcess does. */
@@ -111,7 +119,7 @@ export class Program {
       const again = new AppProcess({ ...options, onReading: () => {} });
       await Promise.race([again.started, ended.then(() => waitAtMost(clock, LAST_START_MS, again.started))]);
       areOff = await again.stop();
-      if (!areOff) log.error({ switches }, 'could not turn off the switches of the program');
+      if (!areOff) await this.#setStuck([...new Set([...this.#state.stuck, ...switches])]);
     }
     await this.#deps.record(this.#all(switches, areOff ? false : null));
     return how;
@@ -122,14 +130,14 @@ export class Program {
     const { fields = [], switches = [] } = this.#state.description ?? {};
     this.#offer(true);
     const values = { ...this.#all(fields, null), ...(areSwitchesOff && this.#all(switches, false)) };
-    await this.#input.report(values, `The program ${how}.`);
+    await this.#report(values, `The program ${how}.`);
   }
 
   /** No program runs. `problem` says why, if one should. */
   async clear(problem: string | undefined): Promise<void> {
     const hadProgram = this.#state.description !== undefined || this.#deps.meta.inputs?.includes(this.#status);
     await this.#adopt(undefined, problem !== undefined);
-    if (hadProgram || problem !== undefined) await this.#input.report({}, problem);
+    if (hadProgram || problem !== undefined) await this.#report({}, problem);
     if (hadProgram) this.#deps.shadow.linkUp();
   }
 
@@ -192,7 +200,19 @@ export class Program {
       this.#first ??= { atMs: clock.monotonicMs(), acknowledged: updates.acknowledged() };
     const named = this.#input.renamed(values);
     // The last reading of a failed program does not make its status `ok`.
-    return this.#child === undefined ? this.#deps.record(named) : this.#input.report(named, undefined);
+    return this.#child === undefined ? this.#deps.record(named) : this.#report(named, undefined);
+  }
+
+  #report(values: Values, problem: string | undefined): Promise<void> {
+    this.#problem = problem;
+    return this.#input.report(values, [this.warning, problem].join(' ').trim() || undefined);
+  }
+
+  async #setStuck(stuck: string[]): Promise<void> {
+    await this.#state.change({ stuck });
+    this.#offer(true);
+    this.#deps.shadow.report();
+    await this.#report({}, this.#problem);
   }
 
   #clashIn({ fields, switches, methods, settings }: Description): string | undefined {
@@ -214,7 +234,9 @@ export class Program {
 
   async #adopt(description: Description | undefined, isWatched = true): Promise<void> {
     const gone = this.#state.description?.fields.filter((field) => !description?.fields.includes(field)) ?? [];
-    await this.#state.change({ description });
+    // A program turns its switches off when it starts.
+    const stuck = this.#state.stuck.filter((name) => !description?.switches.includes(name));
+    await this.#state.change({ description, stuck });
     this.#offer(isWatched);
     for (const field of description?.fields ?? []) {
       const metric = this.#input.metricOf(field);
@@ -223,7 +245,7 @@ export class Program {
     }
     await this.#deps.record(this.#all(gone, null));
     // The first reading then changes the status, so that no dead-band holds it back from the trial. A failure stays the status until then.
-    if (description !== undefined && !this.#input.hasFailed) await this.#input.report({}, WAITING);
+    if (description !== undefined) await this.#report({}, this.#problem ?? WAITING);
   }
 
   /** Updates the device's methods and its `meta` message. */
@@ -235,12 +257,16 @@ export class Program {
     );
     const callOf = (name: string) =>
       method(paramsSchema, (params) => this.#callMethod(name, params), { hasEffect: true });
+    const confirmOff = method(paramsSchema, () => this.#setStuck([]), { hasEffect: true });
     calls.offer({
-      methods: Object.fromEntries(methods.map((name) => [name, callOf(name)])),
+      methods: {
+        ...Object.fromEntries(methods.map((name) => [name, callOf(name)])),
+        ...(this.warning && { confirmOff }),
+      },
       switches: new Map(Object.entries(setters)),
     });
     const before = JSON.stringify(meta);
-    const inputs = isWatched ? [...this.#otherInputs, this.#status] : this.#otherInputs;
+    const inputs = isWatched || this.warning ? [...this.#otherInputs, this.#status] : this.#otherInputs;
     meta.inputs = inputs.length === 0 ? undefined : inputs;
     meta.metrics = metrics && this.#input.renamed(metrics);
     // The site refuses outputs that a list omits, so it includes the shim's own.

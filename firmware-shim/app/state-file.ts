@@ -11,6 +11,8 @@ const schema = z.object({
   artifacts: z.record(z.string(), z.string()).default({}),
   /** The last version that has run for ten minutes. */
   stableVersion: z.int().optional(),
+  /** The switches that a program could not turn off. */
+  stuck: names.default([]),
   /** The settings that the shadow has set. */
   saved: settings.default({}),
   /** That of the last program that started, so that the site keeps its switches and units during a restart. */

@@ -22,7 +22,7 @@ import {
 } from '../../core/device/updates/index.ts';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../core/files/index.ts';
-import type { Json, ShadowState } from '../../core/protocol/index.ts';
+import { isObject, type Json, type ShadowState } from '../../core/protocol/index.ts';
 import { delay } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
 import { ReleaseFolder, STABLE_MS, started, updaterOptions } from '../updates/index.ts';
@@ -89,7 +89,11 @@ export class Supervisor {
   }
 
   reported(): ShadowState {
-    return { ...this.program.settings, ...this.updater?.reported() };
+    const reported = { ...this.program.settings, ...this.updater?.reported() };
+    const [update, reason] = [reported[APP_TRACK.report], this.program.warning];
+    // A reason fails the rollout.
+    if (reason && isObject(update) && update['state'] === 'done') update['reason'] = reason;
+    return reported;
   }
 
   async apply(desired: ShadowState): Promise<Refusal[]> {

@@ -34,10 +34,6 @@ export class Input {
     this.#key = `${INPUT_PREFIX}${name} `;
   }
 
-  get hasFailed(): boolean {
-    return ![undefined, WAITING, OK].includes(this.#status);
-  }
-
   get isOk(): boolean {
     return this.#status === OK;
   }

@@ -71,6 +71,9 @@ export function outcomeIn(
   const hasMovedOn = report.version > version;
   // A later program is not this one: the device is asked, and refuses to go back.
   if (hasMovedOn && isApp(name) && !isOver({ phase })) return { is: 'waiting' };
+  // The program is installed, but a switch may have been left on.
+  if (isApp(name) && report.state === 'done' && report.version === version && report.reason !== undefined)
+    return { is: 'failed', reason: report.reason };
   // Also counts a later version as updated, since the device may have received one meanwhile.
   if (report.state === 'done' && report.version >= version) {
     // How long the device must stay connected to count as updated. A device may restart a new release within 10 s of finding it healthy, so

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { connectAsync } from 'mqtt';
 import { expect, it } from 'vitest';
@@ -152,6 +152,42 @@ it('runs a deployed program, rolls back a broken one, and removes it', async () 
   expect(await pi.valve()).toBe('false');
   await expect(pi.call('twice')).rejects.toMatchObject({ code: 'DEVICE_METHOD_UNKNOWN' });
   expect(pi.output.match(/shim started/g)).toHaveLength(1);
+}, 120_000);
+
+it('fails a removal that leaves a switch on, until the operator or a program has turned it off [full]', async () => {
+  const pi = await startPi();
+  const sticky = {
+    ...FILES,
+    'main.ts': GREENHOUSE.replace("writeFileSync('valve'", "writeFileSync('../../../bus/valve'"),
+  };
+  const warning = 'Switches may still be on: valve. Turn them off, then call confirmOff.';
+  const warns = () => pi.has({ metrics: { app_status: warning }, meta: { inputs: ['tank_status', 'app_status'] } });
+  const stickThenDeploy = async (version: number, files: Record<string, string>) => {
+    const { source } = await pi.write('bus/valve', '');
+    expect(await pi.site.ended((await pi.deploy('sticky', version, sticky)).id)).toMatchObject({ phase: 'done' });
+    await pi.has({ metrics: { app_status: 'ok' } });
+    await pi.call('gpio', OPEN);
+    await rm(dirname(source), { recursive: true });
+    const { id } = await pi.deploy('next', version + 1, files);
+    expect(await pi.site.ended(id)).toMatchObject({ phase: 'halted', failures: [{ reason: warning }] });
+    await warns();
+  };
+  await pi.start();
+  await pi.has({ meta: { runsApps: true } });
+  await stickThenDeploy(1, {});
+  await pi.end('SIGTERM');
+  await pi.start();
+  await eventually(() => expect(pi.output).toContain(warning));
+  await warns();
+
+  await stickThenDeploy(3, {
+    'n.ts': 'export default { metrics: { n: {} }, start: () => ({ read: () => ({ n: 1 }) }) };',
+  });
+  await pi.call('confirmOff');
+  await pi.has({ metrics: { app_status: 'ok' } });
+  await eventually(async () =>
+    expect(JSON.stringify(await pi.site.ask(`/devices/${SITE}/pi/shadow`))).not.toContain(warning),
+  );
 }, 120_000);
 
 it('refuses a program that it does not trust, and resumes a trial after the shim is killed', async () => {
