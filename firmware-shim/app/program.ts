@@ -37,6 +37,8 @@ export class Program {
   #child: AppProcess | undefined;
   /** When this run had its first reading with a value, and the count of acknowledged readings until then. */
   #first: { atMs: number; acknowledged: number; askAtMs?: number; hasReadAgain?: boolean } | undefined;
+  /** The last run that started without a value. */
+  #warnedOf: AppProcess | undefined;
   #methodsInFlight = 0;
   /** The status, apart from `warning`. */
   #problem: string | undefined;
@@ -195,12 +197,17 @@ export class Program {
   }
 
   #record(values: Values): Promise<void> {
-    const { clock, updates } = this.#deps;
+    const { clock, log, updates } = this.#deps;
     if (Object.values(values).some((value) => value !== null))
       this.#first ??= { atMs: clock.monotonicMs(), acknowledged: updates.acknowledged() };
     const named = this.#input.renamed(values);
     // The last reading of a failed program does not make its status `ok`.
-    return this.#child === undefined ? this.#deps.record(named) : this.#report(named, undefined);
+    if (this.#child === undefined) return this.#deps.record(named);
+    if (this.#first === undefined && this.#warnedOf !== this.#child) {
+      this.#warnedOf = this.#child;
+      log.warn('the program read only null or NaN, and cannot pass a trial until it reads a value');
+    }
+    return this.#report(named, this.#first === undefined ? WAITING : undefined);
   }
 
   #report(values: Values, problem: string | undefined): Promise<void> {

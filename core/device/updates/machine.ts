@@ -53,7 +53,7 @@ export type UpdateEvent =
   | { type: 'refused'; wanted: Wanted; code: string; reason: string }
   | { type: 'well' }
   | { type: 'unwell'; reason: string }
-  /** The release's health could not be tested, because no broker was reachable. The release is tried again later. */
+  /** The release's health could not be tested, because no broker was reachable or a newer program is desired. No failure is recorded. */
   | { type: 'postponed' };
 
 export type UpdateEffect = { type: 'fetch'; slot: Slot; wanted: Wanted } | { type: 'restart' };

@@ -156,7 +156,10 @@ export class Updater {
       fetching.superseded.abort();
       this.#fetching = undefined;
     }
-    if (wanted !== undefined && !this.#stopped.signal.aborted) void this.#deliver({ type: 'desired', wanted });
+    if (wanted === undefined || this.#stopped.signal.aborted) return [];
+    // A newer program ends a trial, and is fetched after the restart.
+    const endsTrial = this.#track === APP_TRACK && this.#state.trial && wanted.version > runningVersion(this.#state);
+    void this.#deliver(endsTrial ? { type: 'postponed' } : { type: 'desired', wanted });
     return [];
   }
 

@@ -190,6 +190,20 @@ it('fails a removal that leaves a switch on, until the operator or a program has
   );
 }, 120_000);
 
+it('says why a trial does not pass, and ends it for a newer program [full]', async () => {
+  const pi = await startPi();
+  await pi.start({ updates: { stayMs: 200, withinMs: 600_000 } });
+  await pi.has({ meta: { runsApps: true } });
+  await pi.deploy('nan', 1, {
+    'n.ts': 'export default { metrics: { n: {} }, start: () => ({ read: () => ({ n: NaN }) }) };',
+  });
+  await pi.has({ metrics: { n: null, app_status: 'Waiting for a reading.' } });
+  await eventually(() => expect(pi.output).toContain('read only null or NaN'));
+  const { id } = await pi.deploy('greenhouse', 2, FILES);
+  expect(await pi.site.ended(id)).toMatchObject({ phase: 'done', failures: [] });
+  await pi.has({ metrics: { water: 6, app_status: 'ok' } });
+}, 120_000);
+
 it('refuses a program that it does not trust, and resumes a trial after the shim is killed', async () => {
   const pi = await startPi();
   await pi.start({ updates: { stayMs: 50_000, withinMs: 60_000 } });
