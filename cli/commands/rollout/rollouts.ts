@@ -85,8 +85,10 @@ export function textOf({ id, name, version, phase, reason, wave, waves, failures
     `${at + 1}${at + 1 === wave && phase !== 'done' ? ' *' : ''}`,
     ...[one.devices, one.updated, one.failed, one.away, one.waiting].map(String),
   ]);
+  const failed = phase === 'done' ? waves.reduce((sum, one) => sum + one.failed, 0) : 0;
+  const but = failed === 0 ? '' : `, but it has FAILED on ${failed} ${failed === 1 ? 'device' : 'devices'}`;
   return [
-    `${id}: ${plainName(name)}@${version} ${PHASES[phase]}${reason === undefined ? '.' : `. ${escapeField(reason)}`}`,
+    `${id}: ${plainName(name)}@${version} ${PHASES[phase]}${but}${reason === undefined ? '.' : `. ${escapeField(reason)}`}`,
     table(['WAVE', 'DEVICES', 'UPDATED', 'FAILED', 'OFFLINE', 'WAITING'], rows),
     ...failures.map(({ device, reason: why }) => `${device}: ${escapeField(why)}`),
     ...pending.map(({ device, state }) => `${device}: ${escapeField(state)}`),
