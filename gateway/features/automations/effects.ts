@@ -24,6 +24,8 @@ const REDIAL_MS = 2_000;
  * which may be from an out-of-date gateway.
  */
 const RELIST_MS = 10_000;
+/** The codes with which a device refuses a `gpio` call for an output that it lacks. */
+const NO_SUCH_SWITCH = ['DEVICE_METHOD_UNKNOWN', 'DEVICE_ARGUMENTS_INVALID', 'SWITCH_UNKNOWN'];
 
 export interface MeshEffectsOptions {
   site: string;
@@ -91,12 +93,12 @@ export class MeshEffects implements Effects {
     return this.isConnected;
   }
 
-  async switch({ ownName, output, commands }: Target, isOn: boolean): Promise<boolean | null | undefined> {
+  async switch({ ownName, output, commands }: Target, isOn: boolean): ReturnType<Effects['switch']> {
     if (commands !== undefined) return void (await this.#publish(commands[onOff(isOn)]));
     this.#listId = randomUUID();
     return this.#call(ownName, 'gpio', { output, value: Number(isOn) }).then(
       () => isOn,
-      () => null,
+      ({ cause }: Error) => (NO_SUCH_SWITCH.includes(cause as string) ? 'absent' : null),
     );
   }
 
@@ -185,11 +187,13 @@ export class MeshEffects implements Effects {
     const [client, id] = [this.#connected(), randomUUID()];
     const replyTopic = meshTopic(site, device, 'reply');
     const replied = Promise.withResolvers<void>();
-    let fault: string | undefined = `${device} did not reply within ${EXPIRY_S} s`;
+    let fault: { reason: string; code?: string } | undefined = {
+      reason: `${device} did not reply within ${EXPIRY_S} s`,
+    };
     const hear = (topic: string, payload: Buffer): void => {
       const reply = topic === replyTopic ? tryParseJson(payload, deviceReplySchema) : undefined;
       if (reply?.id !== id) return;
-      fault = 'code' in reply ? reply.reason : undefined;
+      fault = 'code' in reply ? reply : undefined;
       replied.resolve();
     };
     const payload = JSON.stringify({ id, method, params, notAfter: Math.round(clock.wallMs() + EXPIRY_S * 1_000) });
@@ -203,6 +207,7 @@ export class MeshEffects implements Effects {
     } finally {
       for (const each of clients) each.off('message', hear);
     }
-    if (fault !== undefined) throw new LatticeError('DEVICE_CALL_FAILED', fault.slice(0, 200));
+    if (fault !== undefined)
+      throw new LatticeError('DEVICE_CALL_FAILED', fault.reason.slice(0, 200), { cause: fault.code });
   }
 }

@@ -64,7 +64,7 @@ export interface Effects {
   /** Connects or disconnects, and returns whether commands can be sent. */
   use(isNeeded: boolean): boolean;
   /** Resolves with the state that a GPIO output replied (null without a reply), and with undefined for other switches. */
-  switch(target: Target, isOn: boolean): Promise<boolean | null | undefined>;
+  switch(target: Target, isOn: boolean): Promise<boolean | null | 'absent' | undefined>;
   run(action: Action, output: Pick<Output, 'rule' | 'isEntered' | 'reason'>): Promise<void>;
 }
 
@@ -418,9 +418,11 @@ export class Engine {
       const cause = { isEntered: isOn, reason: '' };
       const published = messages?.map((message) => effects.run({ kind: 'publish', ...message }, cause));
       (published ? Promise.all(published).then(() => undefined) : effects.switch(target, isOn)).then(
-        (value) =>
-          value === undefined ||
-          this.note([{ device: target.device, metric: target.output, value, atMs: this.nowMs() }]),
+        (value) => {
+          if (value === undefined) return;
+          const sample = { device: target.device, metric: target.output, atMs: this.nowMs() };
+          this.note([value === 'absent' ? { ...sample, value: null, isAbsent: true } : { ...sample, value }]);
+        },
         (error: unknown) => log.debug({ device: target.device, reason: messageOf(error) }, 'failed to switch'),
       );
     }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { SilenceLimit } from '../../../core/liveness/index.ts';
 import { shortWaitWarning } from '../../../core/liveness/words.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
@@ -32,7 +32,7 @@ import { dryRun } from './dry-run.ts';
 import type { Effects, Engine } from './engine.ts';
 import { type ReplayOptions, replay } from './replay.ts';
 import type { RuleBook } from './rule-book.ts';
-import { outputsOf, switchOf } from './switches.ts';
+import { declaredOutputs, outputsOf, switchOf } from './switches.ts';
 import { AGE_MS_MAX, type Tap } from './tap.ts';
 import { faultsOf, problemFields, revisionOf, ruleView, subjectOf, switchView } from './views.ts';
 
@@ -255,14 +255,17 @@ export class AutomationService {
     return outputs.slice(0, SWITCHES_LISTED_MAX).map((view) => view.switch);
   }
 
-  /** The outputs that a device has reported, and the GPIO outputs that have been used. */
+  /** The outputs that a device has reported, and the GPIO outputs that have been used. One that has gone is listed while it is held. */
   outputs(device: string): api.SwitchView[] {
     const { engine, directory } = this.#options;
     const entry = directory.entry(device);
-    const used = [...engine.table.outputs.values()].flatMap(({ target }) =>
-      target?.device === device && !target.commands && !entry?.meta?.poll ? target : [],
-    );
     const reported = (entry === undefined ? [] : outputsOf(entry)).map((output) => this.#targetOf(device, output));
+    const used = [...engine.table.outputs.values()].flatMap(({ target }) => {
+      if (target?.device !== device || target.commands || reported.some(({ output }) => output === target.output))
+        return [];
+      const isGone = (entry && declaredOutputs(entry)) || engine.table.inputs.isRetired(target);
+      return isGone && !this.#isHeld(target) ? [] : target;
+    });
     return [...reported, ...used].map((target) => {
       const timer = this.#timerOf(target);
       return { ...switchView(engine, target), ...(timer && !timer.isUncertain && { timer: { needs: timer.needs } }) };
@@ -273,8 +276,11 @@ export class AutomationService {
   async switch(device: string, { state, output, forMs }: api.SwitchRequest, by: string): Promise<api.SwitchView> {
     const { engine, clock } = this.#options;
     const { outputs, overrides, inputs } = engine.table;
-    const target = this.#targetOf(device, output, by);
+    const target = state === 'on' ? this.#targetOf(device, output, by) : this.#releasedTarget(device, output, by);
     const key = switchKey(target);
+    // A held switch that has gone cannot confirm an `off`. A mistyped name is not held, so it still fails.
+    const wasHeld = this.#isHeld(target);
+    const isMoot = (): boolean => state === 'auto' || (state === 'off' && wasHeld && inputs.isRetired(target));
     if (state === 'auto' && forMs !== undefined) refuse('`auto` takes no duration.');
     if (!outputs.has(key) && [...outputs.values()].filter(({ mode }) => mode !== 'idle').length >= OUTPUTS_MAX)
       refuse(`At most ${OUTPUTS_MAX} switches can be driven at a time.`);
@@ -288,12 +294,12 @@ export class AutomationService {
     const isApplied = (): boolean => (outputs.get(key)?.serial ?? 0) >= serial;
     await this.#until(() => {
       const report = inputs.reportOf(target, engine.nowMs());
-      return isApplied() && (isOn === undefined || (report.isOn === isOn && report.atMs >= sinceMs));
+      return isApplied() && (isMoot() || (report.isOn === isOn && report.atMs >= sinceMs));
     });
     const view = switchView(engine, target);
     const faults: AutomationFault[] = [];
     if (!isApplied()) faults.push({ kind: 'commandUnsent' });
-    else if (isOn !== undefined && view.reported !== state)
+    else if (!isMoot() && view.reported !== state)
       faults.push({ kind: 'commandUnconfirmed', device, output: target.output });
     return { ...view, ...problemFields(faults) };
   }
@@ -304,6 +310,26 @@ export class AutomationService {
     for (const override of [...engine.table.overrides.values()])
       if (override.target.ownName === ownName && override.isOn && override.untilMs > engine.nowMs())
         await engine.override({ ...override, serial: override.serial + 1, isOn: undefined, by });
+  }
+
+  /** Whether the switch has an override or an automation. */
+  #isHeld(target: Target): boolean {
+    const [{ table, rules }, key] = [this.#options.engine, switchKey(target)];
+    return rules.has(key) || table.outputs.get(key)?.mode === 'override';
+  }
+
+  /** The target of `off` or `auto`, which may be a held switch that its device no longer has. */
+  #releasedTarget(device: string, channel: string | undefined, by: string): Target {
+    try {
+      return this.#targetOf(device, channel, by);
+    } catch (error) {
+      const held = [...this.#options.engine.table.outputs.values()]
+        .map(({ target }) => target)
+        .find((target) => target?.device === device && target.output === channel && this.#isHeld(target));
+      if (held === undefined || codeOf(error) !== 'SWITCH_UNKNOWN') throw error;
+      if (held.commands) this.#checkTopic(held.commands.off.topic, by);
+      return held;
+    }
   }
 
   #targetOf(device: string, channel: string | undefined, by?: string, timerMs?: number): Target {

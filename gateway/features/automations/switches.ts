@@ -24,7 +24,7 @@ export function outputsOf(entry: Switchable): string[] {
 }
 
 /** The outputs of a polled device, or of one that lists them in its `meta` message. */
-function declaredOutputs({ meta, input = 'lattice' }: Switchable): string[] | undefined {
+export function declaredOutputs({ meta, input = 'lattice' }: Switchable): string[] | undefined {
   return meta?.poll?.outputs ?? (input === 'lattice' ? meta?.outputs : undefined);
 }
 

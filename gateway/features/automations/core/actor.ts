@@ -163,7 +163,7 @@ export class Actor {
       commands.push({ target, isOn, messages: timer?.on ?? released });
     }
     const output = { ...given, release: timer?.release ?? (relay.isSettled ? undefined : release) };
-    // A replaced switch is usually unplugged, and then cannot confirm its last command.
+    // A replaced switch is usually unplugged. Like one that its device no longer has, it cannot confirm its last command.
     if (mode === 'leaving' && this.#table.inputs.isRetired(target)) return withoutFault(output);
     if (relay.isFaulty && output.fault === undefined) {
       const reported = report?.isOffline ? 'offline' : report?.isOn === undefined ? 'nothing' : onOff(report.isOn);

@@ -131,8 +131,9 @@ export class Inputs {
     return routed({ ...target, device }, this.#directory.entry(device), before);
   }
 
-  /** Whether the switch's device was replaced, and has not reported since. */
-  isRetired({ device, ownName }: Target): boolean {
+  /** Whether the switch's device was replaced, and has not reported since, or says that it has no such switch. */
+  isRetired({ device, ownName, output }: Target): boolean {
+    if (this.get(device, output)?.isAbsent) return true;
     return device !== ownName && this.#directory.entry(device) === undefined;
   }
 

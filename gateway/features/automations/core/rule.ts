@@ -67,6 +67,8 @@ export interface Sample {
   device: string;
   metric: string;
   value: MetricValue | null;
+  /** The device answered a command that it has no such switch. */
+  isAbsent?: true;
   atMs: number;
 }
 

@@ -286,7 +286,8 @@ export class Site {
     const effects: ConstructorParameters<typeof Engine>[0]['effects'] = {
       outages: node.outages,
       use: (isNeeded) => isNeeded && this.hasBroker,
-      switch: async ({ ownName, commands }, isOn) => {
+      switch: async ({ ownName, output, commands }, isOn) => {
+        if (ownName === 'pi') return this.devices.get('pi')?.meta?.outputs?.includes(output) ? isOn : 'absent';
         if (ownName === 'plug') command(isOn);
         else this.others.set(commands?.on.topic, isOn);
         return undefined;
