@@ -1,6 +1,7 @@
 import { readDeviceTls } from '../core/device/tls/index.ts';
 import type { UplinkDeps } from '../core/device/uplink/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
+import { machineBoot } from '../core/files/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
 import { VERSION } from '../core/version.ts';
 import type { ShimConfig } from './config.ts';
@@ -25,6 +26,6 @@ export async function prepareUplink(config: ShimConfig): Promise<Pick<UplinkDeps
       ...(watched.length > 0 && { inputs: watched }),
       ...(config.area === undefined ? {} : { area: config.area }),
     },
-    osBootId: await nodeSensorFs(config.sysfsRoot).read(BOOT_ID_FILE),
+    osBootId: (await nodeSensorFs(config.sysfsRoot).read(BOOT_ID_FILE)) ?? (await machineBoot()),
   };
 }

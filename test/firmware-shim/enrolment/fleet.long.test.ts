@@ -24,8 +24,6 @@ async function boot(card: Awaited<ReturnType<typeof flashCard>>, serial: string)
   const root = temporaryFolder();
   mkdirSync(join(root, 'proc/device-tree'), { recursive: true });
   writeFileSync(join(root, 'proc/device-tree/serial-number'), `${serial}\0`);
-  mkdirSync(join(root, 'proc/sys/kernel/random'), { recursive: true });
-  writeFileSync(join(root, 'proc/sys/kernel/random/boot_id'), `${crypto.randomUUID()}\n`);
   writeFileSync(join(root, 'proc/loadavg'), '0.52 0.58 0.59 2/345 12345');
   const [file, dataDir] = [join(root, 'shim.yaml'), join(root, 'data')];
   const paths = { dataDir, sysfsRoot: root, caFile: join(card.boot, 'lattice/ca.pem'), socketPath: undefined };

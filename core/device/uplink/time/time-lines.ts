@@ -8,6 +8,7 @@ import { READING_LIMITS } from '../../../protocol/index.ts';
  * Each run of the shim adds a linear mapping (a TimeLine) at its first sync, and a reading uses the first mapping made after it.
  * A boot that never synced is estimated once a later boot syncs: it lies between the last known time and the next boot's start.
  * Its last reading is placed just before that start, unless its wall clock gave a time within the interval.
+ * Without a boot id, an earlier run counts as part of the current boot if both its clocks put its last reading there.
  *
  * The monotonic clock stops during suspend, so a suspend between a reading and its mapping causes an error of that length.
  *
@@ -54,6 +55,8 @@ export type LastRecord =
 
 const BOOTS_MAX = 32;
 const LINES_MAX = 16;
+/** The id of a run on a machine that has no boot id. */
+const RANDOM_ID = /^[0-9a-f]{8}$/;
 /** A timestamp with more uncertainty does not count as synchronized. */
 export const SYNC_UNCERTAINTY_MS_MAX = 1_000;
 
@@ -78,10 +81,17 @@ export function withLine(osBoots: readonly OsBoot[], line: TimeLine): OsBoot[] {
   const changed = osBoots.map((osBoot) => ({ ...osBoot }));
   const present = changed.at(-1) as OsBoot;
   present.lines = [...present.lines, line].slice(-LINES_MAX);
-  let untilMs = shownAt(present.lines[0] as TimeLine, 0);
+  const first = present.lines[0] as TimeLine;
+  let untilMs = shownAt(first, 0);
   for (let at = changed.length - 2; at >= 0; at--) {
     const osBoot = changed[at] as OsBoot;
     if (osBoot.lines.length > 0 || osBoot.settled !== undefined) break;
+    const { id, lastMs = 0, lastWallMs = 0 } = osBoot;
+    const isUnnamed = RANDOM_ID.test(id) || RANDOM_ID.test(present.id);
+    if (isUnnamed && lastMs <= first.atMs && lastWallMs > shownAt(first, 0)) {
+      osBoot.settled = { startMs: shownAt(first, lastMs) - lastMs, untilMs: first.shownMs };
+      continue;
+    }
     const startMs = startOf(osBoot, lastKnownMs(changed.slice(0, at)), untilMs);
     osBoot.settled = { startMs, untilMs };
     untilMs = Math.min(startMs, untilMs);

@@ -89,6 +89,33 @@ describe('readings of an earlier boot that never synced', () => {
   });
 });
 
+describe('readings from before the first sync ever', () => {
+  const HOUR = 3_600_000;
+  /** The time of a reading taken ten hours after a boot, once the next run has synced at T. */
+  const stampOf = (before: string, present: string, wallMs: number | undefined, syncAtMs: number) => {
+    const osBoots = withCurrentBoot([], present, unstamped(before, 10 * HOUR, wallMs));
+    return momentIn(withLine(osBoots, lineAt(syncAtMs, T)), before, 10 * HOUR)?.ms;
+  };
+
+  it.each([
+    ['0000000a', '0000000b', T - 5_000],
+    ['0000000a', 'bbbbbbbbbbbb', T - 5_000],
+    ['0000000a', '0000000b', T + HOUR],
+  ])('stay in the current boot after a restart without a boot id (%s, %s, %d)', (before, present, wallMs) => {
+    expect(stampOf(before, present, wallMs, 10 * HOUR + 5_000)).toBe(T - 5_000);
+  });
+
+  it.each([
+    ['aaaaaaaaaaaa', 'bbbbbbbbbbbb'],
+    ['0000000a', '0000000b'],
+  ])('precede a real reboot (%s, %s)', (before, present) => {
+    expect(stampOf(before, present, T - HOUR, 30_000)).toBe(T - HOUR);
+    expect(stampOf(before, present, T - 12 * HOUR, 11 * HOUR)).toBe(T - 12 * HOUR);
+    expect(stampOf(before, present, undefined, 30_000)).toBe(T - 30_000);
+    expect(stampOf(before, present, T + HOUR, 30_000)).toBe(T - 30_000);
+  });
+});
+
 it('keeps timestamps ordered, within their boot and stable, over any number of boots', () => {
   const osBootIdOf = fc.record({
     runMs: fc.integer({ min: 1, max: 1e7 }),
