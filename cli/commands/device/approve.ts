@@ -1,8 +1,9 @@
+import { assertName } from '../../../core/accounts/index.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { cautionText } from '../../../core/operations/enrolment.text.ts';
 import { ENROLMENT, type WaitingPi } from '../../../core/operations/enrolment.ts';
-import type { DeviceLabel } from '../../../core/protocol/index.ts';
+import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { SiteOptions } from '../../clients/site.ts';
 
@@ -36,6 +37,9 @@ export async function approve(given: string | undefined, options: ApproveOptions
   const { name, label, location, replace, all, fleet } = options;
   if (all === (given !== undefined)) throw new LatticeError('USAGE', 'Give one Pi, or --all.');
   if (fleet !== undefined && !all) throw new LatticeError('USAGE', '--fleet needs --all.');
+  if (name !== undefined) assertName(name);
+  const issue = deviceLabelSchema.safeParse({ label, location }).error?.issues[0];
+  if (issue !== undefined) throw new LatticeError('USAGE', `--${issue.path.join()} ${issue.message}.`);
   const chosen =
     given === undefined
       ? (await callSite(options, ENROLMENT.list)).filter((pi) => (fleet ?? pi.fleet) === pi.fleet)
@@ -52,7 +56,12 @@ export async function approve(given: string | undefined, options: ApproveOptions
         remedy: 'If you flashed it again, add --replace.',
       });
     const body = { name, label, location, replace };
-    const result = await callSite(options, ENROLMENT.approve, { params: { id: pi.id }, body });
+    const result = await callSite(options, ENROLMENT.approve, { params: { id: pi.id }, body }).catch(
+      (error: unknown) => {
+        if (codeOf(error) !== 'ACCOUNT_EXISTS') throw error;
+        throw new LatticeError('ACCOUNT_EXISTS', messageOf(error), { remedy: 'The Pi is still waiting.' });
+      },
+    );
     approved.push(result);
     const as = result.device === pi.device ? '' : ` as ${result.device}`;
     lines.push(`Approved ${pi.device}${as}.${result.isReplaced ? ' Its earlier login is revoked.' : ''}`);

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify';
 import { type Audit, addDevice, assertName, rotateDevice } from '../../../core/accounts/index.ts';
 import { type AccountDirectory, mergeGrants } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { ENROLMENT, type WaitingPi } from '../../../core/operations/enrolment.ts';
@@ -87,7 +87,13 @@ function routes(app: FastifyInstance, site: Site): void {
         device !== present &&
         features.get(edits)?.service.rename(present, { to: device, dryRun }, { ...who, audit: (start) => start() });
       // An unusable name must leave the Pi waiting, and an earlier login valid.
-      await rename(true);
+      try {
+        await rename(true);
+      } catch (error) {
+        if (codeOf(error) !== 'ACCOUNT_EXISTS' || who.roleOf(device) === 'user') throw error;
+        const advice = `If this Pi replaces it, approve it without a name, then run \`lattice device merge ${device} ${present} --keep old\`.`;
+        throw new LatticeError('ACCOUNT_EXISTS', `There is already a device named ${device}. ${advice}`);
+      }
       const audit: Audit = (details, action) =>
         auditedRequest(admin, request, { ...details, id, name: device, fleet: token.fleet, isReplaced }, action);
       const { issue } = await (isReplaced

@@ -51,7 +51,12 @@ it('gives a login only to the Pi that was approved, and replaces one only when a
   await expect(node.cli('device approve pi-a')).rejects.toThrow('Several Pis');
   await expect(node.cli('device approve --all')).rejects.toThrow('Skipped pi-a');
   await node.cli('device add plug');
-  await expect(node.cli('device approve', own.id, '--name', 'plug')).rejects.toThrow('already a device named plug');
+  const approveWith = (...args: string[]) => expect(node.cli('device approve', own.id, ...args)).rejects;
+  await approveWith('--name', 'plug').toThrow(
+    /already a device named plug.*merge plug pi-a --keep old`\. The Pi is still waiting/,
+  );
+  await approveWith('--name', 'GH 4').toThrow('USAGE: "GH 4" is not a valid name');
+  await approveWith('--label', 'x'.repeat(101)).toThrow('USAGE: --label');
   expect(await ask(node, token, 'a')).toEqual(own);
   await node.cli('device approve', own.id, '--name', 'gh-1', '--label', 'Tomatoes');
   const { password } = await ask(node, token, 'a');
