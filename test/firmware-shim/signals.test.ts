@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { closeSync, mkdirSync, openSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, rmSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +31,10 @@ it('stops cleanly when signalled twice, as a trial release is: by systemd and by
   await pause();
   void shim.end('SIGTERM');
   await pause();
-  closeSync(openSync(join(thermometer, 'temperature'), 'r+'));
+  // Ends the read, and leaves no pipe for its retry to wait on.
+  const pipe = openSync(join(thermometer, 'temperature'), 'r+');
+  rmSync(thermometer, { recursive: true });
+  closeSync(pipe);
   expect(await ended).toBe(0);
   await sysfs.remove();
   await rm(folder, { recursive: true });

@@ -172,6 +172,7 @@ POST /boards/:id/links admin console board.link
 POST /boards/:id/links/:hash/opened reader console
 DELETE /boards/:id/links/:hash operator console board.revoke
 GET /artifacts reader console
+GET /artifacts/reported-programs reader
 GET /artifacts/releases/:name/:version device
 GET /artifacts/chunks/:chunk device
 POST /artifacts/lacking operator
