@@ -115,15 +115,15 @@ export class Program {
     this.#first = undefined;
     const switches = this.#state.description?.switches ?? [];
     if (how !== undefined) await this.showFailure(how, wasRunning && areOff);
-    if (!wasRunning || switches.length === 0) return how;
-    if (!areOff) {
+    if (wasRunning && !areOff && switches.length > 0) {
       // Only the program knows how to turn its switches off, which it does when it starts.
       const again = new AppProcess({ ...options, onReading: () => {} });
       await Promise.race([again.started, ended.then(() => waitAtMost(clock, LAST_START_MS, again.started))]);
       areOff = await again.stop();
-      if (!areOff) await this.#setStuck([...new Set([...this.#state.stuck, ...switches])]);
     }
-    await this.#deps.record(this.#all(switches, areOff ? false : null));
+    if (wasRunning && areOff) await this.#state.change({ inUse: [] });
+    if (this.#state.inUse.length > 0) await this.#setStuck(this.#mayBeOn);
+    if (wasRunning) await this.#deps.record(this.#all(switches, areOff ? false : null));
     return how;
   }
 
@@ -183,6 +183,10 @@ export class Program {
     return result.refused;
   }
 
+  get #mayBeOn(): string[] {
+    return [...new Set([...this.#state.stuck, ...this.#state.inUse])];
+  }
+
   get #status(): string {
     return `${this.#input.name}_status`;
   }
@@ -216,7 +220,7 @@ export class Program {
   }
 
   async #setStuck(stuck: string[]): Promise<void> {
-    await this.#state.change({ stuck });
+    await this.#state.change({ stuck, inUse: this.#child ? this.#state.inUse : [] });
     this.#offer(true);
     this.#deps.shadow.report();
     await this.#report({}, this.#problem);
@@ -242,8 +246,8 @@ export class Program {
   async #adopt(description: Description | undefined, isWatched = true): Promise<void> {
     const gone = this.#state.description?.fields.filter((field) => !description?.fields.includes(field)) ?? [];
     // A program turns its switches off when it starts.
-    const stuck = this.#state.stuck.filter((name) => !description?.switches.includes(name));
-    await this.#state.change({ description, stuck });
+    const inUse = description?.switches ?? [];
+    await this.#state.change({ description, inUse, stuck: this.#mayBeOn.filter((name) => !inUse.includes(name)) });
     this.#offer(isWatched);
     for (const field of description?.fields ?? []) {
       const metric = this.#input.metricOf(field);

@@ -13,6 +13,8 @@ const schema = z.object({
   stableVersion: z.int().optional(),
   /** The switches that a program could not turn off. */
   stuck: names.default([]),
+  /** The switches of the running program. If any are listed at startup, the shim was killed before it could turn them off. */
+  inUse: names.default([]),
   /** The settings that the shadow has set. */
   saved: settings.default({}),
   /** That of the last program that started, so that the site keeps its switches and units during a restart. */

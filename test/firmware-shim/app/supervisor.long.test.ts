@@ -136,6 +136,24 @@ it('does not show the last state of a switch whose program is lost', async () =>
   await eventually(() => expect(pi.values).toMatchObject({ n: null, valve: null }));
 });
 
+it.each([
+  ['is lost', 'releases/a'],
+  ['cannot start', 'program/main.mjs'],
+])('warns of a switch whose program %s after the shim was killed, but not after a clean stop', async (_case, path) => {
+  const pi = await runningPi();
+  const whileRunning = await readFile(pi.path('state.json'));
+  pi.runLong();
+  await pi.app.stop();
+  await rm(pi.path(path), { recursive: true });
+  await pi.start();
+  await eventually(() => expect(pi.values.app_status).not.toBe('ok'));
+  await pi.app.stop();
+  expect(pi.values.app_status).not.toContain('may still be on');
+  await writeFile(pi.path('state.json'), whileRunning);
+  await pi.start();
+  await eventually(() => expect(pi.values.app_status).toContain('Switches may still be on: valve.'));
+});
+
 it('stops while its first program is being selected', async () => {
   const pi = await openPi();
   await rm(pi.path(''), { recursive: true });
