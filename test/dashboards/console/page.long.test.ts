@@ -58,6 +58,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     serve('GET /alerts/metric', () => ({ thresholds: [], firings: [] }));
     serve('GET /notes', () => []);
     serve('GET /device-sites', () => []);
+    serve('GET /enrolments', () => []);
     serve('GET /shards', () => ({ members: [], weights: {}, shards: [] }));
     serve('GET /dead-letters', () => ({ total: 0, letters: [] }));
     const nowMs = Date.now();
