@@ -81,10 +81,10 @@ ok 'a broken program is rolled back'
 
 lattice artifact key /tmp/other.pem
 says 'not trusted' not lattice deploy working.ts --device gh-1 --key /tmp/other.pem
-says 'REFUSED.*not signed' not lattice device set gh-1 --command 'forged=echo 1' --key /tmp/other.pem
-lattice shadow set gh-1 commands '{"plain":{"run":"echo 1"}}'
-eventually says '"setting": ?"commands"' lattice shadow get gh-1 --json
-lattice shadow set gh-1 commands null
+says 'refused.*not signed' not lattice device set gh-1 --command 'forged=echo 1' --key /tmp/other.pem
+lattice shadow set gh-1 setup '{"commands":{"plain":{"run":"echo 1"}}}'
+eventually says 'It is not signed\.' lattice shadow get gh-1 --json
+lattice shadow set gh-1 setup null
 not shows 'forged|plain'
 ok 'a program or configuration without a trusted signature is refused'
 
