@@ -27,7 +27,8 @@ import {
   storedName,
   timeKeysOf,
 } from '../protocol/index.ts';
-import type { InputRule } from './config.ts';
+import { unpack } from './codec/unpack.ts';
+import { BINARY_FORMATS, type InputRule } from './config.ts';
 import type { Access } from './declarations.ts';
 import { asObject, asText, type Report, type RoutedMessage } from './decoder.ts';
 import { type Field, leavesOf, reportOf } from './fields.ts';
@@ -36,6 +37,8 @@ import { unmatchedOptions } from './unmatched.ts';
 
 /** The fields of one instant, before the rule's options apply. A bare value has an empty source. */
 interface Row {
+  /** Replaces the rule's device. */
+  device?: string | undefined;
   time: unknown;
   isTimeRelative?: boolean;
   isListed?: boolean;
@@ -61,8 +64,10 @@ export function decodeByRule(rule: InputRule, message: RoutedMessage, access: Ac
   return reports.with(0, { ...reports[0], issues: [...issues, ...(reports[0].issues ?? [])] });
 }
 
-function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedMessage, fieldsOf?: FieldsOf): Row[] {
+function rowsOf(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): Row[] {
+  const { key, payload, receivedMs } = message;
   if (rule.format === 'line-protocol') return lineRows(payload);
+  if (BINARY_FORMATS.includes(rule.format)) return unpackedRows(rule, message, fieldsOf);
   const issues: FieldIssue[] = [];
   const parsed = parsePayload(payload, issues);
   const json = (rule.format === 'json' && typeof parsed === 'string' && parsePairs(parsed)) || parsed;
@@ -83,6 +88,25 @@ function rowsOf(rule: InputRule, { key, payload, receivedMs, captures }: RoutedM
       `The rule for ${rule.topic} expects JSON; text needs \`format: value\`.`,
     );
   }
+  return jsonRows(rule, json, message, issues, fieldsOf);
+}
+
+function unpackedRows(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): Row[] {
+  return unpack(rule, message).flatMap(({ data, device, time, units = {}, issues }) =>
+    jsonRows(rule, data, message, issues, fieldsOf).map((row) => {
+      const fields = row.fields.map((field) => ({ ...field, unit: own(units, field.source) ?? field.unit }));
+      return { ...row, device, time: row.time ?? time, fields };
+    }),
+  );
+}
+
+function jsonRows(
+  rule: InputRule,
+  json: unknown,
+  { key, receivedMs, captures }: RoutedMessage,
+  issues: FieldIssue[],
+  fieldsOf?: FieldsOf,
+): Row[] {
   const placeholders = placeholdersOf(rule.device + (rule.metric ?? '')).filter((name) => !(name in captures));
   const rowKeys = placeholders.concat(rule.time ?? []);
   const isLiteral = readsLiterally(rule);
@@ -166,7 +190,7 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
     if (text !== undefined) return text;
     throw new LatticeError('READING_SCHEMA', `The rule for ${rule.topic} needs a capture, field or tag "${name}".`);
   };
-  const device = fillTemplate(rule.device, lookUp);
+  const device = row.device ?? fillTemplate(rule.device, lookUp);
   // Captures and tags that do not name the device go into the field names, so that two series never merge.
   const unused = labels.filter(([name]) => !placeholdersOf(rule.device).includes(name));
   const prefix =
