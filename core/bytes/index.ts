@@ -7,4 +7,5 @@ export { FrameCutter } from './frame-cutter.ts';
 export { decodeJson, tryParseJson } from './json.ts';
 export { lineBatches, splitLines } from './lines.ts';
 export { release } from './release.ts';
+export { shortestFloat } from './shortest-float.ts';
 export { decodeLine, decodeText, escapeHtml, utf16Of, withoutFinalBlankLines } from './text.ts';

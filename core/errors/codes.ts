@@ -346,6 +346,11 @@ export const ERROR_CODES = {
   },
 
   // readings
+  CODEC_FAILED: {
+    what: "A rule's codec threw, returned an error or exceeded a limit, or a payload is not valid CBOR or Protobuf.",
+    remedy:
+      'Fix the codec or rule with `lattice input add`, then run `lattice dead-letter replay`. See docs/codecs.md.',
+  },
   READING_NOT_JSON: {
     what: 'The payload is not valid JSON.',
     remedy: 'Send a JSON object, for example {"temperature":21.5}.',

@@ -12,7 +12,7 @@ const source = z.string().min(1).max(SOURCE_CHARS_MAX);
 /** The formats that are unpacked into JSON first; see codec/unpack.ts. */
 export const BINARY_FORMATS = ['codec', 'cbor', 'protobuf'];
 /** The formats that accept each option, if not all do. */
-const FORMATS_OF = {
+export const FORMATS_OF = {
   time: ['json', ...BINARY_FORMATS],
   codec: ['codec', 'refine'],
   proto: ['protobuf'],
@@ -55,6 +55,10 @@ export const ruleSchema = z
         'How a binary payload is written. Default: raw, but a codec rejects a payload that looks like the others.',
       ),
     port: z.int().min(0).max(255).optional().describe("A codec's `fPort`, if the message has none. Default: 1."),
+    yields: z
+      .boolean()
+      .optional()
+      .describe('Leave the topics that a built-in decoder or Home Assistant discovery reads to them.'),
   })
   .superRefine((rule, context) => {
     const fault = (key: string, message: string): void => context.addIssue({ code: 'custom', path: [key], message });
@@ -86,7 +90,7 @@ export const inputsSchema = z
       .array(ruleSchema)
       .max(200)
       .default([])
-      .describe('Rules for other topics. The first match applies, before any built-in decoder.'),
+      .describe('Rules for other topics. The first match applies, before any built-in decoder unless it `yields`.'),
   })
   .prefault({})
   .describe('Readings outside `mesh/v1/`. Must be the same on all brokers and gateways.');

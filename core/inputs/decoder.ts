@@ -1,6 +1,7 @@
 import { LatticeError } from '../errors/index.ts';
 import type { InputMessage } from '../protocol/index.ts';
 import { isObject, type Observation, parsePayload } from '../protocol/index.ts';
+import type { InputRule } from './config.ts';
 import type { Declarations } from './declarations.ts';
 import type { Field } from './fields.ts';
 
@@ -19,6 +20,8 @@ export interface RoutedMessage extends Pick<InputMessage, 'slice' | 'arrivedMs'>
    * publishes a duplicate. Undefined in a dry run.
    */
   id?: number | undefined;
+  /** The rule whose codec decodes a LoRaWAN uplink's frame, in place of the network server's. */
+  codecRule?: InputRule | undefined;
   /** Reports the payload's keys that nothing reads. */
   onUnreadKeys?: ((keys: string[]) => void) | undefined;
   /** Decoder state that is replicated between gateways, for facts that rarely change, such as units. */

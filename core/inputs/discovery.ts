@@ -7,8 +7,8 @@ import { compilePattern } from './pattern.ts';
 import { createInputRouter, type InputRoute, type InputRouter } from './router.ts';
 
 /*
- * Decodes the topics that Home Assistant discovery announces. Rules and built-in decoders take precedence, except for patterns
- * that unrelated firmware matches by accident: ESPHome's states, and availability such as `NAME/status`.
+ * Decodes the topics that Home Assistant discovery announces. Rules and built-in decoders take precedence, except for rules that
+ * yield, and for patterns that unrelated firmware matches by accident: ESPHome's states, and availability such as `NAME/status`.
  */
 
 /** Topics that discovery never reads: Lattice's own, zigbee2mqtt's, and ESPHome's log, which are busy and hold no announced state. */
@@ -30,8 +30,11 @@ export function discoveryFilters({ disabled, aliases }: InputsConfig): string[] 
 
 /** Whether brokers ingest the topic for an account that may publish discovery messages. */
 export function isAnnounceable(topic: string, routeOf: InputRouter): boolean {
-  return !UNANNOUNCED.test(topic) && routeOf(topic)?.input !== 'rule';
+  return !UNANNOUNCED.test(topic) && unlessYielding(routeOf(topic))?.input !== 'rule';
 }
+
+const unlessYielding = (route: InputRoute | undefined): InputRoute | undefined =>
+  route?.input === 'rule' && route.rule.yields ? undefined : route;
 
 export const isShared = ({ input, captures }: InputRoute): boolean =>
   input !== 'rule' && SHARED_PATHS.includes(captures['path'] ?? '');
@@ -57,7 +60,14 @@ export function createDiscovery(config: InputsConfig, onUnread?: OnUnread): Disc
   return (received, route, scopeOf) => {
     const { topic, payload, receivedMs, account } = received;
     const isConfig = route?.input === 'homeassistant';
-    if (route !== undefined && !isConfig && !YIELDING.includes(route.input) && !isShared(route)) return undefined;
+    if (
+      route !== undefined &&
+      unlessYielding(route) &&
+      !isConfig &&
+      !YIELDING.includes(route.input) &&
+      !isShared(route)
+    )
+      return undefined;
     if (route === undefined && ignored.some((pattern) => pattern.test(topic))) return [];
     const path = isConfig ? (route.captures['path'] as string) : topic;
     const message = {
@@ -72,7 +82,7 @@ export function createDiscovery(config: InputsConfig, onUnread?: OnUnread): Disc
     };
     if (!isConfig) return decodeAnnounced(message);
     declareEntities(message, (stateTopic, { steps, unit, words }, deviceClass) => {
-      const owner = ownerOf(stateTopic);
+      const owner = unlessYielding(ownerOf(stateTopic));
       if (owner === undefined || owner.input === 'collectd' || isShared(owner)) return UNANNOUNCED.test(stateTopic);
       if (owner.input !== 'esphome') return true;
       const declaration = owner.key === route.key ? [unit, deviceClass] : [unit, deviceClass, true];

@@ -2,7 +2,8 @@ import { z } from 'zod';
 import { LatticeError } from '../errors/index.ts';
 import { isObject, parsePairs } from '../protocol/index.ts';
 import { filterOf, withRules } from './added-rules.ts';
-import { type InputRule, type InputsConfig, ruleSchema } from './config.ts';
+import { completeBinaryRule, withSourceFormat } from './codec/draft.ts';
+import { FORMATS_OF, type InputRule, type InputsConfig, ruleSchema } from './config.ts';
 import { tryParse } from './decoder.ts';
 import { compilePattern, patternFault, placeholdersOf } from './pattern.ts';
 import { createInputRouter } from './router.ts';
@@ -28,23 +29,35 @@ const LINE_PROTOCOL = /^[^\s,={["]+(?:,[^\s=]+=\S+)? [^\s=]+=\S/;
 const usage = (message: string): LatticeError => new LatticeError('USAGE', message);
 
 /** Completes a request with defaults from the rule that it replaces, or else from recent messages. Throws USAGE. */
-export function draftRule(request: RuleRequest, context: DraftContext): InputRule {
-  const fault = patternFault(request.topic);
+export function draftRule(given: RuleRequest, context: DraftContext): InputRule {
+  const fault = patternFault(given.topic);
   if (fault !== undefined) throw usage(`The topic ${fault}.`);
-  const former = context.added.find(({ topic }) => filterOf(topic) === filterOf(request.topic));
+  const former = context.added.find(({ topic }) => filterOf(topic) === filterOf(given.topic));
+  const request = withSourceFormat(given, context);
   const isDecoding = (format = former?.format): boolean => format !== 'ignore' && format !== 'refine';
   const isKept = former && former.format !== 'ignore' && isDecoding(request.format) === isDecoding();
   const parsed = ruleSchema.safeParse(isKept ? merged(former, request) : guessed(request, context));
   if (!parsed.success) throw usage(`The rule is invalid: ${z.prettifyError(parsed.error).replace(/^✖ /, '')}`);
-  if (JSON.stringify(parsed.data).length <= RULE_CHARS_MAX) return parsed.data;
-  throw usage(`A rule may have ${RULE_CHARS_MAX} characters.`);
+  const rule = parsed.data;
+  if (JSON.stringify({ ...rule, codec: '', proto: '' }).length > RULE_CHARS_MAX)
+    throw usage(`A rule may have ${RULE_CHARS_MAX} characters.`);
+  return completeBinaryRule(
+    rule,
+    context.seen.filter(({ topic }) => matches(rule, topic)),
+  );
 }
 
 function merged(former: InputRule, request: RuleRequest): RuleRequest {
   const keys = ['rename', 'scale', 'offset', 'units'] as const;
   const tables = Object.fromEntries(keys.map((key) => [key, { ...former[key], ...request[key] }]));
   const topic = placeholdersOf(request.topic).length > 0 ? request.topic : former.topic;
-  return { ...former, ...request, ...tables, topic };
+  const { format = former.format } = request;
+  const isObsolete = (key: string): boolean =>
+    key === 'file'
+      ? format !== former.format || (request.codec ?? request.proto) !== undefined
+      : FORMATS_OF[key as 'time']?.includes(format) === false;
+  const kept = Object.fromEntries(Object.entries(former).filter(([key]) => !isObsolete(key)));
+  return { ...kept, ...request, ...tables, topic };
 }
 
 function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftContext): RuleRequest {
@@ -72,6 +85,10 @@ function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftC
   // Prefer a text sample when guessing the format, because the format `value` also reads objects, while `json` rejects text.
   const text = samples.find(({ sample = '{' }) => !hasFields(sample) && Number.isNaN(Number(sample)));
   const rule = { ...request, format: format ?? formatOf((text ?? latest)?.sample), topic: withCaptures(request) };
+  // A rule with wildcards replaces decoders only on request: with a format, and a topic that names their topics or starts with a name.
+  const isReplacing =
+    format !== undefined && (!/^[^/]*[+#{]/.test(topic) || (route !== undefined && route.input !== 'rule'));
+  if (isFilter && !isReplacing) rule.yields ??= true;
   if (rule.device === undefined && !placeholdersOf(rule.topic).includes('device')) {
     const accounts = [...new Set(samples.map(({ account }) => account).filter(Boolean))];
     if (accounts.length !== 1) {
@@ -104,7 +121,8 @@ function withCaptures({ topic, device }: RuleRequest): string {
 }
 
 function formatOf(sample = '{'): InputRule['format'] {
-  if (sample.includes('\ufffd')) throw usage('The payload is not UTF-8 text, so no rule can read it.');
+  if (sample.includes('\ufffd'))
+    throw usage('The payload is binary. Read it with --codec, --format cbor or --format protobuf.');
   if (LINE_PROTOCOL.test(sample)) return 'line-protocol';
   const json = tryParse(Buffer.from(sample));
   if (Array.isArray(json) && json.some((each) => isObject(each) && ('n' in each || 'bn' in each) && 'v' in each))

@@ -48,6 +48,7 @@ function createDecoder(
   const routeOf = createInputRouter(config);
   const discover = createDiscovery(config, onUnread);
   const refinementOf = refinementFinder(config);
+  const codecRuleOf = refinementFinder({ ...config, rules: config.rules.filter(({ codec }) => codec) });
 
   return (message, storedAs = (name) => name, fieldsOf) => {
     const { topic, payload, receivedMs, account } = message;
@@ -97,6 +98,7 @@ function createDecoder(
         arrivedMs: message.arrivedMs,
         declaredFor,
         slice: message.slice,
+        codecRule: codecRuleOf(topic),
         ...scopeOf(input, key),
       };
       if (input === 'rule')
@@ -119,7 +121,10 @@ function createDecoder(
     }
     const announced = discover?.(message, route, scopeOf)?.map((report) => observe(report, 'homeassistant'));
     if (announced !== undefined) return route && isShared(route) ? [...decode(route), ...announced] : announced;
-    if (route !== undefined) return decode(route);
+    if (route !== undefined) {
+      const found = decode(route);
+      return found.length === 0 && route.input !== 'rule' && route.fallback ? decode(route.fallback) : found;
+    }
     if (discover === undefined || account === '') return undefined;
     if (!message.isTrial) onUnread?.(message);
     return [];

@@ -6,9 +6,12 @@ import { type Convention, DECODERS } from './decoders/index.ts';
 import { parseInfluxTopic } from './decoders/influxdb/topic.ts';
 import { compilePattern, fillTemplate } from './pattern.ts';
 
-/** `key` selects the shard: the device's name as far as the topic has it, or a hub's base topic. */
+/**
+ * `key` selects the shard: the device's name as far as the topic has it, or a hub's base topic. `fallback` is the rule for a message in which
+ * the decoder finds nothing.
+ */
 export type InputRoute = { key: string; captures: Captures } & (
-  | { input: Convention | 'influxdb' }
+  | { input: Convention | 'influxdb'; fallback?: InputRoute }
   | { input: 'rule'; rule: InputRule }
 );
 export type InputRouter = (topic: string) => InputRoute | undefined;
@@ -29,17 +32,27 @@ export function createInputRouter(config: InputsConfig): InputRouter {
   const aliases = Object.entries(config.aliases);
   const cache = new Cache<string, InputRoute | null>(CACHED_TOPICS_MAX);
 
-  function find(topic: string): InputRoute | null {
+  function find(topic: string, from = 0): InputRoute | null {
     if (topic.startsWith('$') || topic.startsWith(`${MESH_ROOT}/`)) return null;
     const written = parseInfluxTopic(topic)?.device;
-    for (const { rule, pattern } of rules) {
+    for (const [at, { rule, pattern }] of rules.entries()) {
+      if (at < from) continue;
       // A wide rule, such as `{device}/#`, is meant for the user's own topics.
       if (written !== undefined && !rule.topic.startsWith('lattice/v1/')) continue;
       const match = pattern.exec(topic);
       if (match === null) continue;
       if (rule.format === 'ignore') return null;
       const captures: Captures = match.groups ?? Object.create(null);
-      return { input: 'rule', rule, captures, key: fillTemplate(rule.device, (name) => captures[name] ?? name) };
+      const route: InputRoute = {
+        input: 'rule',
+        rule,
+        captures,
+        key: fillTemplate(rule.device, (name) => captures[name] ?? name),
+      };
+      const other = rule.yields && find(topic, at + 1);
+      if (!other || other.input === 'rule') return route;
+      // Any program may have a topic `status` or `online`, in which a decoder reads only the availability of its own devices.
+      return /^(?:status|online)$/.test(other.captures['path'] ?? '') ? { ...other, fallback: route } : other;
     }
     if (written !== undefined) return { input: 'influxdb', captures: {}, key: written };
     const [custom, base] = aliases.find(([prefix]) => topic.startsWith(`${prefix}/`)) ?? ['', ''];

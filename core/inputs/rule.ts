@@ -92,9 +92,9 @@ function rowsOf(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): R
 }
 
 function unpackedRows(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): Row[] {
-  return unpack(rule, message).flatMap(({ data, device, time, units = {}, issues }) =>
+  return unpack(rule, message).flatMap(({ data, device, time, units, issues }) =>
     jsonRows(rule, data, message, issues, fieldsOf).map((row) => {
-      const fields = row.fields.map((field) => ({ ...field, unit: own(units, field.source) ?? field.unit }));
+      const fields = row.fields.map((field) => ({ ...field, unit: units.get(field.source) ?? field.unit }));
       return { ...row, device, time: row.time ?? time, fields };
     }),
   );
@@ -192,7 +192,9 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
   };
   const device = row.device ?? fillTemplate(rule.device, lookUp);
   // Captures and tags that do not name the device go into the field names, so that two series never merge.
-  const unused = labels.filter(([name]) => !placeholdersOf(rule.device).includes(name));
+  const unused = labels.filter(
+    ([name]) => !placeholdersOf(rule.device).includes(name) && !(rule.codec && name === 'port'),
+  );
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
   spend((prefix.length + topic.length / 8) * fields.length, 'field names');

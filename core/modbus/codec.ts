@@ -1,3 +1,4 @@
+import { shortestFloat } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { likelyMarker, Marker, sunSpecMarker } from './markers.ts';
 import { holdsBits, type NumberType, type Order, type Point, type Value } from './point.ts';
@@ -32,12 +33,7 @@ export function numberOf(registers: Buffer, type: NumberType, order: Order): num
   if (type === 'uint64') return bytes.readBigUInt64BE();
   if (type === 'float64') return bytes.readDoubleBE();
   if (type !== 'float32') return type[0] === 'u' ? bytes.readUIntBE(0, bytes.length) : bytes.readIntBE(0, bytes.length);
-  const float = bytes.readFloatBE();
-  for (let digits = 6; digits <= 9 && !Number.isSafeInteger(float); digits++) {
-    const short = Number(float.toPrecision(digits));
-    if (Math.fround(short) === float) return short;
-  }
-  return float;
+  return shortestFloat(bytes.readFloatBE());
 }
 
 function decimalsOf(value: number): number {

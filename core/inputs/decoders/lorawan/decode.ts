@@ -1,11 +1,12 @@
 import { LatticeError } from '../../../errors/index.ts';
 import { isObject, metricOf, parsePayload, parseTimestamp } from '../../../protocol/index.ts';
+import { type Unpacked, unpack } from '../../codec/unpack.ts';
 import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
-import { Measurements } from './measurements.ts';
+import { Measurements, mapField } from './measurements.ts';
 import { isRepeated } from './repeats.ts';
 
-/* Decodes the uplinks of LoRaWAN network servers, where a codec has already turned the device's bytes into fields. */
+/* Decodes the uplinks of LoRaWAN network servers, with the fields from the server's codec or from a rule's. */
 
 const STATUS = quantities({ batteryLevel: ['battery'], margin: ['margin', 'dB'] });
 
@@ -70,13 +71,20 @@ function uplinkReport(
 ): Report[] {
   const uplinkMs = parseTimestamp(report.time, 'UTC') ?? message.receivedMs;
   const measurements = new Measurements(uplinkMs);
-  measurements.addDecoded(withDatalog(decoded ?? {}, report.meta?.model));
+  const unpacked = message.codecRule && unpack(message.codecRule, message);
+  const isUplink = ({ device = report.device, time = report.time }: Unpacked): boolean =>
+    device === report.device && time === report.time;
+  for (const { data } of unpacked?.filter(isUplink) ?? [{ data: decoded ?? {} }])
+    measurements.addDecoded(withDatalog(data, report.meta?.model));
   measurements.applyStatedUnits();
-  measurements.addNormalized(normalized);
-  const content = [asText(session), asText(raw), ...measurements.byTime.values()];
+  if (unpacked === undefined) measurements.addNormalized(normalized);
+  for (const { units } of unpacked?.filter(isUplink) ?? [])
+    for (const field of measurements.at()) field.unit = units.get(field.source) ?? field.unit;
+  // Leaves out a codec's result, which may depend on the receive time, and so differ for a retransmission.
+  const content = [asText(session), asText(raw), ...(unpacked ? [] : measurements.byTime.values())];
   if (isRepeated(message, uplinkMs, asText(frameCount), content)) return [{ device: report.device, isRepeat: true }];
   const { byTime, history, untimed } = measurements;
-  const isUndecoded = [...byTime.values()].flat().length === 0 && asText(raw) !== undefined;
+  const isUndecoded = !unpacked && [...byTime.values()].flat().length === 0 && asText(raw) !== undefined;
   const [best = {}] = (Array.isArray(receptions) ? receptions.map(asObject) : [])
     .filter(({ rssi }) => typeof rssi === 'number')
     .sort((one, other) => Number(other['rssi']) - Number(one['rssi']));
@@ -89,15 +97,29 @@ function uplinkReport(
   ];
   measurements.at().push(...link.filter(({ value }) => value !== undefined));
   const issues = [...untimed].map((field) => ({ field, reason: 'has an invalid time, so it is stored by position' }));
-  if (isUndecoded) issues.push({ field: 'payload', reason: 'is not decoded: set a codec in the network server' });
+  if (isUndecoded)
+    issues.push({
+      field: 'payload',
+      reason: 'is not decoded: add a codec with `lattice input add`, or in the network server',
+    });
+  issues.push(...(unpacked?.flatMap((each) => each.issues) ?? []));
+  const others = (unpacked ?? []).flatMap((each) => {
+    const { device = report.device, time, data, units } = each;
+    const fields = leavesOf(isObject(data) ? data : { value: data }).map((field) => ({
+      ...mapField(field),
+      unit: units.get(field.source),
+    }));
+    return isUplink(each) ? [] : reportOf({ device, time }, fields.map(identified));
+  });
   // Sort live readings before history entries, because a device's live state takes its values from the last live reading.
   const rank = (timeMs: number): number => Number(history.has(timeMs));
-  return [...byTime]
+  const reports = [...byTime]
     .sort(([one], [other]) => rank(one) - rank(other) || one - other)
     .flatMap(([time, fields]) => {
       const entry: Report = { device: report.device, time, timing: history.has(time) ? 'history' : undefined };
       return reportOf(time === uplinkMs ? { ...report, issues } : entry, fields.map(withoutSentinel).map(identified));
     });
+  return [...others, ...reports];
 }
 
 /** Dragino's devices send 0x7FFF, which their codecs turn into 327.67 °C, for a probe that is unplugged. */

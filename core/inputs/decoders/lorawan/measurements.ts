@@ -216,7 +216,7 @@ function typedFields(entry: JsonObject, typeKey: string, list: string): Field[] 
   return leaves.map((leaf) => (leaf.source === source ? { ...leaf, name, unit } : leaf));
 }
 
-function mapField(field: Field): Field {
+export function mapField(field: Field): Field {
   const [, quantity = field.source, channel] = /^(\w+)[._](\d{1,3})$/.exec(field.source) ?? [];
   const isLppLight = quantity === 'luminosity' && channel !== undefined;
   const name = isLppLight ? 'illuminance' : QUANTITIES.get(quantity.toLowerCase())?.[0];

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import type protobuf from 'protobufjs';
+import { shortestFloat } from '../../../bytes/index.ts';
 import { LatticeError, messageOf } from '../../../errors/index.ts';
 import { assertPayloadSize, parseValue } from '../../../protocol/index.ts';
 
@@ -69,12 +70,7 @@ export function metricValue(metric: Metric, datatype: number): { value: unknown 
     const bits = SIGNED_BITS[datatype];
     return { value: parseValue(bits === undefined ? unsigned : BigInt.asIntN(bits, unsigned)) };
   }
-  const value = metric.float === undefined ? (metric.double ?? metric.boolean ?? metric.text) : shortest(metric.float);
+  const value =
+    metric.float === undefined ? (metric.double ?? metric.boolean ?? metric.text) : shortestFloat(metric.float);
   return value === undefined ? { reason: 'is a data set, an array, bytes or empty' } : { value };
-}
-
-/** Returns the shortest decimal for a 32-bit float: 21.3 instead of 21.299999237060547. */
-function shortest(float: number): number {
-  const candidates = [6, 7, 8, 9].map((digits) => Number(float.toPrecision(digits)));
-  return candidates.find((candidate) => Math.fround(candidate) === float) ?? float;
 }

@@ -1,0 +1,19 @@
+import { decode, type TagDecodeControl } from 'cborg';
+import { shortestFloat } from '../../bytes/shortest-float.ts';
+
+/** https://www.rfc-editor.org/rfc/rfc8949.html#name-tagging-of-items: times, decimal fractions, and the mark of a CBOR file. */
+const content = (next: TagDecodeControl): unknown => next();
+const fraction = (next: TagDecodeControl): number => Number((next() as unknown[]).toReversed().join('e'));
+const TAGS = { 0: content, 1: content, 4: fraction, 55799: content };
+
+/** Converts CBOR to JSON values. Integer keys become names, and byte strings base64. */
+export function readCbor(bytes: Uint8Array): unknown {
+  return plain(decode(bytes, { useMaps: true, rejectDuplicateMapKeys: true, tags: TAGS }));
+}
+
+function plain(value: unknown): unknown {
+  if (value instanceof Map) return Object.fromEntries([...value].map(([key, each]) => [String(key), plain(each)]));
+  if (value instanceof Uint8Array) return `base64:${Buffer.from(value).toString('base64')}`;
+  if (Array.isArray(value)) return value.map(plain);
+  return typeof value === 'number' ? shortestFloat(value) : typeof value === 'bigint' ? String(value) : value;
+}

@@ -1,0 +1,54 @@
+import protobuf from 'protobufjs';
+import { shortestFloat } from '../../bytes/shortest-float.ts';
+import type { Program } from './types.ts';
+
+type Values = Record<string, unknown>;
+
+/** Parses a .proto file, and returns a function that converts its message to JSON values. Only Google's common types can be imported. */
+export function protobufReader({ source, name }: Program): (bytes: Uint8Array) => unknown {
+  const { root, imports = [] } = protobuf.parse(source, { keepCase: true });
+  const types = typesIn(root);
+  for (const file of imports) root.addJSON(protobuf.common.get(file)?.nested ?? {});
+  root.resolveAll();
+  const isPart = (type: protobuf.Type): boolean =>
+    types.some((other) => other !== type && other.fieldsArray.some(({ resolvedType }) => resolvedType === type));
+  const [type, ...others] = types.filter((each) => (name === '' ? !isPart(each) : each.fullName.endsWith(`.${name}`)));
+  if (type !== undefined && others.length === 0) return (bytes) => messageOf(type, type.decode(bytes) as never);
+  throw new Error(`choose a message type with --message: ${types.map(({ fullName }) => fullName.slice(1)).join(', ')}`);
+}
+
+function typesIn({ nestedArray }: protobuf.NamespaceBase): protobuf.Type[] {
+  return nestedArray.flatMap((each) => [
+    ...(each instanceof protobuf.Type ? [each] : []),
+    ...(each instanceof protobuf.Namespace ? typesIn(each) : []),
+  ]);
+}
+
+function messageOf(type: protobuf.Type, message: Values): unknown {
+  if (type.fullName === '.google.protobuf.Timestamp')
+    return Number(message['seconds']) * 1_000 + Math.floor(Number(message['nanos']) / 1e6);
+  const values: Values = {};
+  for (const field of type.fieldsArray) {
+    const [value, convert] = [message[field.name], (each: unknown) => fieldOf(field, each)];
+    if (field.repeated) values[field.name] = (value as unknown[]).map(convert);
+    else if (field.map)
+      values[field.name] = Object.fromEntries(
+        Object.entries(value as Values).map(([key, each]) => [key, convert(each)]),
+      );
+    // Protobuf 3 does not send a zero, unless the field is optional. So a missing number is 0, as 0 °C must be.
+    else if (
+      Object.hasOwn(message, field.name) ||
+      (!field.hasPresence && value !== null && !/^(string|bytes)$/.test(field.type))
+    )
+      values[field.name] = convert(value);
+  }
+  return /^\.google\.protobuf\.\w+Value$/.test(type.fullName) && 'value' in values ? values['value'] : values;
+}
+
+function fieldOf({ type, resolvedType }: protobuf.Field, value: unknown): unknown {
+  if (resolvedType instanceof protobuf.Type) return messageOf(resolvedType, value as Values);
+  if (resolvedType instanceof protobuf.Enum) return resolvedType.valuesById[value as number] ?? value;
+  if (type === 'bytes') return `base64:${Buffer.from(value as Uint8Array).toString('base64')}`;
+  if (type.endsWith('64')) return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
+  return type === 'float' ? shortestFloat(value as number) : value;
+}
