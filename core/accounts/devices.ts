@@ -27,7 +27,7 @@ function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, d
 export function addDevice<C extends Certificate>(
   editor: AccountEditor,
   device: string,
-  options: IssueOptions<C> & { acl: Grants; ownName?: string; httpKind?: string | undefined; poll?: unknown },
+  options: IssueOptions<C> & Partial<AccountChange> & { acl: Grants; ownName?: string; kind?: string | undefined },
 ) {
   editor.assertAvailable(device);
   // The two would share one history, and commands for this name would go to the renamed device's login.
@@ -35,10 +35,11 @@ export function addDevice<C extends Certificate>(
     throw new LatticeError('ACCOUNT_EXISTS', `${options.ownName} has been renamed to ${device}.`);
   const { records, lockOuts } = editor.directory;
   const issue = Math.max(nowS(editor.clock), records.get(device)?.issuedSince ?? 0, lockOuts.get(device) ?? 0);
+  const isReceiver = options.kind === 'openmqttgateway' || undefined;
   return issueCredentials(
     editor,
     device,
-    { issue, acl: options.acl, httpKind: options.httpKind, poll: options.poll },
+    { issue, acl: options.acl, httpKind: options.httpKind, poll: options.poll, isReceiver },
     options,
   );
 }
@@ -52,7 +53,7 @@ export function rotateDevice<C extends Certificate>(editor: AccountEditor, devic
 async function issueCredentials<C extends Certificate>(
   editor: AccountEditor,
   device: string,
-  change: { issue: number; issuedSince?: number; acl?: Grants; httpKind?: string | undefined; poll?: unknown },
+  change: Partial<AccountChange> & { issue: number },
   { audit, certify }: IssueOptions<C>,
 ): Promise<{ issue: number; certificate: C | undefined }> {
   const { issue } = change;

@@ -78,7 +78,8 @@ export abstract class AccountEditor {
     const updatedMs = Math.max(Math.round(atMs), this.directory.updatedMs(name) + 1);
     const record = changedRecord(name, this.directory.basisOf(name), { ...change, updatedMs });
     // Clear a removed account's ACL, so that a later account of the same name inherits no permissions.
-    if (record.isRemoved) Object.assign(record, { acl: undefined, isImported: undefined, poll: undefined });
+    if (record.isRemoved)
+      Object.assign(record, { acl: undefined, isImported: undefined, isUnprefixed: undefined, poll: undefined });
     else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false)
       this.#assertSeparate(name, record);
     return record;

@@ -49,6 +49,10 @@ export const recordSchema = z.looseObject({
    * When this account was declared to belong to another broker's MQTT bridge, rather than to a direct client. Absent for other accounts.
    */
   bridgeSinceMs: z.int().optional(),
+  /** Whether that bridge's devices may have names without the account's prefix. Releases up to 0.6.0 declared bridges without it. */
+  isUnprefixed: z.boolean().optional(),
+  /** Whether the account shares Bluetooth sensors with other such accounts. It outlasts a removal, so that those keep their names. */
+  isReceiver: z.boolean().optional(),
   /** Whether the account was imported from Mosquitto. */
   isImported: z.boolean().optional(),
   /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */

@@ -174,6 +174,7 @@ export {
   type BridgedName,
   LOCAL_SOURCE,
   plainAccount,
+  prefixedName,
   REMOTE_BRIDGE,
   separateName,
   sourceName,

@@ -110,6 +110,14 @@ export class DeviceNames {
     return this.#present.get(name) ?? name;
   }
 
+  /** Like `ownName`, but with each own name of a sensor that several receivers hear and that was merged. `ownName` comes last. */
+  ownNames(name: string): string[] {
+    this.#refresh();
+    const isPresent = ([own, given]: [string, string]): boolean => given === name && this.#names.get(own) === name;
+    const move = this.#moves.findLast(({ names }) => names.some(isPresent));
+    return move?.names.filter(isPresent).map(([own]) => own) ?? [name];
+  }
+
   /** Whether the device that is shown as `name` has ever had another name. */
   isRenamed(name: string): boolean {
     this.#refresh();

@@ -1,6 +1,7 @@
 import { shellQuote } from '../../core/command/shell-quote.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { hasCondition, matchesPattern, nearNames, timeRangeOf } from '../../core/history/index.ts';
+import { hearsPassersBy } from '../../core/inputs/index.ts';
 import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
 import { convertBetween, metricOf, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { outputOf, type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
@@ -130,11 +131,27 @@ export class SiteEdits {
     if (own !== to) notes.push(`The device needs no change: it keeps its login and its topics as ${own}.`);
     if (inherited) notes.push(`It gets the location that ${to} had: ${inherited}.`);
     const move = { kind: 'rename' as const, from, to, summary: `rename ${from} to ${to}` };
-    const renamed: Move['names'] = [[own, to]];
+    const renamed = this.#naming(from, to);
     // A merged or removed device may still be mapped to the new name. It is renamed to `NAME-replaced`, so that the two devices' readings
     // do not mix if it reports again.
-    if (names.ownName(to) !== to && from !== to) renamed.push([names.ownName(to), this.#retiredName(to, devices)]);
+    if (names.ownName(to) !== to && from !== to) renamed.push(...this.#naming(to, this.#retiredName(to, devices)));
     return this.#start({ ...move, names: renamed }, dryRun, notes, who);
+  }
+
+  /** Gives `to` to each own name of the device `name`. */
+  #naming(name: string, to: string): Move['names'] {
+    return this.#options.names.ownNames(name).map((own) => [own, to]);
+  }
+
+  /** Whether two devices are one radio sensor as two receivers report it: their own names differ only in an account's prefix. */
+  #isOneSensor(devices: string[], { hubs }: Requester): boolean {
+    const { names, inputOf } = this.#options;
+    const [one = [], other = []] = devices
+      .map((device) => names.ownName(device))
+      .map((own) => [own, ...hubs.flatMap((hub) => (own.startsWith(`${hub}.`) ? own.slice(hub.length + 1) : []))]);
+    const isSame =
+      one.some((id) => other.includes(id)) || one[0]?.endsWith(`.${other[0]}`) || other[0]?.endsWith(`.${one[0]}`);
+    return isSame === true && devices.every((device) => hearsPassersBy(inputOf(device)));
   }
 
   #retiredName(name: string, devices: readonly string[]): string {
@@ -167,6 +184,12 @@ export class SiteEdits {
         `${both} Their readings are mixed there. Where those have expired, the rollup with more readings is kept.`,
       );
     }
+    const move = { kind: 'merge' as const, from, to, summary: `merge ${old} and ${successor} as ${to}` };
+    if (this.#isOneSensor([old, successor], who)) {
+      notes.push(`Both are one sensor, so the readings of each receiver continue under ${to}.`);
+      const joined = [from, to].flatMap((name) => this.#naming(name, to));
+      return this.#start({ ...move, names: joined }, dryRun, notes, who);
+    }
     const dropped = calibrationsOf(old);
     if (dropped.length > 0)
       notes.push(`The calibration of ${old} does not apply to ${successor}: ${dropped.join('; ')}.`);
@@ -174,13 +197,9 @@ export class SiteEdits {
     const own = names.ownName(old);
     const revoke = who.roleOf(own) === 'device' ? ` To revoke its login: lattice device remove ${retired}` : '';
     notes.push(`If the replaced sensor reports again, it appears as ${retired}.${revoke}`);
-    const move = { kind: 'merge' as const, from, to, summary: `merge ${old} and ${successor} as ${to}` };
     if (keep === 'new')
       return this.#start({ ...move, names: [], untilMs: Math.floor(nowMs()) + 1 }, dryRun, notes, who);
-    const renamed: Move['names'] = [
-      [names.ownName(successor), old],
-      [own, retired],
-    ];
+    const renamed = [...this.#naming(successor, old), ...this.#naming(old, retired)];
     return this.#start({ ...move, names: renamed }, dryRun, notes, who);
   }
 

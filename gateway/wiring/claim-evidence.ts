@@ -1,4 +1,6 @@
+import { sourceName } from '../../core/protocol/index.ts';
 import type { ClaimEvidence } from '../pipeline/ingest/index.ts';
+import { isUnprefixed } from './shared-names.ts';
 import type { Site } from './site.ts';
 
 /** The CRDT document that records, for each gateway, since when it can distinguish messages sent over an MQTT bridge from local ones. */
@@ -36,6 +38,13 @@ export function claimEvidence(own: Site): ClaimEvidence {
   };
   return {
     markedSinceMs,
+    isReserved(site, device, source) {
+      if (!isUnprefixed(own, source)) return false;
+      const hubs = [...device.matchAll(/\./g)].map(({ index }) => device.slice(0, index));
+      const isHub = (name: string) => own.authenticator.directory.records.get(name)?.acl?.publish?.length;
+      const hasReported = own.devices.entryIn(site, own.devices.nameOf(device, site))?.lastSeenMs !== undefined;
+      return hasReported || hubs.some((name) => name !== sourceName(source) && isHub(name));
+    },
     originOf(site, device, login) {
       const name = own.devices.nameOf(device, site);
       const seenMs = own.devices.entryIn(site, name)?.lastSeenMs;

@@ -78,6 +78,7 @@ export interface ReadingsOptions {
   /** Holds what devices have declared, such as discovery messages, for `inputs` to decode with. */
   declarations?: SharedStore;
   claims?: NameClaims;
+  sharedName?: ReturnType<typeof decodeOptionsOf>['sharedName'];
   feedClient: FeedClient;
   owns: (shard: number) => boolean;
   beforeCommit: () => unknown;
@@ -161,7 +162,7 @@ export class Readings {
 
   #createIntake(): Intake {
     const options = this.#options;
-    const { config, meshClock, knowsTime, recovered, devices, features } = options;
+    const { config, sharedName, meshClock, knowsTime, recovered, devices, features } = options;
     const { dedupIndex, tally } = recovered;
     const { buffer } = this;
     return new Intake(
@@ -184,7 +185,7 @@ export class Readings {
         dedupIndex,
         tally,
         registry: this.live.sink,
-        decoding: { ...decodeOptionsOf(config), inputs: options.inputs, timeZoneAt: options.timeZoneAt },
+        decoding: { ...decodeOptionsOf(config), inputs: options.inputs, timeZoneAt: options.timeZoneAt, sharedName },
         claims: options.claims,
         forkInputs: options.forkInputs,
         hasRules: () => features?.hasRules() === true,

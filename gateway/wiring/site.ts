@@ -33,6 +33,7 @@ import { Readings, type ReadingsOptions } from './readings.ts';
 import { Scopes } from './scopes.ts';
 import type { ConnectedSites, Switches } from './services.ts';
 import { ShardParts } from './shards.ts';
+import { sharedNames } from './shared-names.ts';
 
 const SETTINGS_WAIT_MS = 5_000;
 
@@ -134,6 +135,7 @@ export class Site {
     this.broker = new BrokerSession(this);
     this.declarations = new SharedStore(this.clock);
     this.liveDeclarations = scratchStore(this.declarations);
+    this.decoding.sharedName = sharedNames(this);
     this.claims = new NameClaims(this.declarations, claimEvidence(this));
     this.inputs = createInputParts(config.inputs, this.declarations, this.clock, () => this.readings.intake.addedRules);
     this.readings = new Readings({
@@ -158,6 +160,7 @@ export class Site {
       inputs: this.inputs.decode,
       forkInputs: () => createInputs(config.inputs, this.liveDeclarations),
       claims: this.claims,
+      sharedName: this.decoding.sharedName,
       declarations: this.declarations,
       feedClient: this.broker.feed,
       owns: this.owns,

@@ -36,6 +36,7 @@ export function deviceAdd(
     const issued = await addDevice(admin, device, {
       acl,
       ownName: own,
+      kind,
       httpKind,
       ...issueOptions(admin, device, options, audited, act),
     });

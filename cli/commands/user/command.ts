@@ -5,7 +5,7 @@ import type { Command } from '../../arguments/lattice-command.ts';
 import type { Audited } from '../device/lock-out.ts';
 
 const ROLES = ['reader', 'staff', 'operator', 'client'];
-const BRIDGE = "another broker's bridge uses this login: keep its devices apart from local ones of the same name";
+const BRIDGE = "another broker's bridge uses this login: its devices get no prefix, unless a local one has the name";
 
 function withPassword(command: Command): Command {
   return command

@@ -76,6 +76,7 @@ export function userSet(
     await warnOfLocations(admin.endpoints, given);
     const sinceMs = admin.directory.records.get(username)?.bridgeSinceMs;
     const bridgeSinceMs = bridge === false ? undefined : (sinceMs ?? (bridge && Math.round(admin.clock.wallMs())));
+    const naming = bridge !== undefined && { isUnprefixed: bridge };
     const details = {
       username,
       role,
@@ -83,7 +84,7 @@ export function userSet(
       ...(bridge !== undefined && { bridge: String(bridge) }),
     };
     await audited(options.data, { act: 'user.set', details }, () =>
-      admin.write(username, { role, scope, passwordHash, bridgeSinceMs, isRemoved: false }),
+      admin.write(username, { role, scope, passwordHash, bridgeSinceMs, isRemoved: false, ...naming }),
     );
     return { json: { username, role, scope }, text: `Changed the user ${username} (${accessText({ role, scope })}).` };
   });
@@ -156,7 +157,7 @@ async function setPassword(
   const password = validPassword(chosen ?? generatePassword());
   const passwordHash = await hashPassword(password);
   const details = { username, role, ...(scope && { scope: scopeText(scope) }), ...(acl && auditedGrants(acl)) };
-  const added = acl && { acl, bridgeSinceMs: options.bridge ? 0 : undefined };
+  const added = acl && { acl, bridgeSinceMs: options.bridge ? 0 : undefined, isUnprefixed: options.bridge };
   const change = { role, passwordHash, isRemoved: false, ...added, ...(scope && { scope }) };
   await audited(options.data, { act, details }, async () => {
     const dataDir = resolve(options.data);

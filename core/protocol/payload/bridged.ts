@@ -34,3 +34,8 @@ export function sourceName(source: string): string {
 export function separateName(source: string, device: string): string {
   return deviceId(`${sourceName(source)}.${device}`);
 }
+
+/** The name `ACCOUNT.DEVICE`, under which an account's decoded devices are stored by default. */
+export function prefixedName(account: string, device: string): string {
+  return deviceId(`${account.replace(/^\$/, '_')}.${device}`);
+}

@@ -1,7 +1,7 @@
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { deviceMetaSchema } from '../device-meta.ts';
 import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
-import { plainAccount } from './bridged.ts';
+import { plainAccount, prefixedName } from './bridged.ts';
 import { withBudget } from './budget.ts';
 import { removeMarkers } from './markers.ts';
 import { deviceId } from './names.ts';
@@ -23,6 +23,8 @@ export interface DecodeOptions {
   inputs?: InputDecoder | undefined;
   /** Accounts whose messages may name any device. Default: all. */
   trustedAccounts?: readonly string[] | undefined;
+  /** Returns the name for an untrusted account's device of the default site, if it is not to get that account's prefix. */
+  sharedName?: ((device: string, message: InputMessage) => string | undefined) | undefined;
   /** Returns the name to store a device under, which differs if another source, such as a bridge, owns its name. Saves nothing. */
   placeOf?: (named: { site: string; device: string }, message: InputMessage) => string;
   /** The names of the fields that a device has. */
@@ -67,13 +69,13 @@ function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpd
     }
     const account = plainAccount(message.account);
     const storedAs = (named: DeviceName): { site: string; device: string } => {
-      const source = sourceOf(named, account, options);
+      const source = sourceOf(named, message, options);
       return { site: source.site, device: options.placeOf?.(source, message) ?? source.device };
     };
     const plain = account === message.account ? message : { ...message, account };
     const observations = options.inputs?.(plain, storedAs, (named) => options.fieldsOf?.(storedAs(named)) ?? []);
     if (observations === undefined) throw new LatticeError('TOPIC_INVALID', `No input decodes the topic ${topic}.`);
-    return observations.map((observation) => updateOf(observation, account, options, context));
+    return observations.map((observation) => updateOf(observation, message, options, context));
   } catch (cause) {
     throw cause instanceof LatticeError ? cause : new LatticeError('READING_SCHEMA', messageOf(cause), { cause });
   }
@@ -98,22 +100,24 @@ function decodeFreeTopic({ topic, payload, slice }: InputMessage, context: TimeC
     : updates.map((update) => ({ ...update, input: 'lattice', label: labelOf(name) }));
 }
 
-/** Returns the site and device to store under. An untrusted account writes only as itself or as `account.name`. */
-function sourceOf(named: DeviceName, account: string, options: DecodeOptions): { site: string; device: string } {
+/** Returns the site and device to store under. An untrusted account writes only as itself, as `account.name` or under a `sharedName`. */
+function sourceOf(named: DeviceName, message: InputMessage, options: DecodeOptions): { site: string; device: string } {
+  const account = plainAccount(message.account);
   const isTrusted = account === '' || (options.trustedAccounts?.includes(account) ?? true);
   const site = deviceId(named.site ?? options.site);
-  const isOwn = isTrusted || (named.device === account && site === options.site);
-  return { site, device: deviceId(isOwn ? named.device : `${account.replace(/^\$/, '_')}.${named.device}`) };
+  if (isTrusted || (named.device === account && site === options.site)) return { site, device: deviceId(named.device) };
+  const shared = site === options.site ? options.sharedName?.(named.device, message) : undefined;
+  return { site, device: shared ?? prefixedName(account, named.device) };
 }
 
 function updateOf(
   observation: Observation,
-  account: string,
+  message: InputMessage,
   options: DecodeOptions,
   context: TimeContext,
 ): DeviceUpdate {
   const { device: name, input, address, route, isOnlyIfKnown, availability, basis } = observation;
-  const { site, device } = sourceOf(observation, account, options);
+  const { site, device } = sourceOf(observation, message, options);
   if (observation.isRepeat) return { site, device, input, isRepeat: true };
   const label = device === name ? undefined : labelOf(name);
   const meta = observation.meta && metaOf(observation.meta);

@@ -84,6 +84,7 @@ export function deviceRoutes(
       acl: mergeGrants(kind ? kindGrants(kind, device) : {}),
       audit: auditOf(request, kind && { kind }),
       ownName: names.ownName(device),
+      kind,
       httpKind: isHttpKind(kind) ? kind : undefined,
     };
     const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options));

@@ -221,8 +221,11 @@ class Edits implements Running {
       await this.#site.collections.release(move.to, 'reused');
     const [replaced, successor] = move.untilMs === undefined ? [move.to, move.from] : [move.from, move.to];
     const changes = new Map<string, MetricChange>();
-    for (const [metric, setting] of this.#settingsOf(replaced))
-      changes.set(metric, { ...setting, offset: null, scale: null });
+    // A merge of one sensor's names at two receivers replaces nothing, so its calibration still applies.
+    const isOneSensor =
+      move.kind === 'merge' && move.names.length > 1 && move.names.every(([, name]) => name === move.to);
+    const reset = !isOneSensor && { offset: null, scale: null };
+    for (const [metric, setting] of this.#settingsOf(replaced)) changes.set(metric, { ...setting, ...reset });
     for (const [metric, setting] of this.#settingsOf(successor))
       changes.set(metric, { ...changes.get(metric), ...setting });
     if (move.kind === 'rename')
@@ -239,7 +242,9 @@ class Edits implements Running {
       // Notifies this gateway's features of the device replacement at once, in case the site has no leader. The leader emits the same event
       // later, so a failure here can be ignored.
       if (isLogged && replacement) features.emit({ kind: 'replace', move: logged, replacement }).catch(() => {});
-      if (successor === move.from && isLogged) this.#state.copyDevice(site, move.from, move.to);
+      const isStale = isOneSensor && (devices.entry(successor)?.lastSeenMs ?? 0) < (old?.lastSeenMs ?? 0);
+      if (isStale && old) this.#state.carryOver(old, move.to);
+      else if (successor === move.from && isLogged) this.#state.copyDevice(site, move.from, move.to);
       this.#moveLive(move);
       return added;
     };

@@ -5,6 +5,7 @@ import {
   type InputMessage,
   isProbe,
   LOCAL_SOURCE,
+  MESH_ROOT,
   plainAccount,
   separateName,
   sourceOfAccount,
@@ -31,12 +32,14 @@ export interface Claim {
 /** Evidence of whether a device name belongs to a local client or an MQTT bridge, for a name with no recorded owner (`Claim`). */
 export interface ClaimEvidence {
   originOf(site: string, device: string, login: string): 'new' | 'local' | 'unknown';
+  /** Whether a bridge whose decoded devices have no prefix must leave this name to a known device, or to the account that it begins with. */
+  isReserved?(site: string, device: string, source: string): boolean;
   /** Before this time, a broker may not have marked this login's messages as bridged. */
   markedSinceMs(login: string): number;
 }
 
 type Named = { site: string; device: string };
-type Message = Pick<InputMessage, 'account' | 'receivedMs' | 'isOffDelay'>;
+type Message = Pick<InputMessage, 'account' | 'receivedMs' | 'isOffDelay'> & { topic?: string };
 
 export const CLAIMS = 'claims';
 const SCOPE = 'claims/$bridges/';
@@ -126,7 +129,8 @@ export class NameClaims {
     if (holder !== undefined) return [...claims, separate];
     if (source === LOCAL_SOURCE) return claims;
     const origin = this.#evidence.originOf(site, device, plainAccount(account));
-    if (origin === 'local') return [...claims, local, separate];
+    const isReserved = !message.topic?.startsWith(`${MESH_ROOT}/`) && this.#evidence.isReserved?.(site, device, source);
+    if (origin === 'local' || isReserved) return [...claims, local, separate];
     return [...claims, { source, sinceMs, ...(origin === 'unknown' && { isGuess: true }) }];
   }
 

@@ -37,6 +37,10 @@ export class NameResolver {
     // stays if a user has merged the two into one device.
     const isMerged = this.nameOf({ site: update.site, device }) === update.device;
     if (sourceOfAccount(account) !== LOCAL_SOURCE && !isMerged) update.address = update.route = undefined;
+    // After a device has moved to its own login, its former broker still sends its will, which must not create a second device.
+    const claims = this.#options.claims?.of(deviceKey(update.site, update.device));
+    const hasMoved = claims?.some(({ source, heldUntilMs }) => source === account && heldUntilMs !== undefined);
+    if (hasMoved && update.reading === undefined) update.isOnlyIfKnown = true;
     Object.assign(update, { device, input: update.input ?? 'lattice' });
   }
 

@@ -1,0 +1,76 @@
+import {
+  type DecodeOptions,
+  deviceId,
+  deviceKey,
+  filterMatches,
+  LOCAL_SOURCE,
+  MESH_ROOT,
+  plainAccount,
+  prefixedName,
+  REMOTE_BRIDGE,
+  sourceOfAccount,
+} from '../../core/protocol/index.ts';
+import type { Site } from './site.ts';
+
+/** The declaration that records whether a bridge's devices are stored without its prefix. It is made once, so that no name changes. */
+const UNPREFIXED = 'unprefixed';
+const scopeOf = (source: string): string => `naming/$bridges/${source}`;
+const BLUETOOTH_ADDRESS = /^[\dA-F]{12}$/;
+
+export function isUnprefixed({ declarations }: Site, source: string): boolean {
+  return declarations.get(scopeOf(source), UNPREFIXED) === true;
+}
+
+/** Names the devices that do not belong to the account that reports them: those behind a bridge, and Bluetooth sensors. */
+export function sharedNames(own: Site): NonNullable<DecodeOptions['sharedName']> {
+  const { site } = own.config;
+  const { directory } = own.authenticator;
+  let receivers = { version: -1, accounts: [] as string[] };
+
+  /** Any client can connect as a bridge, so an operator must have marked its login, or have let it write as every device. */
+  function mayOmitPrefix(source: string): boolean | undefined {
+    if (!source.startsWith(REMOTE_BRIDGE)) return true;
+    const record = directory.records.get(plainAccount(source));
+    if (record === undefined) return undefined;
+    const { publish = [], deny = [] } = record.acl ?? {};
+    const coversAll = publish.some((filter) => filterMatches(filter, `${MESH_ROOT}/${site}/+/state`));
+    return record.isUnprefixed === true || ((coversAll || record.role === 'operator') && deny.length === 0);
+  }
+
+  function hasPrefixedDevices(account: string): boolean {
+    // A name that is not a valid id keeps only the account's words, and ends in a hash.
+    const prefixes = [`${account}.`, prefixedName(account, '/').replace(/-\w+$/, '')];
+    const names = [...own.devices.names(), ...own.fleet.names.renamed.map(([ownName]) => ownName)];
+    return names.some((name) => prefixes.some((prefix) => name.startsWith(prefix)));
+  }
+
+  function omitsPrefix(source: string, device: string, isTrial = false): boolean {
+    const [saved, isAllowed] = [own.declarations.get(scopeOf(source), UNPREFIXED), mayOmitPrefix(source)];
+    // A bridge that has lost the permission keeps the names that it has, and gets no more.
+    if (saved === true && isAllowed === false)
+      return own.claims.of(deviceKey(site, device)).some((claim) => claim.source === source);
+    if (saved !== undefined || !isAllowed) return saved === true;
+    const omits = !hasPrefixedDevices(plainAccount(source));
+    if (!isTrial) own.declarations.set(scopeOf(source), UNPREFIXED, omits);
+    return omits;
+  }
+
+  /** The name under which a receiver has already stored the sensor. One shard gets the messages of all receivers about it. */
+  function heardAs(account: string, address: string): string | undefined {
+    if (receivers.version !== directory.version) {
+      const all = [...directory.records].filter(([, { isReceiver, role }]) => isReceiver && role === 'device');
+      receivers = { version: directory.version, accounts: all.map(([name]) => name).sort() };
+    }
+    const names = [account, ...receivers.accounts].map((each) => prefixedName(each, address));
+    return names.find((name) => own.devices.has(own.devices.nameOf(name)));
+  }
+
+  return (device, { account, isOffDelay, isTrial }) => {
+    const record = directory.records.get(account);
+    if (record?.isReceiver && BLUETOOTH_ADDRESS.test(device)) return heardAs(account, device);
+    // The message that ends an `off_delay` has only the login.
+    const source = isOffDelay && isUnprefixed(own, REMOTE_BRIDGE + account) ? REMOTE_BRIDGE + account : account;
+    if (sourceOfAccount(source) === LOCAL_SOURCE) return undefined;
+    return omitsPrefix(source, deviceId(device), isTrial) ? deviceId(device) : undefined;
+  };
+}
