@@ -15,10 +15,12 @@ import {
   unreadTest,
   withRules,
 } from '../../core/inputs/index.ts';
-import { type FeedResult, fnv1a, type InputsQuery } from '../../core/protocol/index.ts';
+import { jsonBytes, needsUpgrade, rejecting, sourceOf, withoutSource } from '../../core/inputs/sources.ts';
+import { type FeedResult, filterMatches, fnv1a, type InputsQuery } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { sequenceOf } from '../persistence/state/index.ts';
+import { recentMessages } from './recent-messages.ts';
 
 export interface InputRulesOptions {
   config: { id: string; site: string; inputs: InputsConfig };
@@ -29,6 +31,9 @@ export interface InputRulesOptions {
 
 /** Limit on replaced or removed rules that are kept for messages still in the journal. The oldest is dropped first. */
 const ENDED_SPANS_MAX = ADDED_RULES_MAX;
+/** Limit on their sources, beyond which the oldest are replaced by a codec that makes dead letters of their messages. */
+const ENDED_BYTES_MAX = 1_024 * 1_024;
+const REPLACED = 'The codec was replaced too often while this message waited. Replay it to apply the present one.';
 const RETRY_MS = 1_000;
 
 const spansTopic = ({ site, id }: { site: string; id: string }): string => `lattice/v1/${site}/input-spans/${id}`;
@@ -84,12 +89,17 @@ export class InputRules {
   readonly isUnread = (topic: string): boolean => this.#isUnread(topic);
 
   /** Lists the rules and the user's topics, after any change is durable and in force. */
-  async answer({ user, sampled, change }: InputsQuery): Promise<FeedResult> {
+  async answer({ user, sampled, withSources, change }: InputsQuery): Promise<FeedResult> {
     if (change !== undefined) await this.#change(change);
     const { topics, omitted } = this.unread.list(user.role === 'operator', sampled);
     const permissions = this.#options.permissionsOf(user);
     const visible = topics.filter(({ topic }) => permissions.mayRead(topic));
-    return { type: 'inputs', rules: this.#added(), topics: visible, omitted };
+    const rules = this.#added().map((each) => (withSources ? each : { ...each, rule: withoutSource(each.rule) }));
+    const result = { type: 'inputs', rules, topics: visible, omitted, knowsCodecs: true } as const;
+    if (sampled === undefined || user.role !== 'operator') return result;
+    const isWanted = (topic: string): boolean => filterMatches(sampled, topic) && permissions.mayRead(topic);
+    const recent = [...(await recentMessages(this.#options.store, isWanted)), ...this.unread.earlier(sampled)];
+    return { ...result, recent: recent.filter(({ topic }) => isWanted(topic)) };
   }
 
   #added(): AddedRule[] {
@@ -121,14 +131,27 @@ export class InputRules {
     store.appendWaiting();
     store.flushDeferred();
     const now = this.#nextSequence();
-    const oldest = sequenceOf({ position: store.log.firstPosition });
     const past = [...this.spans, ...ended.map((span) => ({ ...span, until: now }))];
     this.#use([
-      ...past.filter(({ until = 0 }) => until > oldest).slice(-ENDED_SPANS_MAX),
+      ...this.#stillNeeded(past),
       ...open.filter((span) => !ended.includes(span)),
       ...begun.map((rule) => ({ rule, from: now })),
     ]);
     this.#save();
+  }
+
+  /** Keeps an ended span while its messages are in the journal, or for a rule with a source, until gateways have stored them. */
+  #stillNeeded(spans: RuleSpan[]): RuleSpan[] {
+    const { log, state } = this.#options.store;
+    const oldest = sequenceOf({ position: log.firstPosition });
+    const unstored = Math.max(oldest, sequenceOf({ position: state.feed.neededFrom(state.position + 1) }));
+    const kept = spans.filter(({ rule, until = 0 }) => until > (needsUpgrade(rule) ? unstored : oldest));
+    let room = ENDED_BYTES_MAX;
+    for (const span of kept.toReversed()) {
+      room -= jsonBytes(sourceOf(span.rule));
+      if (room < 0 && sourceOf(span.rule)) span.rule = rejecting(span.rule, REPLACED);
+    }
+    return kept.slice(-ENDED_SPANS_MAX);
   }
 
   #use(spans: RuleSpan[]): void {

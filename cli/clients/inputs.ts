@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { callGateways } from '../../core/gateway-client/index.ts';
-import type { InputRule } from '../../core/inputs/index.ts';
+import { type InputRule, sourceOf } from '../../core/inputs/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { INPUTS, type InputsView } from '../../core/operations/inputs.ts';
 
@@ -9,7 +9,10 @@ export function inputsIfKnown(site: Endpoints): Promise<InputsView | undefined> 
   return callGateways(site, INPUTS.list, { timeoutMs: 4_000 }).catch(() => undefined);
 }
 
-/** The input rules added at runtime, which only a running site knows. Throws as loadEndpoints does. */
+/** The input rules added at runtime, which only a running site knows; with sources for an operator. Throws as loadEndpoints does. */
 export async function addedRules(dataDir: string): Promise<InputRule[]> {
-  return (await inputsIfKnown(loadEndpoints(resolve(dataDir))))?.rules.map(({ rule }) => rule) ?? [];
+  const site = loadEndpoints(resolve(dataDir));
+  const rulesOf = (view?: InputsView): InputRule[] => view?.rules.map(({ rule }) => rule) ?? [];
+  const rules = rulesOf(await inputsIfKnown(site));
+  return rules.some(sourceOf) ? callGateways(site, INPUTS.sources, {}).then(rulesOf, () => rules) : rules;
 }

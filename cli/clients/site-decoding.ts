@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { loadConfig, parseConfig } from '../../core/config/index.ts';
 import { createInputs, type InputRule, type InputsConfig, withRules } from '../../core/inputs/index.ts';
+import { hasDigest, rejecting } from '../../core/inputs/sources.ts';
 import { loadEndpoints, readSettings, readSiteName } from '../../core/local-mesh/index.ts';
 import { SETTINGS } from '../../core/operations/settings.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
@@ -10,6 +11,7 @@ import { isContext } from './contexts.ts';
 import { callSite } from './gateway-api.ts';
 
 const TIMEOUT_MS = 10_000;
+const HIDDEN = "This login has no copy of the rule's source. Give it with --codec or --proto.";
 
 const schema = gatewayConfigSchema
   .pick({ site: true, accounts: true, inputs: true, timeZone: true, trustedAccounts: true })
@@ -25,6 +27,7 @@ export async function siteDecoding(
   if (configFile === undefined)
     config.timeZone = (await liveTimeZone(dataDir).catch(() => undefined)) ?? config.timeZone;
   const inputsConfig = withRules(config.inputs, added);
+  inputsConfig.rules = inputsConfig.rules.map((rule) => (hasDigest(rule) ? rejecting(rule, HIDDEN) : rule));
   return { ...decodeOptionsOf(config), inputs: createInputs(inputsConfig), inputsConfig };
 }
 

@@ -12,7 +12,7 @@ export {
   ruleSpansSchema,
   withRules,
 } from './added-rules.ts';
-export { type InputRule, type InputsConfig, inputsSchema, ruleSchema } from './config.ts';
+export { BINARY_FORMATS, type InputRule, type InputsConfig, inputsSchema, ruleSchema } from './config.ts';
 export { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from './declarations.ts';
 export { isExpired, OFF_TIMERS, type OffTimer } from './decoders/homeassistant/off-delay.ts';
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
@@ -33,8 +33,11 @@ export { createInputs, PAYLOAD_RULES } from './inputs.ts';
 export { hearsPassersBy } from './passers-by.ts';
 export { createInputRouter, type InputRoute, type InputRouter } from './router.ts';
 export { ruleOptions } from './rule-text.ts';
+export { sourceOf, withoutSource } from './sources.ts';
 export {
   isChatter,
+  sampleOf,
+  sampleText,
   UNREAD_LIMITS,
   type UnreadList,
   type UnreadTopic,

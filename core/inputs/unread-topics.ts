@@ -8,8 +8,9 @@ import { createInputRouter } from './router.ts';
 export const UNREAD_LIMITS = {
   topicsPerAccountMax: 32,
   topicsMax: 512,
-  /** The most payload bytes kept as a sample; enough to preview a rule. */
+  /** The most payload bytes kept of a topic, in all its samples; enough to preview a rule. */
   sampleBytesMax: 4_096,
+  samplesMax: 5,
   /** The length to which a sample is cut in a listing. */
   sampleCharsMax: 120,
   ageMsMax: 24 * 3_600_000,
@@ -53,8 +54,23 @@ export const unreadTopicSchema = z.object({
   lastMs: z.number(),
   keys: z.array(z.string()).optional().describe('Set if discovery reads the topic, but does not announce these keys.'),
   sample: z.string().optional().describe('The start of a recent payload. For operators only.'),
+  sampleBase64: z.string().optional().describe('Its bytes, if it is not text.'),
 });
 export type UnreadTopic = z.infer<typeof unreadTopicSchema>;
+type Sample = Pick<UnreadTopic, 'sample' | 'sampleBase64'>;
+
+/** Describes a payload, or its first `charsMax` characters. */
+export function sampleOf(bytes: Buffer, charsMax = Infinity): Sample {
+  const sample = bytes.toString().slice(0, charsMax);
+  const isBinary = /\ufffd|(?![\t\n\r])\p{Cc}/u.test(sample);
+  return { sample, ...(isBinary && { sampleBase64: bytes.toString('base64', 0, Math.min(bytes.length, charsMax)) }) };
+}
+
+/** The start of a sample for display: its text, or else its bytes in hex. */
+export function sampleText({ sample = '', sampleBase64 }: Sample): string {
+  const text = sampleBase64 === undefined ? sample : `(hex) ${Buffer.from(sampleBase64, 'base64').toString('hex')}`;
+  return text.slice(0, UNREAD_LIMITS.sampleCharsMax);
+}
 
 export const unreadListSchema = z.object({ topics: z.array(unreadTopicSchema), omitted: z.int() });
 export type UnreadList = z.infer<typeof unreadListSchema>;
@@ -64,10 +80,12 @@ type Test = (topic: string, account: string, sample: string) => boolean;
 interface Entry {
   count: number;
   lastMs: number;
-  sampledMs: number;
-  sample: string;
+  /** The latest first. `raw` has one character for each byte. */
+  samples: { atMs: number; raw: string }[];
   keys?: string[];
 }
+
+const bytesOf = ({ raw } = { raw: '' }): Buffer => Buffer.from(raw, 'latin1');
 
 /** Counts, in memory, the messages that no rule or decoder reads. Topics beyond the limits are only counted in `omitted`. */
 export class UnreadTopics {
@@ -93,9 +111,15 @@ export class UnreadTopics {
     const counter = entry ?? this.#omitted;
     counter.count++;
     counter.lastMs = nowMs;
-    if (entry === undefined || (entry.count > ALWAYS_SAMPLED && Math.abs(nowMs - entry.sampledMs) < REFRESH_MS)) return;
-    entry.sampledMs = nowMs;
-    entry.sample = bytes.toString('utf8', start, Math.min(end, start + UNREAD_LIMITS.sampleBytesMax));
+    if (entry === undefined) return;
+    if (entry.count > ALWAYS_SAMPLED && Math.abs(nowMs - entry.samples[0]!.atMs) < REFRESH_MS) return;
+    let room: number = UNREAD_LIMITS.sampleBytesMax;
+    entry.samples = [{ atMs: nowMs, raw: bytes.toString('latin1', start, Math.min(end, start + room)) }]
+      .concat(entry.samples.slice(0, UNREAD_LIMITS.samplesMax - 1))
+      .filter(({ raw }) => {
+        room -= raw.length;
+        return room >= 0;
+      });
   }
 
   /** Counts a partly decoded message, and records the `keys` of its payload that the decoder did not use. */
@@ -113,14 +137,25 @@ export class UnreadTopics {
     const nowMs = this.#clock.wallMs();
     this.#sweep(nowMs, false);
     const topics = [...this.#byAccount].flatMap(([account, entries]) =>
-      [...entries].map(([topic, { count, lastMs, sample, keys }]) => {
+      [...entries].map(([topic, { count, lastMs, samples, keys }]) => {
         const isWhole = sampled !== undefined && filterMatches(sampled, topic);
-        const shown = hasSamples && { sample: isWhole ? sample : sample.slice(0, UNREAD_LIMITS.sampleCharsMax) };
+        const shown = hasSamples && sampleOf(bytesOf(samples[0]), isWhole ? Infinity : UNREAD_LIMITS.sampleCharsMax);
         return { topic, account, count, lastMs: Math.floor(lastMs), ...(keys && { keys }), ...shown };
       }),
     );
     const omitted = nowMs - this.#omitted.lastMs > UNREAD_LIMITS.ageMsMax ? 0 : this.#omitted.count;
     return { topics, omitted };
+  }
+
+  /** The samples before the latest, of the topics that match a filter. Their `count` is 0. */
+  earlier(filter: string): UnreadTopic[] {
+    return [...this.#byAccount].flatMap(([account, entries]) =>
+      [...entries].flatMap(([topic, { samples }]) =>
+        (filterMatches(filter, topic) ? samples.slice(1) : []).map((each) => {
+          return { topic, account, count: 0, lastMs: Math.floor(each.atMs), ...sampleOf(bytesOf(each)) };
+        }),
+      ),
+    );
   }
 
   /** Resets the count of messages on topics beyond the limits. Call when the rules have changed. */
@@ -132,7 +167,7 @@ export class UnreadTopics {
   #add(account: string, topic: string, nowMs: number): Entry | undefined {
     if (this.#isFull(account) && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep(nowMs, true);
     if (this.#isFull(account)) return undefined;
-    const entry = { count: 0, lastMs: nowMs, sampledMs: nowMs, sample: '' };
+    const entry = { count: 0, lastMs: nowMs, samples: [] };
     getOrCreate(this.#byAccount, account, () => new Map<string, Entry>()).set(topic, entry);
     this.#size++;
     return entry;
@@ -146,7 +181,8 @@ export class UnreadTopics {
   #sweep(nowMs: number, needsRoom: boolean): void {
     if (needsRoom) this.#sweptMs = nowMs;
     for (const [account, entries] of this.#byAccount) {
-      for (const [topic, { lastMs, sample }] of entries) {
+      for (const [topic, { lastMs, samples }] of entries) {
+        const sample = bytesOf(samples[0]).toString();
         const isGone = nowMs - lastMs > UNREAD_LIMITS.ageMsMax || this.#isObsolete(topic, account, sample);
         if ((isGone || (needsRoom && !this.#isUnread(topic))) && entries.delete(topic)) this.#size--;
       }

@@ -5,7 +5,7 @@ import { addedRuleSchema, type Explanation, ruleSchema, unreadTopicSchema } from
 const unreachable = z.array(z.string()).describe('Brokers that did not respond, or are too old.');
 const inputsViewSchema = z.object({
   configured: z.array(ruleSchema).describe('The rules of the settings, which come first.'),
-  rules: z.array(addedRuleSchema).describe('By precedence.'),
+  rules: z.array(addedRuleSchema).describe('By precedence. A `codec` or `proto` is given as `sha256:DIGEST`.'),
   unread: z.array(unreadTopicSchema).describe('The latest first.'),
   omitted: z.int().describe('Messages on further unread topics, beyond the limits of the list.'),
   unreachable,
@@ -15,6 +15,7 @@ export type InputsView = z.output<typeof inputsViewSchema>;
 const addRequestSchema = z.strictObject({
   rule: z.looseObject({ topic: z.string().min(1).max(1_024) }).describe('As in `inputs.rules`. The rest is guessed.'),
   sample: z.string().optional().describe("A payload to use instead of the topic's latest."),
+  sampleBase64: z.base64().optional().describe('The same for a binary payload.'),
   dryRun: z.boolean().optional(),
 });
 export type AddRequest = z.output<typeof addRequestSchema>;
@@ -23,7 +24,7 @@ const addResultSchema = z.object({
   rule: ruleSchema,
   isReplacement: z.boolean(),
   previews: z
-    .array(z.object({ topic: z.string(), result: objectOf<Explanation>() }))
+    .array(z.object({ topic: z.string(), sample: z.string().optional(), result: objectOf<Explanation>() }))
     .describe('As `POST /decode` gives them.'),
   unreachable,
 });
@@ -37,10 +38,16 @@ export const INPUTS = {
     response: inputsViewSchema,
     timeoutMs: 8_000,
   }),
+  sources: operation('GET /inputs/sources', 'The same list, with the text of codecs and .proto files.', {
+    access: 'operator',
+    console: true,
+    response: inputsViewSchema,
+  }),
   add: operation('POST /inputs/add', 'Add or change the rule for a topic, and preview its result.', {
     ...change,
     audit: 'input.add',
     body: addRequestSchema,
+    bodyLimit: 1_792 * 1_024,
     response: addResultSchema,
   }),
   remove: operation('POST /inputs/remove', 'Remove an added rule.', {

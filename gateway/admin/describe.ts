@@ -1,3 +1,4 @@
+import { type InputsConfig, withoutSource } from '../../core/inputs/index.ts';
 import {
   loadEndpoints,
   type SiteDescription,
@@ -14,7 +15,7 @@ interface Described {
   id: string;
   site: string;
   store: StoreConfig;
-  inputs: unknown;
+  inputs: InputsConfig;
   tls?: TlsConfig | undefined;
   timeZone?: string | undefined;
   trustedAccounts: string[];
@@ -49,7 +50,7 @@ export function describeSite(
       : loadEndpoints(admin.meshDir);
   return siteDescriptionSchema.parse({
     ...parts,
-    settings: { inputs, gateway: { timeZone, trustedAccounts } },
+    settings: { inputs: { ...inputs, rules: inputs.rules.map(withoutSource) }, gateway: { timeZone, trustedAccounts } },
     gateway: id,
     hasLeader,
   });

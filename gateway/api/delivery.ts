@@ -1,3 +1,4 @@
+import { sampleOf, sampleText } from '../../core/inputs/index.ts';
 import { DELIVERY } from '../../core/operations/delivery.ts';
 import { type DeliveryGap, MEASUREMENTS, sourceOfTopic } from '../../core/protocol/index.ts';
 import { recordPoint, recordText } from '../pipeline/buffer/index.ts';
@@ -29,7 +30,8 @@ function shown(letter: StoredDeadLetter): object {
   if ('message' in letter) {
     const { code, topic, payloadBase64, payloadBytes } = letter.message;
     const point = { measurement: MEASUREMENTS.reading, tags: sourceOfTopic(topic) };
-    const record = Buffer.from(payloadBase64, 'base64').toString();
+    const sample = sampleOf(Buffer.from(payloadBase64, 'base64'));
+    const record = sample.sampleBase64 === undefined ? sample.sample : sampleText(sample);
     return { id, atMs, store: '', reason, ...point, record, code, topic, payloadBase64, payloadBytes };
   }
   const { store, record } = letter;

@@ -1,3 +1,4 @@
+import { addedRuleSchema, bySpecificity, createInputRouter, withRules } from '../../core/inputs/index.ts';
 import { type DeliveryGap, type DeliveryStatus, type ReadingAccount, sumAccounts } from '../../core/protocol/index.ts';
 import { wholeAccount } from '../pipeline/accounting/index.ts';
 import { isCounted, type Readable } from '../pipeline/buffer/index.ts';
@@ -13,6 +14,8 @@ import { keyOf } from '../pipeline/ingest/index.ts';
 import type { Amendment } from '../pipeline/retime/index.ts';
 import type { Readings, ReadingsOptions } from './readings.ts';
 import type { Unstored } from './unstored.ts';
+
+const RULES_TIMEOUT_MS = 3_000;
 
 /** Reports what became of the ingested readings, and lets an operator resolve gaps and dead letters. */
 export class Delivery {
@@ -98,11 +101,25 @@ export class Delivery {
       recovered.tally.storeRejected(key !== undefined);
       if (key !== undefined) recovered.dedupIndex.settle(key, 'stored');
     };
+    const { intake, replicator } = this.#readings;
+    const added = (amend === undefined && (await this.#presentRules())) || intake.addedRules;
+    const rules = { added, routeOf: createInputRouter(withRules(this.#options.config.inputs, added)) };
     const ingest = (letter: MessageLetter): Promise<string | undefined> =>
-      this.#unstored.replay(letter, this.#readings.intake, this.#readings.replicator.isStoreUp, amend && letter.atMs);
+      this.#unstored.replay(letter, intake, replicator.isStoreUp, rules, amend && letter.atMs);
     return replay({ letters, stores, edits: devices.filter, onStored, ingest, amend }, choice).finally(() =>
       this.#readings.checkpoints.save(),
     );
+  }
+
+  /** Asks this gateway's broker for the added rules, since the feed may not have delivered a correction yet. */
+  async #presentRules() {
+    const { feedClient, config } = this.#options;
+    const listed = await feedClient.request({ type: 'origins' }, RULES_TIMEOUT_MS);
+    const origin = listed.type === 'origins' && listed.origins[0]?.id;
+    const inputs = { user: { username: config.id, role: 'reader' }, withSources: true };
+    const result = origin ? await feedClient.request({ type: 'state', origin, inputs }, RULES_TIMEOUT_MS) : listed;
+    if (result.type !== 'inputs') return undefined;
+    return result.rules.flatMap((each) => addedRuleSchema.safeParse(each).data?.rule ?? []).sort(bySpecificity);
   }
 
   discardLetters(choice: Choice): Promise<number> {

@@ -1,4 +1,5 @@
 import { codeOf, ERROR_CODES, LatticeError, messageOf } from '../../core/errors/index.ts';
+import type { InputRouter, InputRule } from '../../core/inputs/index.ts';
 import { type DeviceOutcome, deviceKey, type StampedReading, sourceOfTopic } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
@@ -111,13 +112,17 @@ export class Unstored {
     { atMs, reason, message }: MessageLetter,
     intake: Intake,
     isStoreUp: boolean,
+    rules: { added: readonly InputRule[]; routeOf: InputRouter },
     nowMs?: number,
   ): Promise<string | undefined> {
     if (!isStoreUp) throw new LatticeError('STORE_UNREACHABLE', 'The store does not accept writes.');
     const { topic, tieBreak, account = '', payloadBase64, payloadBytes } = message;
     if (payloadBytes > MESSAGE_BYTES_MAX) return reason;
+    // Without its rule, the message would be ignored, and its letter deleted.
+    if (message.code === 'CODEC_FAILED' && !rules.routeOf(topic)) return 'No rule reads this topic now.';
     const [refusal] = await intake.takeOne(
       {
+        addedRules: rules.added,
         topic,
         tieBreak,
         account,

@@ -16,6 +16,7 @@ export const UNAUDITED: Record<string, string[]> = {
     'POST /api/gateway/*',
     'DELETE /api/gateway/*',
     'POST /api/gateway/data/import',
+    'POST /api/gateway/inputs/add',
     'POST /api/gateway/restore/upload/part',
     'POST /api/account/own',
     'POST /api/account/password',

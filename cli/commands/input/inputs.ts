@@ -1,16 +1,18 @@
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { ruleOptions } from '../../../core/inputs/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { filterOf, ruleOptions, sourceOf } from '../../../core/inputs/index.ts';
 import { type AddResult, INPUTS } from '../../../core/operations/inputs.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { unreadTable } from '../../views/unread-topics.ts';
 import { explanationText } from '../decode/decode.ts';
+import { hexBytes, type RuleOptions, ruleOf } from './request.ts';
 
 interface Options {
   data: string;
   json: boolean;
 }
 
-interface AddOptions extends Options, Record<string, unknown> {
+interface AddOptions extends Options, RuleOptions {
   sample?: string;
   dryRun: boolean;
 }
@@ -28,19 +30,29 @@ export async function listInputs(options: Options): Promise<number> {
 }
 
 export async function addInput(topic: string, options: AddOptions): Promise<number> {
-  const { device, format, metric, time, pick, rename, scale, offset, unit: units, ignore, sample, dryRun } = options;
-  const given = { topic, device, format: ignore ? 'ignore' : format, metric, time, pick, rename, scale, offset, units };
-  const body = { rule: given, sample, dryRun };
+  const { sample, hex, dryRun } = options;
+  const given = hex ? { sampleBase64: hexBytes(sample ?? '').toString('base64') } : { sample };
+  const body = { rule: { topic, ...(await ruleOf(options)) }, ...given, dryRun };
   const result: AddResult = await callSite(options, INPUTS.add, { body });
   const { rule, previews, isReplacement } = result;
   const verb = dryRun ? `Would ${isReplacement ? 'change' : 'add'}` : isReplacement ? 'Changed' : 'Added';
   const hasNoSample = previews.length === 0 && rule.format !== 'ignore';
   return print(options, { ...result, dryRun }, [
     oneLine(`${verb} the rule for ${rule.topic}: format ${rule.format} ${ruleOptions(rule)}`.trim(), 1_000),
-    ...previews.map((each) => `Topic   ${oneLine(each.topic, 1_000)}\n${explanationText(each.result)}`),
+    ...previews.map(({ topic, sample = '', result }) => {
+      return `Topic   ${oneLine(topic, 1_000)}\nPayload ${oneLine(sample, 72)}\n${explanationText(result)}`;
+    }),
     ...(hasNoSample ? ['There is no message to preview; give one with --sample.'] : []),
     ...(dryRun ? [] : laterLines(result)),
   ]);
+}
+
+export async function printSource(topic: string, options: Options): Promise<number> {
+  const view = await callSite(options, INPUTS.sources);
+  const rules = [...view.configured, ...view.rules.map(({ rule }) => rule)];
+  const rule = rules.find((each) => filterOf(each.topic) === filterOf(topic) && sourceOf(each));
+  if (!rule) throw new LatticeError('USAGE', `No rule for ${topic} has a codec or a .proto file.`);
+  return print(options, { rule }, [sourceOf(rule).replace(/\n$/, '')]);
 }
 
 export async function removeInput(topic: string, options: Options): Promise<number> {

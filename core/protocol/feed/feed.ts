@@ -40,6 +40,8 @@ const inputsQuerySchema = z.object({
   user: inquirySchema.shape.user,
   /** An MQTT filter. Topics that match it are listed with full payload samples, and others with truncated ones. */
   sampled: z.string().optional(),
+  /** Asks for the rules' codecs and .proto files, instead of their digests. */
+  withSources: z.boolean().optional(),
   /** Adds or replaces the input rule for the filter, or removes it if `added` is absent. */
   change: z.object({ filter: z.string(), added: z.unknown().optional() }).optional(),
 });
@@ -163,12 +165,13 @@ export type FeedResult = { isStreamed?: true } & (
       /** The input rules added at run time, and when each was in force; see core/inputs/added-rules.ts. */
       rules?: { version: string; spans: unknown[] };
     }
-  | { type: 'inputs'; rules: unknown[]; topics: unknown[]; omitted: number }
+  /** `recent`: further messages on the `sampled` topics. */
+  | { type: 'inputs'; rules: unknown[]; topics: unknown[]; omitted: number; recent?: unknown[]; knowsCodecs?: true }
   | ({ type: 'clients' } & ClientList)
   | { type: 'committed' }
   | { type: 'findings'; findings: BrokerFindings }
   /** Refuses an `inspect` request, because only a broker's own site may inspect it. */
-  | { type: 'otherSite' }
+  | { type: 'otherSite'; knowsCodecs?: true }
   /** `epoch`: request the state again. `unreachable` and `failed`: retry later. */
   | { type: 'error'; reason: 'epoch' | 'unreachable' | 'failed'; detail: string }
 );

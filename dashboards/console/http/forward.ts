@@ -7,6 +7,7 @@ import { errorSchema, WARNING_HEADER } from '../../../core/gateway-client/index.
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { IMPORT } from '../../../core/operations/adding.ts';
 import { isForConsole } from '../../../core/operations/index.ts';
+import { INPUTS } from '../../../core/operations/inputs.ts';
 import { RECOVERY } from '../../../core/operations/recovery.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { ApiFault } from '../model/types.ts';
@@ -61,7 +62,7 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
       },
     };
     scope.route(route);
-    for (const { path, bodyLimit } of [IMPORT.file, RECOVERY.uploadPart])
+    for (const { path, bodyLimit } of [IMPORT.file, INPUTS.add, RECOVERY.uploadPart])
       scope.route({ ...route, method: 'POST', url: PREFIX + path, bodyLimit });
   };
 }

@@ -6,6 +6,7 @@ import {
   type InputRule,
   OFF_TIMERS,
   ruleOptions,
+  sourceOf,
   withRules,
 } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
@@ -65,21 +66,25 @@ function serve(route: Route, site: Site): void {
     clock,
     feed: site.broker.feed,
     unreadAtGateways: (sampled) => site.inspector.unread(sampled),
+    olderGateways: async () => (site.cluster.agreement ? site.inspector.without('codecs') : []),
     fieldsOf: (own) => {
       const device = site.devices.entry(site.devices.nameOf(own));
       return device?.input === 'rule' ? [] : Object.keys(device?.metrics ?? {});
     },
     explain: (message, addedRules) =>
       explainMessage(
-        { ...message, addedRules, ...trial() },
+        { ...trial(), ...message, addedRules },
         { ...decoding, inputs: site.inputs.decode, inputsConfig: withRules(config, addedRules) },
       ),
   });
   const userOf = ({ identity }: FastifyRequest): Identity => identity as Identity;
   const auditOf =
     (request: FastifyRequest) =>
-    <T>(rule: InputRule, change: () => Promise<T>): Promise<T> =>
-      auditedRequest(admin, request, { topic: rule.topic, format: rule.format, options: ruleOptions(rule) }, change);
+    <T>(rule: InputRule, change: () => Promise<T>): Promise<T> => {
+      const [{ topic, format, file = '' }, options, source] = [rule, ruleOptions(rule), sourceOf(rule)];
+      return auditedRequest(admin, request, { topic, format, options, ...(source && { file, source }) }, change);
+    };
+  route(INPUTS.sources, (_, request) => inputs.list(userOf(request), true));
   route(INPUTS.list, (_, request) => inputs.list(userOf(request)));
   route(INPUTS.add, ({ body }, request) => {
     // Stores the device's login name, which a rename does not change, so that the rule still applies after later renames.

@@ -3,6 +3,7 @@ import {
   ADDED_RULES_MAX,
   type AddedRule,
   addedRuleSchema,
+  BINARY_FORMATS,
   bySpecificity,
   type DraftContext,
   draftRule,
@@ -10,6 +11,8 @@ import {
   filterOf,
   type InputRule,
   type InputsConfig,
+  sampleOf,
+  sampleText,
   UNREAD_LIMITS,
   type UnreadList,
   type UnreadTopic,
@@ -17,8 +20,9 @@ import {
   unreadTopicSchema,
   withRules,
 } from '../../../core/inputs/index.ts';
+import { jsonBytes, needsUpgrade, sourceOf, withoutSource } from '../../../core/inputs/sources.ts';
 import type { AddRequest, AddResult, InputsView } from '../../../core/operations/inputs.ts';
-import { filterMatches, type InputsQuery } from '../../../core/protocol/index.ts';
+import { filterMatches, type InputMessage, type InputsQuery } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { FeedClient } from '../../pipeline/feed/index.ts';
 
@@ -32,16 +36,22 @@ export interface SiteInputsOptions {
    * discovery.
    */
   unreadAtGateways: (sampled: string | undefined) => Promise<UnreadList[]>;
+  /** The gateways that are offline, or cannot parse a rule with a codec. */
+  olderGateways: () => Promise<string[]>;
   fieldsOf: DraftContext['fieldsOf'];
-  explain: (message: { topic: string; payload: Buffer; account: string }, added: readonly InputRule[]) => Explanation;
+  explain: (message: InputMessage, added: readonly InputRule[]) => Explanation;
 }
 
 type User = InputsQuery['user'];
-/** Writes an audit entry, and then makes the change. */
+/** Writes an audit entry, and then makes the change. The rule has the digest of its source. */
 type Audited = <T>(rule: InputRule, change: () => Promise<T>) => Promise<T>;
 
 const TIMEOUT_MS = 3_000;
 const PREVIEWS_MAX = 5;
+/** The rules and their replaced versions must fit one journal record. */
+const RULES_BYTES_MAX = 2 * 1_024 * 1_024;
+/** A larger change does not fit a feed request over a broker link, and reaches the other brokers by replication alone. */
+const RELAYED_BYTES_MAX = 224 * 1_024;
 
 export class SiteInputs {
   readonly #options: SiteInputsOptions;
@@ -50,11 +60,14 @@ export class SiteInputs {
     this.#options = options;
   }
 
-  async list(user: User): Promise<InputsView> {
+  async list(user: User, withSources = false): Promise<InputsView> {
     const { config } = this.#options;
-    const { seen, ...view } = await this.#gather({ user });
+    const { seen, recent, older, ...view } = await this.#gather({ user, withSources });
     const isUnread = unreadTest(withRules(config, rulesOf(view)));
-    return { configured: config.rules, ...view, unread: seen.filter(({ topic }) => isUnread(topic)) };
+    const unread = seen.flatMap((each) =>
+      isUnread(each.topic) ? { ...each, ...(each.sampleBase64 && { sample: sampleText(each) }) } : [],
+    );
+    return { configured: withSources ? config.rules : config.rules.map(withoutSource), ...view, unread };
   }
 
   /** Throws USAGE, UNREACHABLE. */
@@ -62,40 +75,52 @@ export class SiteInputs {
     const { config, clock, fieldsOf, explain } = this.#options;
     const filter = filterOf(request.rule.topic);
     const sampled = filter.replace(/[^/]*\+[^/]*/g, '+');
-    const site = await this.#gather({ user, sampled });
+    const site = await this.#gather({ user, sampled, withSources: true });
     const isSampled = ({ topic }: UnreadTopic): boolean => filterMatches(sampled, topic);
-    const { sample } = request;
-    if (sample !== undefined) {
-      const { topic = filter.replace(/[+#]/g, 'x'), account = '' } = site.seen.find(isSampled) ?? {};
-      site.seen = [{ topic, account, sample, count: 1, lastMs: 0 }, ...site.seen.filter((each) => !isSampled(each))];
-    }
-    const rule = draftRule(request.rule, { config, added: rulesOf(site), seen: site.seen, fieldsOf });
+    const isWhole = (each: UnreadTopic): boolean => bytesOf(each).length < UNREAD_LIMITS.sampleBytesMax;
     const others = rulesOf(site).filter(({ topic }) => filterOf(topic) !== filter);
+    const former = rulesOf(site).find((each) => !others.includes(each));
+    const { codec, proto, format } = { ...former, ...request.rule };
+    const isBinary = Boolean(codec ?? proto) || BINARY_FORMATS.includes(format as string);
+    let seen = isBinary ? [...site.seen, ...site.recent].sort((a, b) => b.lastMs - a.lastMs) : site.seen;
+    let messages = seen.filter((each) => isSampled(each) && (each.count === 0 || isWhole(each)));
+    if ((request.sample ?? request.sampleBase64) !== undefined) {
+      const { topic = filter.replace(/[+#]/g, 'x'), account = '' } = seen.find(isSampled) ?? {};
+      messages = [{ topic, account, ...sampleOf(bytesOf(request)), count: 1, lastMs: Math.round(clock.wallMs()) }];
+      // Only the device's own messages show how it encodes a binary payload.
+      if (!isBinary || !seen.some(isSampled)) seen = [...messages, ...seen.filter((each) => !isSampled(each))];
+    }
+    const rule = draftRule(request.rule, { config, added: rulesOf(site), seen, fieldsOf });
+    // A site that has such a rule was upgraded before, so a node that is offline need not prevent a correction.
+    const isFirst = needsUpgrade(rule) && !rulesOf(site).some(needsUpgrade);
+    const older = isFirst ? [...site.older, ...(await this.#options.olderGateways())].join(', ') : '';
+    if (older) Reflect.deleteProperty(rule, 'yields');
+    if (older && needsUpgrade(rule))
+      throw new LatticeError('USAGE', `Every node needs release 0.7.0 for this rule. Upgrade or start ${older}.`);
     if (others.length >= ADDED_RULES_MAX)
       throw new LatticeError('USAGE', `There are ${ADDED_RULES_MAX} rules. One with {device} can replace several.`);
     const added = [...others, rule].sort(bySpecificity);
-    const isWhole = (text = ''): boolean => text === sample || Buffer.byteLength(text) < UNREAD_LIMITS.sampleBytesMax;
-    const previews = site.seen
-      .filter((each) => rule.format !== 'ignore' && isSampled(each) && isWhole(each.sample))
-      .slice(0, PREVIEWS_MAX)
-      .map(({ topic, account, sample = '' }) => {
-        return { topic, result: explain({ topic, account, payload: Buffer.from(sample) }, added) };
-      });
-    const result = { rule, isReplacement: others.length < site.rules.length, previews, unreachable: site.unreachable };
+    if (sourceOf(rule) && jsonBytes(added) > RULES_BYTES_MAX)
+      throw new LatticeError('USAGE', "A site's codecs may have 2 MiB in total. A rule with + can replace several.");
+    const previews = (rule.format === 'ignore' ? [] : previewed(messages)).map((each) => {
+      const { topic, account, lastMs: receivedMs } = each;
+      const result = explain({ topic, account, receivedMs, payload: bytesOf(each) }, added);
+      return { topic, sample: sampleText(each), result };
+    });
+    const shown = withoutSource(rule);
+    const result = { rule: shown, isReplacement: former !== undefined, previews, unreachable: site.unreachable };
     if (request.dryRun) return result;
-    if (previews[0] !== undefined && previews.every(({ result }) => result.outcome === 'rejected')) {
-      const { error, devices } = previews[0].result;
+    // The journal's messages never prevent a change: they may be the faulty ones, and a dead letter can be replayed.
+    const checked = messages[0]?.count ? previews : [];
+    if (checked[0] !== undefined && checked.every(({ result }) => result.outcome === 'rejected')) {
+      const { error, devices } = checked[0].result;
       const reason = (error ?? devices.find((each) => each.error)?.error)?.message;
       throw new LatticeError('USAGE', `This rule would reject the latest message: ${reason}`);
     }
-    if (
-      rule.pick &&
-      previews.length > 0 &&
-      previews.every(({ result }) => !result.devices.some(({ fields }) => fields))
-    )
+    if (rule.pick && checked.length > 0 && checked.every(({ result }) => !result.devices.some(({ fields }) => fields)))
       throw new LatticeError('USAGE', `The latest message has none of the fields ${rule.pick.join(', ')}.`);
     const change = { filter, added: { rule, addedMs: Math.round(clock.wallMs()), by: user.username } };
-    const { unreachable } = await audited(rule, () => this.#ask({ user, change }));
+    const { unreachable } = await audited(shown, () => this.#ask({ user, change }));
     return { ...result, unreachable };
   }
 
@@ -110,7 +135,7 @@ export class SiteInputs {
   }
 
   async #gather(query: InputsQuery) {
-    const [{ answers, unreachable }, ofGateways] = await Promise.all([
+    const [{ answers, ...nodes }, ofGateways] = await Promise.all([
       this.#ask(query),
       // Asks the gateways only for an operator, since they cannot filter topics by a reader's ACL as brokers do.
       query.user.role === 'operator' ? this.#options.unreadAtGateways(query.sampled) : [],
@@ -124,20 +149,37 @@ export class SiteInputs {
       return { ...(same[0] as UnreadTopic), count: same.reduce((sum, { count }) => sum + count, 0) };
     });
     const rules = [...latest.values()].sort((a, b) => bySpecificity(a.rule, b.rule));
-    return { rules, seen, omitted: lists.reduce((sum, { omitted }) => sum + omitted, 0), unreachable };
+    const recent = answers.flatMap(({ recent = [] }) => recent.map((each) => unreadTopicSchema.parse(each)));
+    return { rules, seen, recent, omitted: lists.reduce((sum, { omitted }) => sum + omitted, 0), ...nodes };
   }
 
   async #ask(inputs: InputsQuery) {
     const { feed } = this.#options;
     const listed = await feed.request({ type: 'origins' }, TIMEOUT_MS);
     const ids = listed.type === 'origins' ? listed.origins.map(({ id }) => id) : [];
-    const results = await Promise.all(ids.map((origin) => feed.request({ type: 'state', origin, inputs }, TIMEOUT_MS)));
+    const relayed = jsonBytes(inputs) > RELAYED_BYTES_MAX ? { user: inputs.user } : inputs;
+    const results = await Promise.all(
+      ids.map((origin, at) => feed.request({ type: 'state', origin, inputs: at === 0 ? inputs : relayed }, TIMEOUT_MS)),
+    );
     const answers = results.filter((result) => result.type === 'inputs');
-    if (answers.length === 0) throw new LatticeError('UNREACHABLE', 'No broker responded.');
-    return { answers, unreachable: ids.filter((_, at) => !['inputs', 'otherSite'].includes(results[at]?.type ?? '')) };
+    if ((relayed === inputs ? answers[0] : results[0])?.type !== 'inputs')
+      throw new LatticeError('UNREACHABLE', 'No broker responded.');
+    const unreachable = ids.filter((_, at) => !['inputs', 'otherSite'].includes(results[at]?.type ?? ''));
+    return { answers, unreachable, older: ids.filter((_, at) => !('knowsCodecs' in results[at]!)) };
   }
 }
 
 function rulesOf({ rules }: { rules: AddedRule[] }): InputRule[] {
   return rules.map(({ rule }) => rule);
+}
+
+function bytesOf({ sample = '', sampleBase64 }: Pick<AddRequest, 'sample' | 'sampleBase64'>): Buffer {
+  return sampleBase64 === undefined ? Buffer.from(sample) : Buffer.from(sampleBase64, 'base64');
+}
+
+/** Picks the latest message of each topic, and then earlier ones that differ. */
+function previewed(all: UnreadTopic[]): UnreadTopic[] {
+  const firstBy = (keyOf: (each: UnreadTopic) => string) => [...Map.groupBy(all, keyOf).values()].map(([one]) => one!);
+  const distinct = firstBy((each) => `${each.account}\0${each.topic}\0${each.sampleBase64 ?? each.sample}`);
+  return [...new Set([...firstBy(({ topic }) => topic), ...distinct])].slice(0, PREVIEWS_MAX);
 }

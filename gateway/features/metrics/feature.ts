@@ -30,7 +30,7 @@ function start(parts: Site): RunningMetrics {
     imported: () => importedAmong(parts),
     storedMetric: (...name) => storedMetric({ site, store, clock: admin.clock }, ...name),
     warnings: async () =>
-      (await inspector.withoutMetricSettings()).map(
+      (await inspector.without('metric settings')).map(
         (name) =>
           `${name} is offline or not yet upgraded. A gateway of 0.2.0 ignores metric settings and stores raw values.`,
       ),

@@ -41,6 +41,8 @@ const ARM = defineMethod({ name: 'trace.arm', request: inquirySchema, reply: z.n
 const UNREAD = defineMethod({ name: 'inputs.unread', request: z.string().nullable(), reply: unreadListSchema });
 /** Gateways of 0.2.0 lack this method. */
 const METRICS = defineMethod({ name: 'metrics.supported', request: z.null(), reply: z.string() });
+/** Gateways of 0.6.0 lack this method. */
+const CODECS = defineMethod({ name: 'codecs.supported', request: z.null(), reply: z.string() });
 const INSPECT = defineMethod({ name: 'trace.inspect', request: inquirySchema, reply: findingsSchema });
 
 /**
@@ -65,7 +67,7 @@ export class SiteInspector {
     this.#rpc = agreement && new Rpc({ ...options, limits, transport: agreement.transport, channel: 'trace' });
     this.#rpc?.handle(INSPECT, (inquiry) => this.#findings(inquiry));
     this.#rpc?.handle(UNREAD, async (sampled) => options.unread(sampled ?? undefined));
-    this.#rpc?.handle(METRICS, async () => config.id);
+    for (const method of [METRICS, CODECS]) this.#rpc?.handle(method, async () => config.id);
     this.#rpc?.handle(ARM, async (inquiry) => {
       watch.inspect(inquiry);
       return null;
@@ -97,9 +99,10 @@ export class SiteInspector {
     return [this.#options.unread(sampled), ...others];
   }
 
-  /** The other gateways that do not confirm that they apply metric settings: they are offline, or too old. */
-  async withoutMetricSettings(): Promise<string[]> {
-    const able = await this.#askPeers((rpc, peer) => rpc.call(peer, METRICS, null, { deadlineMs: BROKER_TIMEOUT_MS }));
+  /** The other gateways that do not confirm that they support a feature: they are offline, or too old. */
+  async without(feature: 'metric settings' | 'codecs'): Promise<string[]> {
+    const method = feature === 'codecs' ? CODECS : METRICS;
+    const able = await this.#askPeers((rpc, peer) => rpc.call(peer, method, null, { deadlineMs: BROKER_TIMEOUT_MS }));
     return this.#members.filter((name) => name !== this.#options.config.id && !able.includes(name));
   }
 

@@ -73,6 +73,20 @@ describe("a broker's input rules", () => {
     expect(await decodedAs(await Consumer.at(port))).toEqual(['2 a', '3 a', '4 b', '6 c']);
   });
 
+  it('gives operators the last messages of a topic intact, from samples and from the journal', async () => {
+    const { port } = await startBroker(SITE);
+    const [device, gateway] = [await boiler(port), await Consumer.at(port)];
+    const send = (byte: number) => device.publishAsync('boiler/frame', Buffer.from([0xff, byte]), { qos: 1 });
+    for (const byte of [1, 2, 3]) await send(byte);
+    await put(gateway, 'boiler/frame', { format: 'cbor' });
+    for (const byte of [4, 5]) await send(byte);
+    const { topics, recent = [] } = await ask(gateway, { sampled: 'boiler/+' });
+    const bytes = [...topics, ...recent].map((each) => atob((each as { sampleBase64: string }).sampleBase64));
+    expect(bytes).toEqual([3, 5, 4, 2, 1].map((byte) => String.fromCharCode(0xff, byte)));
+    const user = { username: 'rita', role: 'reader' };
+    expect(await ask(gateway, { user, sampled: '#' })).not.toHaveProperty('recent');
+  });
+
   it('replicates a rule and its removal to a broker that was not asked', async () => {
     const [first] = await startChain(2);
     const gateway = await Consumer.at(first?.port as number);

@@ -99,6 +99,7 @@ POST /notes operator console note.add
 DELETE /notes/:id operator console note.remove
 POST /decode reader console
 GET /inputs reader console
+GET /inputs/sources operator console
 POST /inputs/add operator console input.add
 POST /inputs/remove operator console input.remove
 GET /device-metrics reader console

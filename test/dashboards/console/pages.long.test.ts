@@ -343,6 +343,32 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByText('Silenced for chest').waitFor({ state: 'detached' });
   });
 
+  it('previews a codec on the last messages, with the line of its error, and edits it again', async () => {
+    const { username, password } = await mesh.json('device add tank --publish tank/#');
+    const tank = await mqtt.connectAsync({ ...mesh.broker(0), username, password });
+    for (const low of [7, 8]) await tank.publishAsync('tank/frame', Buffer.from([1, low]), { qos: 1 });
+    await tank.endAsync();
+    await visit('/topics');
+    await button('Codec tank/frame').click();
+    const dialog = page.getByRole('dialog');
+    for (const level of ['263', '264']) await dialog.getByText(level).waitFor();
+    await dialog.getByLabel('JavaScript').fill('function decodeUplink() {\n  throw new Error("too short");\n}');
+    await dialog
+      .getByText(/Rejected.*too short.*2/)
+      .first()
+      .waitFor();
+    await audit('codec');
+    const codec = 'function Decoder(bytes) {\n  return { depth: 1000 + bytes[1] };\n}';
+    const buffer = Buffer.from(`\ufeff${codec.replaceAll('\n', '\r\n')}`, 'utf16le');
+    await dialog.getByLabel('Load a file').setInputFiles({ name: 'tank.js', mimeType: 'text/javascript', buffer });
+    await dialog.getByText('1008').waitFor();
+    await button('Save').click();
+    await page.getByRole('cell', { name: /tank\.js/ }).waitFor();
+    await button('Edit tank/frame').click();
+    expect(await dialog.getByLabel('JavaScript').inputValue()).toBe(codec);
+    await button('Cancel').click();
+  });
+
   it('shows a reader no control that changes anything', async () => {
     const added = await lattice('user', 'add', 'rita', '--role', 'reader', '--json', '--data', mesh.dataDir);
     const cookies = await browser.context.cookies();

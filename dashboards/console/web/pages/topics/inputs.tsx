@@ -5,17 +5,20 @@ import { gateway } from '../../api.ts';
 import { Ago, Card, Empty, ErrorMessage, FormDialog, Table, TextField } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { useAction, useDebounced, useGateway, useResource } from '../../hooks.ts';
+import { useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
+import { CodecDialog } from './codec.tsx';
 import { Explained } from './message.tsx';
 
 const REFRESH_MS = 5_000;
 
 /** Lists topics that no decoder or rule reads, optionally for one account, and with `hasRules` the rules that users added. */
 export function Inputs({ account, hasRules }: { account?: string; hasRules?: boolean }) {
+  const selected = useUrl().searchParams.get('topic') ?? '';
   const { data, reload } = useGateway(INPUTS.list, {}, REFRESH_MS);
   const isOperator = useIsOperator();
   const action = useAction();
-  const [dialog, setDialog] = useState<{ topic: string; isRemoval?: true }>();
+  const [dialog, setDialog] = useState<{ topic: string; isRemoval?: true; isCodec?: true }>();
   const unread = data?.unread.filter((each) => account === undefined || each.account === account) ?? [];
   const omitted = account === undefined ? (data?.omitted ?? 0) : 0;
   const close = (): void => {
@@ -29,6 +32,7 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
       {label}
     </button>
   );
+  const codecButton = (label: string, topic: string) => button(label, topic, () => setDialog({ topic, isCodec: true }));
   return (
     <>
       {unread.length + omitted > 0 && (
@@ -58,6 +62,7 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
                 class: 'row-actions',
                 cell: ({ topic, keys }) => [
                   button('Store', topic, () => setDialog({ topic })),
+                  codecButton('Codec', topic),
                   // `keys` is set if only some keys of the topic's payload go unread. Ignoring such a topic would stop the rest from being
                   // stored.
                   keys === undefined && button('Ignore', topic, () => ignore(topic)),
@@ -68,10 +73,11 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
           {omitted > 0 && <Empty title={`${count(omitted)} more messages were on topics beyond this list's limits.`} />}
         </Card>
       )}
-      {hasRules && data !== undefined && data.rules.length > 0 && (
-        <Card title="Added rules" id="input-rules">
+      {hasRules && data !== undefined && (isOperator || data.rules.length > 0) && (
+        <Card title="Added rules" id="input-rules" actions={isOperator && codecButton('Add a codec', selected)}>
           <Table
             label="Added rules"
+            empty={<Empty title="A codec decodes binary payloads, such as LoRaWAN frames." />}
             rows={data.rules}
             rowKey={({ rule }) => rule.topic}
             pageSize={10}
@@ -82,7 +88,10 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
               isOperator && {
                 label: 'Actions',
                 class: 'row-actions',
-                cell: ({ rule: { topic } }) => button('Remove', topic, () => setDialog({ topic, isRemoval: true })),
+                cell: ({ rule: { topic, codec } }) => [
+                  codec && codecButton('Edit', topic),
+                  button('Remove', topic, () => setDialog({ topic, isRemoval: true })),
+                ],
               },
             ]}
           />
@@ -98,6 +107,8 @@ export function Inputs({ account, hasRules }: { account?: string; hasRules?: boo
         >
           <p>The readings that it has stored stay.</p>
         </FormDialog>
+      ) : dialog?.isCodec ? (
+        <CodecDialog topic={dialog.topic} onClose={close} />
       ) : (
         dialog && <StoreDialog topic={dialog.topic} onClose={close} />
       )}
