@@ -1,4 +1,5 @@
 /* Classifies a step, the change between two successive accepted readings, as consumption, a rollover, a reset or a replaced meter. */
+import { DAY_MS } from '../../time/units.ts';
 import {
   isCollapse,
   isInWindow,
@@ -42,9 +43,10 @@ export function readStep(
   const [near, , nearPast] = usualAround();
   if (isFall || (isNet && size > 3 * near)) {
     const wrapped = change < 0 ? rolloverOf(points.slice(at - 1, at + WINDOW.readingsMin), near, scale) : undefined;
-    if (wrapped !== undefined) return [wrapped, 'rollover'];
-    if (isFall ? to.value >= 0 && isNearZero(from.value, to.value, near) : Math.abs(to.value) <= near)
-      return [to.value, 'reset'];
+    const mayBeReset = isFall ? to.value >= 0 && isNearZero(from.value, to.value, near) : Math.abs(to.value) <= near;
+    if (wrapped !== undefined && !(mayBeReset && stopsShort(points, at, wrapped - to.value)))
+      return [wrapped, 'rollover'];
+    if (mayBeReset) return [to.value, 'reset'];
     if (isFall) return [0, 'jump'];
   }
   if (size <= STEEP * near && !isMultiple(from, size, nearPast)) return [change];
@@ -54,6 +56,21 @@ export function readStep(
   if (isFirstTotal || isJump(Math.abs(from.value), size, largest) || (usual > 0 && size > 1e6 * usual))
     return [0, 'jump'];
   return (usual > 0 && size > STEEP * usual) || isMultiple(from, size, past) ? [change, 'steep'] : [change];
+}
+
+/**
+ * Whether a total that fell to `points[at]` was reset before it had counted the `rest` of its register. A daily yield of 8.4 kWh looks as
+ * if it had passed 10 overnight, but it stood still around the fall, or had started from 0 a day earlier.
+ */
+function stopsShort(points: readonly Point[], at: number, rest: number): boolean {
+  const [from, to] = [points[at - 1] as Point, points[at] as Point];
+  if (rest < from.value / 1_000) return false;
+  const beside = Math.max(from.value - (points[at - 2] ?? from).value, (points[at + 1] ?? to).value - to.value);
+  if (rest > 3 * beside && rest > 10 * to.value) return true;
+  let start = at - 1;
+  while (points[start - 1]?.run === from.run && isInWindow(points, at, start - 1)) start--;
+  const { timeMs, value } = points[start] as Point;
+  return value < from.value / 4 && Math.abs(to.timeMs - timeMs - DAY_MS) <= DAY_MS / 8;
 }
 
 /**

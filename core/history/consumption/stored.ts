@@ -17,8 +17,8 @@ import { WINDOW } from './window.ts';
 
 /** Raise this when the rules of consumption or their stored form change, so that existing history is recomputed. */
 export const RULES_VERSION = 1;
-/** Amounts are one version ahead, since they are stored with their length. */
-export const rulesVersionOf = (kind?: string): number => RULES_VERSION + Number(kind === 'amount');
+/** Amounts and totals are one version ahead, since only their rules have changed. */
+export const rulesVersionOf = (kind?: string): number => RULES_VERSION + Number(kind === 'amount' || kind === 'total');
 /**
  * A changed reading can affect the computed consumption this many days before and after it, not counting days on which the meter was idle.
  * That is enough for both the time span and the minimum number of readings of a `WINDOW`.

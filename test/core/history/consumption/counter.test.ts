@@ -131,6 +131,30 @@ describe("a counter's consumption", () => {
     expect(await amounts(readings, { days: periodsOf('1d', 'UTC') })).toEqual([5, 0.2, 3, 7]);
   });
 
+  it.each([
+    ['is silent at night', 10, 7, 19],
+    ['reports hourly by day', 60, 8, 19],
+    ['reports all night', 60, 0, 24],
+  ])('takes no daily yield that %s for a register', async (_, minutes, firstHour, lastHour) => {
+    const yields = [8.4, 3.1, 6.1, 8.4, 4, 7.7, 9.9, 9.3, 6.4, 5.9];
+    for (const unit of [1, 10, 1_000]) {
+      const readings = yields.flatMap((total, day) =>
+        Array.from({ length: 1_440 / minutes }, (_, at) => (at * minutes) / 60)
+          .filter((hour) => hour >= firstHour && hour <= lastHour)
+          .map((hour): Reading => {
+            const share = (1 - Math.cos((Math.PI * Math.min(11, Math.max(0, hour - 8))) / 11)) / 2;
+            return [START_MS + day * DAY_MS + hour * HOUR_MS, (Math.round(total * share * 1_000) * unit) / 1_000];
+          }),
+      );
+      expect(await amounts(readings)).toEqual(yields.map((total) => Number((total * unit).toFixed(6))));
+    }
+  });
+
+  it("takes a day's steady use that ends near a register's size for a reset", async () => {
+    const readings = hourly(Array.from({ length: 96 }, (_, hour) => (((hour % 24) + 1) * 375) / 1_000));
+    expect((await amounts(readings)).slice(0, 3)).toEqual([9, 9, 9]);
+  });
+
   const ZONES = ['UTC', 'Europe/Berlin', 'Asia/Kathmandu', 'America/Santiago', 'Australia/Lord_Howe', 'America/Havana'];
 
   it.each(ZONES)(`matches a model meter with faults in %s (seed ${SEED})`, async (zone) => {
