@@ -95,6 +95,17 @@ export function parseFormatted(cell: string): NumberCell | undefined {
   return Number.isFinite(point) || Number.isFinite(comma) ? { point, comma, unit } : undefined;
 }
 
+/**
+ * Whether a grouped number may be a list, such as `120,121,119`, or an IP address: its groups are alike in size, or too many for a
+ * measurement. Undefined unless it has three groups or more, and nothing else.
+ */
+export function isListLike(cell: string): boolean | undefined {
+  if (cell.length < 9 || !/^\d{1,3}([,.' ])\d{3}(?:\1\d{3})+$/.test(cell)) return undefined;
+  const groups = cell.split(/\D/).map(Number);
+  const [min, max] = [Math.min(...groups), Math.max(...groups)];
+  return max <= 2 * min || cell.length > 17 || (groups.length === 4 && cell.includes('.') && max <= 255);
+}
+
 /** Returns the decimal mark (point or comma) if the number is valid with only one of them. */
 export function provenMark({ point, comma }: NumberCell): DecimalMark | undefined {
   if (Number.isNaN(comma)) return 'point';

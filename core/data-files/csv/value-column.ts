@@ -5,7 +5,7 @@ import { type Quantity, quantityOf, recognize, standardUnit } from '../quantitie
 import type { FileReport } from '../report.ts';
 import { isMeterUnit } from '../units.ts';
 import { splitUnit } from './headings.ts';
-import { type NumberCell, parseFormatted, parsePlain, provenMark, rescale } from './numbers.ts';
+import { isListLike, type NumberCell, parseFormatted, parsePlain, provenMark, rescale } from './numbers.ts';
 
 /** Digits that are an identifier rather than a number: with leading zeros, or longer than a double holds. */
 const IDENTIFIER = /^(?:0\d{2,}|\d{16,})$/;
@@ -50,7 +50,8 @@ export class ValueColumn {
   #headingUnit: string;
   readonly #converters = new Map<string, Converter | undefined>();
   readonly #units = new Set<string>();
-  readonly #counts = { numbers: 0, booleans: 0, texts: 0, identifiers: 0 };
+  readonly #counts = { numbers: 0, booleans: 0, texts: 0, identifiers: 0, lists: 0, grouped: 0 };
+  #hasLists = false;
   #ambiguous: { line: number; cell: string } | undefined;
   #hasHundreds = false;
   #mark: DecimalMark = 'point';
@@ -75,6 +76,9 @@ export class ValueColumn {
     this.#counts.numbers++;
     if ((cell.startsWith('0') || cell.length > 15) && IDENTIFIER.test(cell)) this.#counts.identifiers++;
     if (this.#units.size < UNITS_MAX) this.#units.add(value.unit || unit || this.#headingUnit);
+    const isList = isListLike(cell);
+    if (isList !== undefined) this.#counts[isList ? 'lists' : 'grouped']++;
+    if (isList) return;
     const mark = provenMark(value);
     if (mark !== undefined) this.marks.add(mark);
     else if (value.point !== value.comma) this.#ambiguous ??= { line, cell };
@@ -89,9 +93,14 @@ export class ValueColumn {
       keepsName || isLettered,
     );
     const isKnown = quantity !== undefined;
-    const { numbers, booleans, texts, identifiers } = this.#counts;
+    const { numbers, booleans, texts, identifiers, lists, grouped } = this.#counts;
     if (numbers + booleans + texts === 0) return;
-    const isText = numbers === 0 ? texts > 0 : !isKnown && (identifiers > 0 || texts > numbers);
+    // Some large numbers look like lists by chance, but not most of a column's.
+    this.#hasLists = decimal === undefined && lists > 3 * grouped;
+    const listed = this.#hasLists ? lists : 0;
+    const advice = `if they are numbers with grouped thousands, set ${this.#report.option('decimal', 'point')} or comma`;
+    if (listed > 0) this.#report.warn(`"${this.label}" has lists; ${advice}`);
+    const isText = numbers === 0 ? texts > 0 : !isKnown && (identifiers > 0 || texts + listed > numbers - listed);
     this.type = isText ? 'text' : 'number';
     if (isText) return;
     this.quantity = quantity;
@@ -130,7 +139,7 @@ export class ValueColumn {
     const report = this.#report;
     const value = parseCell(cell);
     if (value === null) return void report.warn(`"${this.label}" is unavailable`, line, cell);
-    if (typeof value === 'string')
+    if (typeof value === 'string' || (this.#hasLists && isListLike(cell)))
       return void report.skip(`a value of "${this.label}" that is not a number`, line, cell);
     if (typeof value === 'boolean') return Number(value);
     const metric = this.quantity?.metric ?? '';
