@@ -49,8 +49,10 @@ export function mapSeries(
       ? named
       : (BY_UNIT.find((name) => converterOf(name, unit)) ?? known(measurement.split('__')[1]));
     const target = { device: device || (fits ? owner : entity), unit: '', isAttribute: false };
-    if (field === 'value') return { ...target, metric: quantity ?? field, unit };
-    if (field === 'state') return { ...target, metric: quantity ?? field };
+    // The value of a switch such as `heater_power` is 1 for on.
+    const metric = (/^(?:sensor|number|input_number)$/.test(tags.get('domain') ?? '') ? quantity : undefined) ?? field;
+    if (field === 'value') return { ...target, metric, unit };
+    if (field === 'state') return { ...target, metric };
     const measured = tags.get('domain') === 'weather' ? field : /^current_(temperature|humidity)$/.exec(field)?.[1];
     return { ...target, metric: known(measured) ?? field, isAttribute: known(measured) === undefined };
   }

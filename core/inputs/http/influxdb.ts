@@ -1,7 +1,8 @@
 import { mapSeries, UNIT_TAG, VALUE_FIELD } from '../../data-files/influx-series.ts';
 import { LatticeError } from '../../errors/index.ts';
 import { deviceId, MEASUREMENTS, PAYLOAD_LIMITS, READING_LIMITS } from '../../protocol/index.ts';
-import { plainTags } from '../decoders/influxdb/tags.ts';
+import { isEntityField } from '../decoders/influxdb/entity.ts';
+import { isEntity, plainTags } from '../decoders/influxdb/tags.ts';
 import { influxTopic } from '../decoders/influxdb/topic.ts';
 import type { Translation, Upload } from './kinds.ts';
 import { type Point, readPoints } from './lines.ts';
@@ -17,7 +18,8 @@ export function readInfluxWrite(upload: Upload): Translation {
   const messages: { topic: string; json: object }[] = [];
   const open = new Map<string, { points: object[]; names: Set<string>; bytes: number }>();
   const faults: string[] = [];
-  const add = (line: Point): string | undefined => {
+  const add = (sent: Point): string | undefined => {
+    const line = isEntity(sent.tags) ? { ...sent, fields: sent.fields.filter(([name]) => isEntityField(name)) } : sent;
     const { measurement, tags, ts: time } = line;
     const point = { measurement, tags: Object.fromEntries(tags), fields: Object.fromEntries(line.fields) };
     const bytes = Buffer.byteLength(JSON.stringify(point)) + 1;

@@ -217,6 +217,11 @@ export class InfluxMapping {
     const isNamed = keepNames || renamed !== undefined || metricOf(name) !== undefined;
     const { metric, unit } = (isNamed ? undefined : quantityOf(name, stated)) ?? { metric: name, unit: stated };
     const convert = unit === '' ? undefined : converterOf(metric, unit);
+    // An export has each field on its own line, apart from the attributes that state its unit.
+    if (unit === '' && series.tags.has('entity_id') && /temperature|dew_point|pressure|wind_speed/.test(series.field))
+      this.#report.warn(
+        `${metric} of ${usual.device} has no unit, and was not converted; --unit ${usual.device}.${metric}=UNIT states it`,
+      );
     if (given !== undefined && convert === undefined)
       throw this.#report.error(`${metric} cannot be converted from ${given}; --rename it to a quantity in that unit`);
     // Appends the unit to the name if it does not fit the metric, so that a battery in volts is not charted as a percentage.

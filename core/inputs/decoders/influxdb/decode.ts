@@ -3,11 +3,11 @@ import { quantityOf, standardUnit } from '../../../data-files/quantities.ts';
 import { converterOf, fieldName, fnv1a, isConvertible, metricOf, spend } from '../../../protocol/index.ts';
 import { asObject, asText, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, reportOf } from '../../fields.ts';
+import { type EntityField, entityField } from './entity.ts';
 import { isEntity, plainTags } from './tags.ts';
 
 /** Tags that describe the sender, and change while the sensor stays the same. */
 const INCIDENTAL_TAG = /^(?:b?ssid|ip|version|firmware|friendly_name)$/i;
-const BATTERY_ENTITY = /(?:^|_)(battery(?:_(?:level|percent(?:age)?|low|state|voltage))?)(?:_\d+)?$/;
 
 /** Decodes the points of one device and time, which a broker took from an InfluxDB client. Metrics are named as in an import. */
 export function decodeInfluxPoints({ key, payload }: RoutedMessage): Report[] {
@@ -40,34 +40,17 @@ function fieldsOf(point: unknown, device: string): Field[] {
   const hasFit = targets.some(({ usual }) => converterOf(usual.metric, standardUnit(usual.unit)));
   return targets.map(({ field, value, usual }) => {
     const text = usual.unit || String(values['unit_of_measurement_str'] ?? '');
-    const stated = {
-      metric: isEntity(tags) ? entityMetric(tags, values, field, usual.metric) : usual.metric,
-      unit: isConvertible(text) ? text : standardUnit(text),
-    };
+    const plain = { metric: usual.metric, unit: isConvertible(text) ? text : standardUnit(text) };
+    const stated: EntityField = isEntity(tags) ? entityField(tags, values, field, plain) : plain;
     // A line has one unit for all its fields, so it applies only to the known metrics that it fits.
     if (hasFit && metricOf(stated.metric) && !converterOf(stated.metric, stated.unit)) stated.unit = '';
     const { metric, unit } = (metricOf(stated.metric) ? undefined : quantityOf(stated.metric, stated.unit)) ?? stated;
     const name = taken.has(metric) ? field : metric;
     taken.add(name);
     const source = fieldName([...prefix, name].join('.'));
-    return { source, name, id: `${hash}.${fieldName(name)}`, value, unit: unit || undefined };
+    const id = `${hash}.${fieldName(name)}`;
+    return { source, name: stated.preferred ?? name, id, value, unit: unit || undefined, role: stated.role };
   });
-}
-
-/** Names a Home Assistant battery entity's field so that `battery low` reads it. Other fields keep their `usual` name. */
-function entityMetric(tags: ReadonlyMap<string, string>, values: object, field: string, usual: string): string {
-  if (!/^(?:value|state)$/.test(field)) return usual;
-  const [ending, deviceClass] = [
-    BATTERY_ENTITY.exec(tags.get('entity_id') ?? '')?.[1],
-    asObject(values)['device_class_str'],
-  ];
-  if (ending && usual === 'voltage') return 'battery_voltage';
-  if (usual !== field && usual !== 'battery') return usual;
-  const isBattery = deviceClass === 'battery' || ((deviceClass ?? 'enum') === 'enum' && ending !== undefined);
-  if (tags.get('domain') === 'binary_sensor') return isBattery ? 'battery_low' : field;
-  if (!isBattery || ending === 'battery_voltage') return usual;
-  // An unavailable level also comes as a state without a value.
-  return 'value' in values || ending !== 'battery_state' ? 'battery' : ending;
 }
 
 /** The parts of a series that identify its sensor, so that two sensors never share a field. The measurement has an empty key. */
