@@ -27,9 +27,11 @@ export class SyncWorker<Request, Response> {
     Atomics.store(flag, 0, 0);
     port.postMessage(request);
     let usedMs: (() => number) | undefined;
-    for (let polls = 0; Atomics.wait(flag, 0, 0, POLL_MS) === 'timed-out'; polls++) {
-      usedMs ??= cpuStopwatch();
-      if (usedMs() + POLL_MS >= limitMs || polls > POLLS_MAX) return this.stop();
+    let polls = 0;
+    // Checks the flag itself, since the notification of the previous response may end this wait.
+    while (Atomics.load(flag, 0) === 0) {
+      if (polls > POLLS_MAX || (usedMs?.() ?? 0) + POLL_MS >= limitMs) return this.stop();
+      if (Atomics.wait(flag, 0, 0, POLL_MS) === 'timed-out' && polls++ === 0) usedMs = cpuStopwatch();
     }
     return receiveMessageOnPort(port)?.message;
   }

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isInstalled } from '../support/peers.ts';
+import { addCodec } from './fleet/codec.ts';
 import { goalsOf, memoryGrowth, type Results } from './fleet/goals.ts';
 import { type Cost, measure, type Run } from './fleet/measure.ts';
 import { setMetrics } from './fleet/metric-settings.ts';
@@ -23,6 +24,7 @@ const LOADS = {
   'peak-40k': { ...PEAK, perSecond: 40_000 },
   'peak-120k': { ...PEAK, perSecond: 120_000 },
   overload: { ...PEAK, perSecond: 400_000 },
+  codec: { ...PEAK, perSecond: 20_000 },
   busy: { ...LARGE, perSecond: 10_000, warmUpS: 8, measureS: 15, latencyS: 8 },
   slow: { ...LARGE, perSecond: 1_000, warmUpS: 45, measureS: 30 },
   home: HOME,
@@ -47,6 +49,7 @@ const SYSTEMS: Record<string, (folder: string, load: Omit<Run, 'isTasmota'>) => 
   },
   tasmota: startSite,
   metrics: startSite,
+  codec: async (folder, load) => addCodec(await startSite(folder, load)),
 };
 const PEERS = ['lean', 'node-red'];
 
@@ -60,6 +63,7 @@ It prints each goal beside its figure. Exits with 1 if one is missed, and with 2
 Loads
   peak-40k, peak-120k  1,000 devices on 20 connections, at that many readings a second
   overload             the same at 400,000 a second
+  codec                the same at 20,000 a second, on the systems serve and codec
   busy                 10,000 connections, 10,000 readings a second; also the latency from publish to query
   slow                 10,000 connections, 1,000 readings a second
   home                 25 connections, 25 readings a second
@@ -85,6 +89,7 @@ Systems
   tls        serve, with the devices on TLS
   tasmota    serve, with Tasmota's topics and payloads
   metrics    serve, with a calibration and a valid range for up to 1,000 devices, and 100 formulas
+  codec      serve, with binary frames and a codec that reads them
 
   --quick         shorter runs, in which the start-up weighs more
   --case LOAD     only this load; repeatable
@@ -130,7 +135,7 @@ await runIn(options.data, 'bench-fleet', async (parent) => {
   for (const load of loads) {
     const costs: Record<string, Cost> = {};
     results[load] = costs;
-    for (const system of systems) {
+    for (const system of load === 'codec' ? (options.system ?? ['serve', 'codec']) : systems) {
       const run = LOADS[load as keyof typeof LOADS];
       if ('nodes' in run && PEERS.includes(system)) continue;
       const cost = await runOne(parent, run, system);
@@ -177,7 +182,7 @@ async function runOne(parent: string, load: Omit<Run, 'isTasmota'>, system: stri
   try {
     return await measure(
       side,
-      { ...load, ...times, prepare, isTasmota: system === 'tasmota' },
+      { ...load, ...times, prepare, isTasmota: system === 'tasmota', isBinary: system === 'codec' },
       folder,
       !PEERS.includes(system),
     );

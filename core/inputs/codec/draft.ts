@@ -17,7 +17,7 @@ export function withSourceFormat(
 ): Request {
   const { format, codec, proto, device, metric, time } = request;
   if (proto !== undefined) return { ...request, format: format ?? 'protobuf' };
-  if (codec === undefined || (format !== undefined && format !== 'codec')) return request;
+  if (codec === undefined || !(format === undefined || format === 'codec' || format === 'refine')) return request;
   const [filter, routeOf] = [filterOf(request.topic).split('/'), createInputRouter(withRules(config, added))];
   const isUplink = UPLINK_TOPICS.some((example) => {
     const levels = example.split('/');
@@ -26,6 +26,8 @@ export function withSourceFormat(
     );
     return !/[+#]/.test(filter[0] as string) && /^(?:ttn|chirpstack)$/.test(routeOf(filled.join('/'))?.input ?? '');
   });
+  if (format === 'refine' && !isUplink)
+    throw new LatticeError('USAGE', 'A codec refines a decoder only on the topics of The Things Stack and ChirpStack. Omit --format.');
   return { ...request, format: isUplink && (device ?? metric ?? time) === undefined ? 'refine' : 'codec' };
 }
 

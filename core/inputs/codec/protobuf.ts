@@ -4,6 +4,8 @@ import type { Program } from './types.ts';
 
 type Values = Record<string, unknown>;
 
+const LENGTH_DELIMITED = 2;
+
 /** Parses a .proto file, and returns a function that converts its message to JSON values. Only Google's common types can be imported. */
 export function protobufReader({ source, name }: Program): (bytes: Uint8Array) => unknown {
   const { root, imports = [] } = protobuf.parse(source, { keepCase: true });
@@ -13,7 +15,7 @@ export function protobufReader({ source, name }: Program): (bytes: Uint8Array) =
   const isPart = (type: protobuf.Type): boolean =>
     types.some((other) => other !== type && other.fieldsArray.some(({ resolvedType }) => resolvedType === type));
   const [type, ...others] = types.filter((each) => (name === '' ? !isPart(each) : each.fullName.endsWith(`.${name}`)));
-  if (type !== undefined && others.length === 0) return (bytes) => messageOf(type, type.decode(bytes) as never);
+  if (type !== undefined && others.length === 0) return (bytes) => messageOf(type, type.decode(checked(type, bytes)) as never);
   throw new Error(`choose a message type with --message: ${types.map(({ fullName }) => fullName.slice(1)).join(', ')}`);
 }
 
@@ -22,6 +24,25 @@ function typesIn({ nestedArray }: protobuf.NamespaceBase): protobuf.Type[] {
     ...(each instanceof protobuf.Type ? [each] : []),
     ...(each instanceof protobuf.Namespace ? typesIn(each) : []),
   ]);
+}
+
+/** Throws if the bytes are a message of another type, as far as their wire types show; protobufjs would read them as wrong values. */
+function checked(type: protobuf.Type, bytes: Uint8Array, isNested = false): Uint8Array {
+  const reader = protobuf.Reader.create(bytes);
+  let isKnown = isNested;
+  while (reader.pos < reader.len) {
+    const tag = reader.uint32();
+    const [field, wireType] = [type.fieldsById[tag >>> 3], tag & 7];
+    const part = field?.resolvedType instanceof protobuf.Type && !field.map ? field.resolvedType : undefined;
+    const expected = part || field?.map ? LENGTH_DELIMITED : (protobuf.types.basic[field?.type as 'bool'] ?? 0);
+    if (field && wireType !== expected && !(field.repeated && wireType === LENGTH_DELIMITED))
+      throw new Error(`${field.name} is not sent as ${field.type}`);
+    if (part) checked(part, reader.bytes(), true);
+    else reader.skipType(wireType);
+    isKnown ||= field !== undefined;
+  }
+  if (!isKnown) throw new Error(`it has no field of ${type.name}`);
+  return bytes;
 }
 
 function messageOf(type: protobuf.Type, message: Values): unknown {

@@ -120,7 +120,7 @@ function readingsOf(result: unknown, file: string): Unpacked[] {
       ? [rest]
       : [{ data: isObject(result) ? { ...rest, readings } : result }];
   return entries.map(({ data, device, time, units }) => {
-    if (data === null || JSON.stringify(result) === '{}')
+    if (data === null || (!isList && isObject(result) && !readings && Object.keys(rest).length === 0))
       throw failure(`${file || 'the payload'} gives no data${issues.map(({ reason }) => `, and ${reason}`).join('')}`);
     if (device != null && asText(device) === undefined) throw failure(`${file} returns a device that is not a name`);
     const named = Object.entries(asObject(units)).map(([field, unit]) => [field, String(unit)] as const);

@@ -3,6 +3,7 @@ import { SITE } from '../../../core/local-mesh/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import { Connection } from '../broker/load/connection.ts';
 import type { Side } from '../ingest/side.ts';
+import { frameOf } from './codec.ts';
 
 export interface Fleet {
   devices: number;
@@ -10,6 +11,8 @@ export interface Fleet {
   /** The offered rate. Readings that the system cannot take wait in the sockets. */
   perSecond: number;
   isTasmota: boolean;
+  /** Devices send binary frames, for the codec of codec.ts. */
+  isBinary?: boolean;
   /** A client subscribes to every device's readings at QoS 0. */
   isInUse?: boolean;
 }
@@ -78,9 +81,9 @@ export class Load {
   }
 
   start(): void {
-    const { devices, perSecond, isTasmota } = this.#fleet;
+    const { devices, perSecond, isTasmota, isBinary = false } = this.#fleet;
     const links = this.#links;
-    for (let at = 0; at < devices; at++) links[at % links.length]?.devices.push(deviceOf(at, isTasmota));
+    for (let at = 0; at < devices; at++) links[at % links.length]?.devices.push(deviceOf(at, isTasmota, isBinary));
     const startMs = performance.now();
     let offered = 0;
     let turn = 0;
@@ -131,13 +134,13 @@ function localTime(): Buffer {
   );
 }
 
-function deviceOf(number: number, isTasmota: boolean): Device {
-  const topic = isTasmota ? `tele/d${number}/SENSOR` : meshTopic(SITE, `d${number}`, 'state');
+function deviceOf(number: number, isTasmota: boolean, isBinary: boolean): Device {
+  const topic = isBinary ? `frames/d${number}` : isTasmota ? `tele/d${number}/SENSOR` : meshTopic(SITE, `d${number}`, 'state');
   const packets = Array.from({ length: VARIANTS }, (_, variant) => {
     const temperature = (18 + ((number + 3 * variant) % 70) / 10).toFixed(1);
     const humidity = 40 + ((number + variant) % 20);
     const pressure = (1_000 + ((7 * number + variant) % 200) / 10).toFixed(1);
-    const payload = isTasmota
+    const payload = isBinary ? frameOf(Number(temperature), humidity, Number(pressure)) : isTasmota
       ? `{"Time":"${TIME_MARK}","BME280":{"Temperature":${temperature},"Humidity":${humidity},"Pressure":${pressure}},"PressureUnit":"hPa","TempUnit":"C"}`
       : `{"temperature":${temperature},"humidity":${humidity},"pressure":${pressure}}`;
     return generate({ cmd: 'publish', topic, payload, qos: 1, messageId: 1, dup: false, retain: false });
