@@ -27,7 +27,10 @@ export function withSourceFormat(
     return !/[+#]/.test(filter[0] as string) && /^(?:ttn|chirpstack)$/.test(routeOf(filled.join('/'))?.input ?? '');
   });
   if (format === 'refine' && !isUplink)
-    throw new LatticeError('USAGE', 'A codec refines a decoder only on the topics of The Things Stack and ChirpStack. Omit --format.');
+    throw new LatticeError(
+      'USAGE',
+      'A codec refines a decoder only on the topics of The Things Stack and ChirpStack. Omit --format.',
+    );
   return { ...request, format: isUplink && (device ?? metric ?? time) === undefined ? 'refine' : 'codec' };
 }
 

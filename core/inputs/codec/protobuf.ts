@@ -15,7 +15,8 @@ export function protobufReader({ source, name }: Program): (bytes: Uint8Array) =
   const isPart = (type: protobuf.Type): boolean =>
     types.some((other) => other !== type && other.fieldsArray.some(({ resolvedType }) => resolvedType === type));
   const [type, ...others] = types.filter((each) => (name === '' ? !isPart(each) : each.fullName.endsWith(`.${name}`)));
-  if (type !== undefined && others.length === 0) return (bytes) => messageOf(type, type.decode(checked(type, bytes)) as never);
+  if (type !== undefined && others.length === 0)
+    return (bytes) => messageOf(type, type.decode(checked(type, bytes)) as never);
   throw new Error(`choose a message type with --message: ${types.map(({ fullName }) => fullName.slice(1)).join(', ')}`);
 }
 

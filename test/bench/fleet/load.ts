@@ -135,14 +135,20 @@ function localTime(): Buffer {
 }
 
 function deviceOf(number: number, isTasmota: boolean, isBinary: boolean): Device {
-  const topic = isBinary ? `frames/d${number}` : isTasmota ? `tele/d${number}/SENSOR` : meshTopic(SITE, `d${number}`, 'state');
+  const topic = isBinary
+    ? `frames/d${number}`
+    : isTasmota
+      ? `tele/d${number}/SENSOR`
+      : meshTopic(SITE, `d${number}`, 'state');
   const packets = Array.from({ length: VARIANTS }, (_, variant) => {
     const temperature = (18 + ((number + 3 * variant) % 70) / 10).toFixed(1);
     const humidity = 40 + ((number + variant) % 20);
     const pressure = (1_000 + ((7 * number + variant) % 200) / 10).toFixed(1);
-    const payload = isBinary ? frameOf(Number(temperature), humidity, Number(pressure)) : isTasmota
-      ? `{"Time":"${TIME_MARK}","BME280":{"Temperature":${temperature},"Humidity":${humidity},"Pressure":${pressure}},"PressureUnit":"hPa","TempUnit":"C"}`
-      : `{"temperature":${temperature},"humidity":${humidity},"pressure":${pressure}}`;
+    const payload = isBinary
+      ? frameOf(Number(temperature), humidity, Number(pressure))
+      : isTasmota
+        ? `{"Time":"${TIME_MARK}","BME280":{"Temperature":${temperature},"Humidity":${humidity},"Pressure":${pressure}},"PressureUnit":"hPa","TempUnit":"C"}`
+        : `{"temperature":${temperature},"humidity":${humidity},"pressure":${pressure}}`;
     return generate({ cmd: 'publish', topic, payload, qos: 1, messageId: 1, dup: false, retain: false });
   });
   return { packets, packetIdAt: (packets[0] as Buffer).indexOf(topic) + topic.length, turn: 0 };

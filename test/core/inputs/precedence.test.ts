@@ -2,7 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { draftRule, inputsSchema } from '../../../core/inputs/index.ts';
 import { decoder, summary } from './support.ts';
 
-const draft = (request) => draftRule(request, { config: inputsSchema.parse({}), added: [], seen: [], fieldsOf: () => [] });
+const draft = (request) =>
+  draftRule(request, { config: inputsSchema.parse({}), added: [], seen: [], fieldsOf: () => [] });
 const hub = { account: 'hub' };
 
 describe('a rule with wildcards', () => {
@@ -26,7 +27,13 @@ describe('a rule with wildcards', () => {
 
   it('leaves discovery the topics that it announces', () => {
     const decode = decoder({ rules: [draft({ topic: '{device}/{metric}' })] });
-    const config = { name: 'Temperature', state_topic: 'a1/state', device_class: 'temperature', unit_of_measurement: '°C', device: { name: 'freezer', identifiers: ['freezer'] } };
+    const config = {
+      name: 'Temperature',
+      state_topic: 'a1/state',
+      device_class: 'temperature',
+      unit_of_measurement: '°C',
+      device: { name: 'freezer', identifiers: ['freezer'] },
+    };
     decode('homeassistant/sensor/freezer/t/config', config, hub);
     expect(summary(decode('a1/state', '-18', hub))).toEqual([['freezer', { temperature: -18 }]]);
     expect(summary(decode('a2/state', '3', hub))).toEqual([['a2', { state: 3 }]]);

@@ -8,13 +8,18 @@ import { decoder, NOW_MS, summary } from '../support.ts';
 
 const SEED = Number(process.env['LATTICE_TEST_SEED'] ?? 1);
 const FRAME = Buffer.from([0x09, 0xc4, 0xff]);
-const VENDOR = 'function decodeUplink(input) { return { data: { temperature: (input.bytes[0] << 8 | input.bytes[1]) / 100, port: input.fPort } }; }';
+const VENDOR =
+  'function decodeUplink(input) { return { data: { temperature: (input.bytes[0] << 8 | input.bytes[1]) / 100, port: input.fPort } }; }';
 const TTN = 'v3/farm@ttn/devices/row-1/up';
 const CHIRPSTACK = 'application/7/device/0102030405060708/event/up';
 const SENT = new Date(NOW_MS - 5_000).toISOString();
-const ttn = (frame: Buffer, more = {}) => ({ uplink_message: { f_port: 85, f_cnt: 7, frm_payload: frame.toString('base64'), received_at: SENT, ...more } });
-const withCodec = (codec: string, rule = {}) => decoder({ rules: [{ topic: 'lora/{device}', format: 'codec', codec, file: 'my.js', ...rule }] });
-const valuesBy = (codec: string, payload: unknown = FRAME, rule = {}) => summary(withCodec(codec, rule)('lora/a', payload))[0]?.[1];
+const ttn = (frame: Buffer, more = {}) => ({
+  uplink_message: { f_port: 85, f_cnt: 7, frm_payload: frame.toString('base64'), received_at: SENT, ...more },
+});
+const withCodec = (codec: string, rule = {}) =>
+  decoder({ rules: [{ topic: 'lora/{device}', format: 'codec', codec, file: 'my.js', ...rule }] });
+const valuesBy = (codec: string, payload: unknown = FRAME, rule = {}) =>
+  summary(withCodec(codec, rule)('lora/a', payload))[0]?.[1];
 const body = (code: string): string => `function decodeUplink(input) {\n${code}\n}`;
 
 describe('a codec', () => {
@@ -59,7 +64,12 @@ describe('a codec', () => {
   it('takes the port from the topic, and the device from the message around a frame', () => {
     const ported = withCodec(VENDOR, { topic: 'lora/{device}/{port}' });
     expect(summary(ported('lora/a/12', FRAME))).toEqual([['a', { temperature: 25, port: 12 }]]);
-    const updates = withCodec(VENDOR, { topic: 'up', device: '{devEUI}' })('up', { devEUI: 'a1', fPort: 3, data: 'CcT/', time: SENT });
+    const updates = withCodec(VENDOR, { topic: 'up', device: '{devEUI}' })('up', {
+      devEUI: 'a1',
+      fPort: 3,
+      data: 'CcT/',
+      time: SENT,
+    });
     expect(summary(updates)).toEqual([['a1', { temperature: 25, port: 3 }]]);
     expect(updates[0]?.reading?.tsMs).toBe(Date.parse(SENT));
   });
@@ -70,7 +80,10 @@ describe('a codec', () => {
 
   it("may return devices, times, units and several readings, to which the rule's options apply", () => {
     const updates = withCodec(several, { rename: { t: 'temperature' }, pick: ['t', 'temperature'] })('lora/a', FRAME);
-    expect(summary(updates)).toEqual([['probe-6', { temperature: 5 }], ['a', { temperature: 10 }]]);
+    expect(summary(updates)).toEqual([
+      ['probe-6', { temperature: 5 }],
+      ['a', { temperature: 10 }],
+    ]);
     expect(updates.map(({ reading }) => reading?.tsMs)).toEqual([NOW_MS - 60_000, undefined]);
     expect(updates[0]?.reading?.issues).toEqual([{ field: '(codec)', reason: 'warns: low battery' }]);
   });
@@ -118,13 +131,23 @@ describe('a codec', () => {
 
   it('sees no host: no process, files, network or timers', () => {
     const names = ['process', 'fetch', 'std', 'os', 'setInterval', 'WebAssembly', 'performance', 'XMLHttpRequest'];
-    expect(valuesBy(body(`return { data: { found: ${JSON.stringify(names)}.filter((name) => name in globalThis).length } };`))).toEqual({ found: 0 });
+    expect(
+      valuesBy(
+        body(`return { data: { found: ${JSON.stringify(names)}.filter((name) => name in globalThis).length } };`),
+      ),
+    ).toEqual({ found: 0 });
   });
 });
 
 describe('the sandbox', () => {
   const program = (source: string) => ({ format: 'codec', source, name: 'my.js' }) as const;
-  const input = (byte: number, timeMs = NOW_MS) => ({ bytes: Uint8Array.of(byte), fPort: 1, timeMs, topic: 't', text: String(byte) });
+  const input = (byte: number, timeMs = NOW_MS) => ({
+    bytes: Uint8Array.of(byte),
+    fPort: 1,
+    timeMs,
+    topic: 't',
+    text: String(byte),
+  });
 
   it(`gives the same result for a message, whatever ran before and in any time zone (seed ${SEED})`, () => {
     const stateful = (extra: string): string => `let calls = 0; const seen = [], first = Math.random(); ${extra}
@@ -135,13 +158,18 @@ describe('the sandbox', () => {
         if (byte % 7 === 0) throw new Error('seven');
         return { before, random: Math.random(), now: Date.now(), hour: new Date().getHours(), local: +new Date(2026, 6, 1) };
       }`;
-    const programs = ['', 'Buffer.alloc(5000);', 'const loadedMs = Date.now();'].map((extra) => program(stateful(extra)));
+    const programs = ['', 'Buffer.alloc(5000);', 'const loadedMs = Date.now();'].map((extra) =>
+      program(stateful(extra)),
+    );
     const zone = process.env['TZ'];
-    onTestFinished(() => void (zone === undefined ? delete process.env['TZ'] : Object.assign(process.env, { TZ: zone })));
+    onTestFinished(
+      () => void (zone === undefined ? delete process.env['TZ'] : Object.assign(process.env, { TZ: zone })),
+    );
     process.env['TZ'] = 'Asia/Tokyo';
     const [one, other] = [0, 1].map(() => new Sandbox({ monotonicMs: () => 0 })) as [Sandbox, Sandbox];
     const calls = fc.sample(fc.tuple(fc.constantFrom(...programs), fc.nat(255)), { seed: SEED, numRuns: 150 });
-    const resultsOf = (sandbox: Sandbox, list: typeof calls) => list.map(([each, byte]) => sandbox.run(each, input(byte, NOW_MS + byte)));
+    const resultsOf = (sandbox: Sandbox, list: typeof calls) =>
+      list.map(([each, byte]) => sandbox.run(each, input(byte, NOW_MS + byte)));
     const results = resultsOf(one, calls);
     expect(resultsOf(other, calls.toReversed()).toReversed()).toEqual(results);
     const randoms = new Map<number, number>();
@@ -169,7 +197,9 @@ describe('the sandbox', () => {
 
   it('stops a codec whose few steps take long, and pauses it', () => {
     const sandbox = new Sandbox({ monotonicMs: () => 0 });
-    const slow = program(body('if (input.bytes[0] === 1) "a".repeat(4e6).indexOf("a".repeat(2e6) + "b");\nreturn { a: 1 };'));
+    const slow = program(
+      body('if (input.bytes[0] === 1) "a".repeat(4e6).indexOf("a".repeat(2e6) + "b");\nreturn { a: 1 };'),
+    );
     expect(sandbox.run(slow, input(1)).error).toBe('it runs for over 1000 ms');
     expect(sandbox.run(slow, input(0)).error).toContain('is paused');
     expect(sandbox.run(program(VENDOR), input(1)).json).toBeDefined();
@@ -181,8 +211,14 @@ describe('CBOR', () => {
 
   it(`is read like the same JSON (seed ${SEED})`, () => {
     const asJson = decoder({ rules: [{ topic: 'c/{device}' }] });
-    const leaf = fc.oneof(fc.integer(), fc.boolean(), fc.integer().map((each) => each / 1_000 + 0.0001), fc.constant('idle'));
-    const object = (value) => fc.dictionary(fc.constantFrom('a', 'b', 'level'), value, { minKeys: 1, noNullPrototype: true });
+    const leaf = fc.oneof(
+      fc.integer(),
+      fc.boolean(),
+      fc.integer().map((each) => each / 1_000 + 0.0001),
+      fc.constant('idle'),
+    );
+    const object = (value) =>
+      fc.dictionary(fc.constantFrom('a', 'b', 'level'), value, { minKeys: 1, noNullPrototype: true });
     const property = fc.property(object(fc.oneof(leaf, object(leaf))), (value) => {
       expect(summary(decode('c/a', encode(value)))).toEqual(summary(asJson('c/a', value)));
     });
@@ -212,20 +248,49 @@ describe('Protobuf', () => {
   const decode = decoder({ rules: [{ topic: 'p/{device}', format: 'protobuf', proto }] });
 
   it('is read with its .proto file', () => {
-    const sent = { time: { seconds: 1_767_225_000, nanos: 5e8 }, air_temperature: 21.3, rssi: -70, pulses: 2 ** 40, mode: 1, soil: { temperature: 4.1 }, volts: 3.3 };
+    const sent = {
+      time: { seconds: 1_767_225_000, nanos: 5e8 },
+      air_temperature: 21.3,
+      rssi: -70,
+      pulses: 2 ** 40,
+      mode: 1,
+      soil: { temperature: 4.1 },
+      volts: 3.3,
+    };
     const updates = decode('p/a', type.encode(sent).finish());
-    expect(summary(updates)).toEqual([['a', { air_temperature: 21.3, rssi: -70, pulses: 2 ** 40, mode: 'HEATING', 'soil.temperature': 4.1, volts: 3.3 }]]);
+    expect(summary(updates)).toEqual([
+      [
+        'a',
+        { air_temperature: 21.3, rssi: -70, pulses: 2 ** 40, mode: 'HEATING', 'soil.temperature': 4.1, volts: 3.3 },
+      ],
+    ]);
     expect(updates[0]?.reading?.tsMs).toBe(1_767_225_000_500);
   });
 
   it('stores a zero that was not sent, but no missing optional field', () => {
-    expect(summary(decode('p/a', Buffer.from('2007', 'hex')))).toEqual([['a', { air_temperature: 0, pulses: 7, mode: 'IDLE' }]]);
-    const older = decoder({ rules: [{ topic: 'p/{device}', format: 'protobuf', proto: 'syntax = "proto2"; message M { optional int32 a = 1; optional int32 b = 2; }' }] });
+    expect(summary(decode('p/a', Buffer.from('2007', 'hex')))).toEqual([
+      ['a', { air_temperature: 0, pulses: 7, mode: 'IDLE' }],
+    ]);
+    const older = decoder({
+      rules: [
+        {
+          topic: 'p/{device}',
+          format: 'protobuf',
+          proto: 'syntax = "proto2"; message M { optional int32 a = 1; optional int32 b = 2; }',
+        },
+      ],
+    });
     expect(summary(older('p/a', Buffer.from('0805', 'hex')))).toEqual([['a', { a: 5 }]]);
   });
 
-  it.each([Buffer.from('15cd', 'hex'), Buffer.from('{"air_temperature":21.5}'), Buffer.from('10e8072007', 'hex'), Buffer.from('f80101', 'hex')])(
-    'rejects a damaged payload, or one of another type: %#', (payload) => expect(() => decode('p/a', payload)).toThrow(/not valid protobuf/));
+  it.each([
+    Buffer.from('15cd', 'hex'),
+    Buffer.from('{"air_temperature":21.5}'),
+    Buffer.from('10e8072007', 'hex'),
+    Buffer.from('f80101', 'hex'),
+  ])('rejects a damaged payload, or one of another type: %#', (payload) =>
+    expect(() => decode('p/a', payload)).toThrow(/not valid protobuf/),
+  );
 });
 
 describe('a new rule', () => {
@@ -253,11 +318,21 @@ describe('a new rule', () => {
   );
 
   it('keeps its options when the codec changes, and drops the codec with its format', () => {
-    const former = { topic: 'lora/{device}', format: 'codec', codec: VENDOR, file: 'a.js', port: 2, encoding: 'hex', scale: { port: 2 } };
+    const former = {
+      topic: 'lora/{device}',
+      format: 'codec',
+      codec: VENDOR,
+      file: 'a.js',
+      port: 2,
+      encoding: 'hex',
+      scale: { port: 2 },
+    };
     const fixed = { codec: `${VENDOR} `, file: 'b.js' };
     expect(draft({ topic: 'lora/+', ...fixed }, [], [former])).toMatchObject({ ...former, ...fixed });
     expect(draft({ topic: 'lora/+', offset: { port: 1 } }, [], [former])).toMatchObject(former);
-    expect(draft({ topic: 'lora/+', format: 'json' }, [], [former])).toEqual(ruleSchema.parse({ topic: former.topic, scale: former.scale }));
+    expect(draft({ topic: 'lora/+', format: 'json' }, [], [former])).toEqual(
+      ruleSchema.parse({ topic: former.topic, scale: former.scale }),
+    );
     const named = { ...former, topic: TTN, device: 'north' };
     expect(draft({ topic: TTN, ...fixed }, [], [named])).toMatchObject({ ...named, ...fixed });
   });
