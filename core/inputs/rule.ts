@@ -7,17 +7,21 @@ import {
   type FieldIssue,
   foldNamedValues,
   fromCollectd,
+  fromStation,
   isHeaderKey,
   isHumidity,
   isListed,
   isObject,
   isProbeMarker,
+  isStationUpload,
   isValueKey,
   limitHumidity,
+  metricOf,
   PAYLOAD_LIMITS,
   parsePairs,
   parsePayload,
   parseTimedValues,
+  parseTimestamp,
   parseValue,
   readStatedUnits,
   rescalesMarker,
@@ -50,13 +54,17 @@ interface Row {
 
 type FieldsOf = (name: { device: string }) => string[];
 
+/** The captures that `input add` puts in place of each `+`. */
+const WILDCARD_CAPTURE = /\{level\d+\}/g;
+const CHANNEL = /^(?:l|ch|channel|phase|probe|port|relay|input|zone)[_:-]?(?:\d\d?|[a-d])$/i;
+
 export function decodeByRule(rule: InputRule, message: RoutedMessage, access: Access, fieldsOf?: FieldsOf): Report[] {
   const rows = rowsOf(rule, message, fieldsOf);
   if (rows.length > PAYLOAD_LIMITS.readingsMax) {
     throw new LatticeError('READING_TOO_LARGE', `The message has more than ${PAYLOAD_LIMITS.readingsMax} readings.`);
   }
   const names = new Set<string>();
-  const reports = rows.flatMap((row) => applyRule(rule, row, message, names));
+  const reports = rows.flatMap((row) => applyRule(rule, row, message, names, fieldsOf));
   const issues = unmatchedOptions(rule, [...names], reports.length > 0, access);
   const last = issues.at(-1);
   if (last === undefined) return reports;
@@ -116,18 +124,21 @@ function jsonRows(
   const isFolded = list !== undefined && !isLiteral && rowKeys.every(isHeaderKey);
   const lookUp = (name: string): string => captures[name] ?? asText(asObject(json)[name]) ?? name;
   const stored = (): string[] => fieldsOf?.({ device: fillTemplate(rule.device, lookUp) }) ?? [];
+  const sent = isStationUpload(json) ? fromStation(json, stored(), optionNames(rule), rowKeys) : json;
   const items = isFolded
     ? foldNamedValues(optionNames(rule).length > 0 ? list : fromCollectd(list, key))
-    : (list ?? samplesOf(rule, json, placeholders, receivedMs, stored, issues));
+    : (list ?? samplesOf(rule, sent, placeholders, receivedMs, stored, issues));
   return items.map((item) => {
-    const stated = isObject(item) && !isLiteral ? readStatedUnits(item) : undefined;
+    const stated = isObject(item) && (!isLiteral || sent !== json) ? readStatedUnits(item) : undefined;
     const leaves = leavesOf(stated?.values ?? item).map((leaf) => ({ ...leaf, unit: stated?.units[leaf.source] }));
     issues.push(...(stated?.issues ?? []));
     const timeKey = rule.time ?? (isObject(item) ? timeKeysOf(item)[0] : undefined);
     const time = leaves.find(({ source }) => source === timeKey);
-    if (rule.time !== undefined && time === undefined) issues.push({ field: rule.time, reason: 'is missing' });
+    // A time in an object, such as `{value}`, has no leaf of its own.
+    const wrapped = parseTimestamp(asObject(item)[timeKey ?? ''], 'UTC') ? asObject(item)[timeKey ?? ''] : undefined;
+    if (rule.time !== undefined && !(time ?? wrapped)) issues.push({ field: rule.time, reason: 'is missing' });
     const fields = leaves.filter((leaf) => leaf !== time);
-    return { time: time?.value, isListed: isListed(item), fields, issues: issues.splice(0) };
+    return { time: time ? time.value : wrapped, isListed: isListed(item), fields, issues: issues.splice(0) };
   });
 }
 
@@ -177,7 +188,13 @@ function lineRows(payload: Uint8Array): Row[] {
 }
 
 /** Converts a row to a report, and adds to `names` every name by which the rule's options can refer to its fields. */
-function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage, names: Set<string>): Report[] {
+function applyRule(
+  rule: InputRule,
+  row: Row,
+  { topic, captures }: RoutedMessage,
+  names: Set<string>,
+  fieldsOf?: FieldsOf,
+): Report[] {
   const { time, isTimeRelative, fields, tags = [], issues } = row;
   const labels = [...Object.entries(captures), ...tags];
   const consumed = new Set<Field | undefined>();
@@ -192,8 +209,13 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
   };
   const device = row.device ?? fillTemplate(rule.device, lookUp);
   // Captures and tags that do not name the device go into the field names, so that two series never merge.
+  const isRelayed =
+    (row.device !== undefined || consumed.size > 0) && namesRelay(rule, topic, device, fields, fieldsOf);
   const unused = labels.filter(
-    ([name]) => !placeholdersOf(rule.device).includes(name) && !(rule.codec && name === 'port'),
+    ([name]) =>
+      !placeholdersOf(rule.device).includes(name) &&
+      !(rule.codec && name === 'port') &&
+      !(isRelayed && /^level\d+$/.test(name)),
   );
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
@@ -207,10 +229,30 @@ function applyRule(rule: InputRule, row: Row, { topic, captures }: RoutedMessage
   if (bare) bare.unit ??= unit;
   // Use the topic's wildcard levels to tell fields apart, except for line protocol (which names its own series), and except for
   // `+` levels if the rule sets `metric`.
-  const hasLevels = rule.format !== 'line-protocol' && (rule.metric === undefined ? /[+#]/ : /#/).test(rule.topic);
+  const hasLevels =
+    !isRelayed && rule.format !== 'line-protocol' && (rule.metric === undefined ? /[+#]/ : /#/).test(rule.topic);
   const levels = hasLevels ? wildcardLevels(rule.topic, topic).filter((level) => level !== device) : undefined;
   const identified = stored.map((field) => identify(rule, field, levels?.join('.')));
   return reportOf({ device, time, isTimeRelative, isListed: row.isListed, issues }, identified);
+}
+
+/**
+ * Whether the wildcard levels of a message that names its own device only say which gateway relayed it. They do not if they name a
+ * quantity, a channel or a bare `value`, or if the device's fields or the rule's options already have them, as in release 0.6.0.
+ */
+function namesRelay(rule: InputRule, topic: string, device: string, fields: Field[], fieldsOf?: FieldsOf): boolean {
+  const levels = wildcardLevels(rule.topic.replace(WILDCARD_CAPTURE, '+'), topic);
+  const keys = new Set(fields.map(({ source }) => source.split('.')[0] as string));
+  if (levels.length === 0 || (rule.metric === undefined && fields.some(({ source }) => isValueKey(source))))
+    return false;
+  if (
+    /^\d\d?$/.test(levels.at(-1) as string) ||
+    levels.some((level) => metricOf(level.toLowerCase()) || CHANNEL.test(level))
+  )
+    return false;
+  const hasLevels = (name: string): boolean =>
+    !keys.has(name.split('.')[0] as string) && levels.every((level) => `.${name}.${device}.`.includes(`.${level}.`));
+  return ![...optionNames(rule), ...(fieldsOf?.({ device }) ?? [])].some(hasLevels);
 }
 
 /** Gives an id to fields that would otherwise share a name: those from different topics, or renamed to the same name. */

@@ -15,6 +15,8 @@ export const UNREAD_LIMITS = {
   sampleCharsMax: 120,
   ageMsMax: 24 * 3_600_000,
 } as const;
+/** A weather station's secret, in a form or in JSON. */
+const PASSKEY = /(PASSKEY(?:=|": ?"))[^&"\s]+/;
 const SWEEP_MS = 10_000;
 /** After its first messages, a topic's sample is copied at most this often. */
 const REFRESH_MS = 1_000;
@@ -114,7 +116,8 @@ export class UnreadTopics {
     if (entry === undefined) return;
     if (entry.count > ALWAYS_SAMPLED && Math.abs(nowMs - entry.samples[0]!.atMs) < REFRESH_MS) return;
     let room: number = UNREAD_LIMITS.sampleBytesMax;
-    entry.samples = [{ atMs: nowMs, raw: bytes.toString('latin1', start, Math.min(end, start + room)) }]
+    const latest = bytes.toString('latin1', start, Math.min(end, start + room)).replace(PASSKEY, '$1hidden');
+    entry.samples = [{ atMs: nowMs, raw: latest }]
       .concat(entry.samples.slice(0, UNREAD_LIMITS.samplesMax - 1))
       .filter(({ raw }) => {
         room -= raw.length;

@@ -214,6 +214,7 @@ export {
 } from './payload/types.ts';
 export { type Converter, convertBetween, converterOf, convertUnit, isConvertible, isUnit } from './payload/units.ts';
 export { parseQuantity, parseValue } from './payload/values.ts';
+export { fromStation, isStationUpload, stationReading } from './payload/weather.ts';
 export {
   isDerived,
   isRawField,

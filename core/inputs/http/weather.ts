@@ -1,77 +1,19 @@
 import { LatticeError } from '../../errors/index.ts';
-import { convertUnit, metricOf, parseValue, payloadText } from '../../protocol/index.ts';
+import { isObject, metricOf, payloadText, stationReading } from '../../protocol/index.ts';
 import type { Translation, Upload } from './kinds.ts';
 import { payloadOf, stateMessage } from './messages.ts';
-
-/*
- * Reads Weather Underground's PWS upload protocol, and Ecowitt's extension of it. Ecowitt's keys and units are those of
- * https://github.com/home-assistant-libs/aioecowitt. The stored names give each field its role: see core/protocol/devices/field-kinds.ts.
- */
-
-/** A key, its stored name, the unit that is sent, and the metric to convert as if the name is not a known one. */
-type Row = [key: string, name: string, unit?: string, convertsAs?: string];
-
-// biome-ignore format: a table
-const ROWS: Row[] = [
-  ['tempf', 'temperature', '°F'], ['temp(\\d+)f', 'temperature_$1', '°F'], ['tempinf|indoortempf', 'indoor.temperature', '°F'],
-  ['humidity(\\d+)', 'humidity_$1'], ['humidityin|indoorhumidity', 'indoor.humidity'],
-  ['dewptf|dewpointf', 'dew_point', '°F'], ['windchillf', 'wind_chill', '°F', 'temperature'],
-  ['(heatindex)f|(w?bgt)', '$1$2', '°F', 'temperature'], ['vpd', 'vpd', 'inHg', 'pressure'],
-  ['baromin|baromrelin', 'pressure', 'inHg'], ['baromabsin|absbaromin', 'absolute.pressure', 'inHg'],
-  ['windspeedmph', 'wind_speed', 'mph'], ['windgustmph', 'wind_gust', 'mph'], ['winddir', 'wind_direction'],
-  ['windspdmph_(avg\\d+m)', 'wind_speed_$1', 'mph', 'wind_speed'], ['winddir_(avg\\d+m)', 'wind_direction_$1', '°'],
-  ['windgustmph_(\\d+m)', 'wind_gust_$1', 'mph', 'wind_gust'], ['windgustdir(_\\d+m)?', 'wind_gust_direction$1', '°'],
-  ['maxdailygust', 'wind_gust_daily_max', 'mph', 'wind_gust'],
-  // Totals since a reset are counters. The sums of the last hour and day are not, since they fall gradually.
-  ['totalrainin', 'rain', 'in'], ['(event|daily|weekly|monthly|yearly)rainin', '$1.rain', 'in'], ['rainratein', 'rain_rate', 'in/h'],
-  ['(?:hourly)?rainin', 'rain_last_hour', 'in', 'rain'], ['last24hrainin', 'rain_last_24h', 'in', 'rain'],
-  ['erain_piezo', 'piezo.event.rain', 'in'], ['drain_piezo', 'piezo.daily.rain', 'in'], ['wrain_piezo', 'piezo.weekly.rain', 'in'],
-  ['mrain_piezo', 'piezo.monthly.rain', 'in'], ['yrain_piezo', 'piezo.yearly.rain', 'in'], ['rrain_piezo', 'piezo.rain_rate', 'in/h'],
-  ['hrain_piezo', 'piezo.rain_last_hour', 'in', 'rain'], ['last24hrain_piezo', 'piezo.rain_last_24h', 'in', 'rain'],
-  ['srain_piezo', 'piezo.raining'], ['solarradiation', 'solar_radiation', 'W/m²'], ['uv', 'uv_index'],
-  ['soilmoisture', 'moisture'], ['(?:soilmoisture|soil_ec_hum)(\\d+)', 'moisture_$1'], ['soiltempf', 'soil.temperature', '°F'],
-  ['soiltemp(\\d+)f|soil_ec_temp(\\d+)', 'soil.temperature_$1$2', '°F'], ['tf_ch(\\d+)', 'probe.temperature_$1', '°F'],
-  ['leafwetness', 'leaf_wetness', '%'], ['leafwetness(?:_ch)?(\\d+)', 'leaf_wetness_$1', '%'], ['leak_ch(\\d+)', 'leak_$1'],
-  ['aqpm2\\.5', 'pm25'], ['aqpm10', 'pm10'], ['pm25_ch(\\d+)', 'pm25_$1'], ['pm25_avg_24h_ch(\\d+)', 'pm25_avg24h_$1', 'µg/m³'],
-  ['tf_co2', 'air.temperature', '°F'], ['humi_co2', 'air.humidity'], ['(pm\\d+)_co2', 'air.$1'],
-  ['(pm\\d+)_24h_co2', 'air.$1_avg24h', 'µg/m³'], ['co2in', 'indoor.co2'], ['(co2(?:in)?)_24h', '$1_avg24h', 'ppm'],
-  ['lightning', 'lightning_distance', 'km'], ['lightning_num', 'lightning_counter'], ['(depth|air)_ch(\\d+)', '$1_$2', 'mm'],
-  // A battery is reported as a flag, a level from 0 to 5 (6 on mains power) or a voltage, depending on the sensor.
-  ['lowbatt', 'battery_low'], ['batt(\\d+)', 'battery_low_$1'], ['(wh2[456]|wh65)batt', '$1.battery_low'],
-  ['(wh57|co2)_?batt', '$1.battery_level'], ['(pm25|leak)batt(\\d+)', '$1.battery_level_$2'], ['tf_batt(\\d+)', 'probe.battery_voltage_$1', 'V'],
-  ['(soil|soil_ec|leaf|lds)_?batt(\\d+)', '$1.battery_voltage_$2', 'V'], ['(w[hns]\\d+|console|bgt)_?batt', '$1.battery_voltage', 'V'],
-  ['(ws\\d+)cap_volt', '$1.capacitor.battery_voltage', 'V'], ['(ws\\d+)_ver', '$1.version'], ['runtime', 'uptime'],
-];
-const TABLE = ROWS.map(([key, ...rest]) => [new RegExp(`^(?:${key})$`, 'i'), ...rest] as const);
-/** Keys that describe the station or the request. */
-const OMITTED =
-  /^(?:id|mac|action|dateutc|realtime|rtfreq|interval|freq|model|stationtype|softwaretype|gain\d+_piezo)$/i;
-const NO_VALUE = -9999;
 
 export function readWeather(upload: Upload): Translation {
   const text = payloadText(upload.body);
   if (/^[{[]/.test(text)) throw new LatticeError('READING_SCHEMA', 'A station sends a form; JSON needs --kind http.');
   const form = new URLSearchParams(`${upload.query}&${text}`);
-  // Ambient Weather's stations use the same keys, but 1 is a good battery.
-  const isAmbient = form.get('stationtype')?.startsWith('AMB');
-  const tableFor = (key: string): typeof TABLE => (isAmbient && key.includes('batt') ? [] : TABLE);
-  const fields = [...form].flatMap(([key, value]) => (OMITTED.test(key) ? [] : [fieldOf(key, value, tableFor(key))]));
-  if (!fields.some(([name]) => metricOf(name) !== undefined) && !form.has('dateutc'))
+  const reading = stationReading(Object.fromEntries(form));
+  if (!Object.keys(reading).some(metricOf) && !form.has('dateutc'))
     throw new LatticeError('READING_SCHEMA', 'The request has no dateutc, and no weather field such as tempf.');
-  const date = form.get('dateutc')?.trim() || 'now';
-  const reading = { ...Object.fromEntries(fields), ts: /^now$/i.test(date) ? undefined : `${date.replace(/Z$/, '')}Z` };
-  return { messages: [stateMessage(upload, payloadOf(reading))], reply: 'success' };
-}
-
-function fieldOf(key: string, text: string, table: typeof TABLE): [name: string, value: unknown] {
-  const [pattern, template, unit, convertsAs] = table.find(([each]) => each.test(key)) ?? [];
-  const name = pattern && template ? key.toLowerCase().replace(pattern, template) : key;
-  // Some stations pad numbers with zeros, which parseValue would take for an identifier.
-  const value = parseValue(text.replace(/^0+(?=\d)/, ''));
-  if (typeof value !== 'number') return [name, value];
-  if (value === NO_VALUE) return [name, null];
-  const metric = convertsAs ?? name;
-  const converted = unit === undefined ? value : (convertUnit(metric, value, unit) ?? value);
-  const isPlain = unit === undefined || metricOf(name) !== undefined;
-  return [name, isPlain ? converted : { value: converted, unit: metricOf(metric)?.symbol ?? unit }];
+  // Subscribers get a known metric as a plain number.
+  const fields = Object.entries(reading).map(([name, each]) => [
+    name,
+    metricOf(name) && isObject(each) ? each['value'] : each,
+  ]);
+  return { messages: [stateMessage(upload, payloadOf(Object.fromEntries(fields)))], reply: 'success' };
 }

@@ -82,7 +82,7 @@ export function normaliseObject(json: Json, context: TimeContext, stated: Sample
   if (isUnixMs(ts)) setUnixMs(reading, ts, quality, context.nowMs);
   else {
     const key = timeKeysOf(json).find((key) => takeTime(reading, key, json[key], context));
-    if (key === 'time') values[key] = undefined;
+    if (key === 'time' && typeof json[key] !== 'object') values[key] = undefined;
     if (key !== undefined) reading.timeQuality = quality ?? 'est';
   }
   const fields = new Fields(reading, stated);

@@ -15,6 +15,7 @@ import { runSteps, type Steps } from './steps.ts';
 import { timeKeyRank, timeOf } from './timestamps.ts';
 import { type DeviceUpdate, type FieldIssue, PAYLOAD_LIMITS, type Sample, type TimeContext } from './types.ts';
 import { isObject, parseQuantity, parseValue } from './values.ts';
+import { fromStation, isStationUpload } from './weather.ts';
 
 type Json = Record<string, unknown>;
 type Source = Pick<DeviceUpdate, 'site' | 'device'>;
@@ -37,7 +38,8 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
   const parsed = parsePayload(payload, issues, () => {
     isRepaired = true;
   });
-  const json = (typeof parsed === 'string' && parsePairs(parsed)) || parsed;
+  const sent = (typeof parsed === 'string' && parsePairs(parsed)) || parsed;
+  const json = isStationUpload(sent) ? fromStation(sent, context.fieldsOf?.(source) ?? []) : sent;
   isRepaired ||= json !== parsed;
   const reading = isObject(json) && !isRepaired ? canonicalReading(json, context.nowMs) : undefined;
   if (reading !== undefined) return [{ site: source.site, device: source.device, reading }];
@@ -76,6 +78,7 @@ export function decodeMetric(
   const issues: FieldIssue[] = [];
   const json = parsePayload(payload, issues);
   if (isSenml(json)) return runSteps(decodeSenml(source, json, context));
+  if (typeof json === 'string' && json.startsWith('PASSKEY=')) return decodeState(source, payload, context);
   const name = HEADER.test(metric) || metric === 'ts' || metric === 'time' ? `${metric}.value` : metric;
   return decodeParts(
     source,

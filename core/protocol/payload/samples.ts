@@ -22,6 +22,8 @@ const CONTAINER =
   /^(?:readings|measurements|samples|records|data|values|history|(?:data)?(?:logs?|points)|batch|buffer|entries|items|(?:time)?series|results?|payload|telemetry|feeds|observations)$/i;
 /** Keys of lists that are samples over time, however poor their times are. */
 const LOG = /^(?:samples|history|(?:data)?logs?|buffer|(?:time)?series)$/i;
+/** Like CONTAINER, but release 0.6.0 put these keys in the names, so a device that has such fields keeps them. */
+const SENSOR_LIST = /^(?:sensor|device)[_-]?(?:data|readings|values)$/i;
 const OTHER_TIME = /^(?:t|at|dt|times|timestamps|(?:created|sampled|observed)_?at|(?:sample|measure)_?time)$/i;
 const SENSOR =
   /^(?:(?:sensor|device|node|probe)(?:_?id)?|id|name|metric|key|type|label|ch(?:annel)?|mac|addr(?:ess)?|serial|room|location)$/i;
@@ -61,10 +63,13 @@ export function splitSamples(
     const stated = (rest && unitsIn(value as Json)) ?? units;
     const timed = timedRows(rows, path, receivedMs, issues);
     if (timed) spend((timed.length * (JSON.stringify(stated).length + path.join().length)) / 4, 'field names');
-    for (const row of timed ?? [])
-      samples.push({ ...named({ ...stated, ...withUnitTable(row, table) }, path), [LISTED]: true });
     if (timed) {
       indexed ??= fieldsOf().join('\n');
+      const last = path.at(-1) ?? '';
+      const isPlain = !rest && SENSOR_LIST.test(last) && !new RegExp(`${last}(?:\\.\\D|$)`, 'm').test(indexed);
+      const prefix = isPlain ? path.slice(0, -1) : path;
+      for (const row of timed)
+        samples.push({ ...named({ ...stated, ...withUnitTable(row, table) }, prefix), [LISTED]: true });
       const lists = rest ? Object.keys(rows[0] as Json) : path.slice(-1);
       if (lists.some((key) => indexed?.includes(`${key}.0`))) return value;
     }

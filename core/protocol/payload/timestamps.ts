@@ -1,4 +1,5 @@
 import { DAY_MS, MINUTE_MS } from '../../time/units.ts';
+import { isObject } from './values.ts';
 
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
 const { UTC } = Date;
@@ -11,6 +12,7 @@ const TIME_KEYS = [
   ...['ts', 'timestamp', 'time', 'datetime', 'timestampms', 'tsms', 'timems', 'timestamputc', 'timeutc', 'utc'],
   ...['epoch', 'epochms', 'epochtime', 'unixtime', 'unixtimestamp', 'tst', 'measuredat', 'recordedat', 'date'],
 ];
+const WRAPPED = /^(?:v|val|value|\$date|_?seconds|secs?|ms|millis(?:econds)?|unix|iso(?:_?8601)?)$/i;
 const EPOCH = /^[+-]?\d+(?:\.\d*)?(?:e\+?\d+)?$/i;
 const ZONE = String.raw` ?(Z|UTC|GMT)?(?:([+-])(\d\d?):?(\d\d)?)?(?: UTC|\[[\w/+-]+\])?$`;
 const EXTENDED = new RegExp(
@@ -41,7 +43,7 @@ export function timeOf(object: Record<string, unknown>): unknown {
  */
 export function parseTimestamp(raw: unknown, timeZone: string, nearMs?: number): number | undefined {
   if (typeof raw === 'number' || typeof raw === 'bigint') return epochMs(Number(raw));
-  if (typeof raw !== 'string') return undefined;
+  if (typeof raw !== 'string') return isObject(raw) ? wrappedMs(raw, timeZone, nearMs) : undefined;
   const text = raw.trim();
   const match = EXTENDED.exec(text) ?? BASIC.exec(text);
   if (match === null) return EPOCH.test(text) ? epochMs(Number(text)) : undefined;
@@ -54,6 +56,22 @@ export function parseTimestamp(raw: unknown, timeZone: string, nearMs?: number):
   const localMs = midnightMs + (part(4) * 60 + part(5)) * MINUTE_MS + part(6) * 1_000 + fractionMs;
   if (match[8] === undefined && match[9] === undefined) return zonedToUtcMs(localMs, timeZone, nearMs);
   return localMs - (match[9] === '-' ? -1 : 1) * (part(10) * 60 + part(11)) * MINUTE_MS;
+}
+
+/** Reads `{value}`, MongoDB's `{$date}`, Protobuf's `{seconds, nanos}` and the like. A small number is a duration, and no time. */
+function wrappedMs(json: Record<string, unknown>, timeZone: string, nearMs?: number): number | undefined {
+  const keys = Object.keys(json);
+  const hasZone = keys.some((key) => /zone|^tz|offset/i.test(key));
+  const nanos = Number(json[keys.find((key) => /^(?:_?nanos(?:econds)?|nanosec|nsecs?)$/.test(key)) ?? '']) || 0;
+  for (const key of keys.filter((each) => WRAPPED.test(each) || timeKeyRank(each) >= 0)) {
+    const time = isObject(json[key]) ? json[key]['$numberLong'] : json[key];
+    // Skips a date without a time of day, and a local time whose zone is given apart.
+    const isText = typeof time === 'string' && !EPOCH.test(time);
+    if (typeof time === 'object' || (isText && !(hasZone ? /:.*[Z+-]/ : /[:T]/).test(time))) continue;
+    const ms = parseTimestamp(time, /utc/i.test(key) ? 'UTC' : timeZone, nearMs) ?? 0;
+    if (ms >= 1e12) return ms + Math.floor((nanos % 1e9) / 1e6);
+  }
+  return undefined;
 }
 
 function epochMs(epoch: number): number | undefined {
