@@ -100,7 +100,7 @@ export function parseFormatted(cell: string): NumberCell | undefined {
  * measurement. Undefined unless it has three groups or more, and nothing else.
  */
 export function isListLike(cell: string): boolean | undefined {
-  if (cell.length < 9 || !/^\d{1,3}([,.' ])\d{3}(?:\1\d{3})+$/.test(cell)) return undefined;
+  if (cell.length < 9 || !/^\d{1,3}([,.' ])\d{2,3}(?:\1\d{2,3})*\1\d{3}$/.test(cell)) return undefined;
   const groups = cell.split(/\D/).map(Number);
   const [min, max] = [Math.min(...groups), Math.max(...groups)];
   return max <= 2 * min || cell.length > 17 || (groups.length === 4 && cell.includes('.') && max <= 255);

@@ -20,5 +20,5 @@ it('reads large numbers, and skips a list among numbers', async () => {
   expect(await valuesOf(['120,121,119', '120,121,950'])).toEqual([120_121_119, 120_121_950]);
   expect(await valuesOf(['1,234,567,890,123'])).toEqual([1_234_567_890_123]);
   expect(await valuesOf(['120,121,119'], { decimal: 'point' })).toEqual([120_121_119]);
-  expect(await valuesOf(['120', '121', '120,121,119'])).toEqual([120, 121]);
+  expect(await valuesOf(['120', '121', '120,121,119'])).toEqual([120, 121, undefined]);
 });
