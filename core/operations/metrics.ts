@@ -11,6 +11,7 @@ const metricViewSchema = z.object({
   raw: value.describe('The latest value before calibration and the range check.'),
   unit: z.string().optional(),
   markedUnit: z.string().optional().describe('`Δ°C` for a difference of temperatures, `?°C` if it may be one.'),
+  isUnitAssumed: z.boolean().optional().describe("Only the metric's name implies its unit."),
   settings: metricSettingSchema,
   sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
   outOfRange: z.int().describe('Values that were outside the valid range.'),

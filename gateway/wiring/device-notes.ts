@@ -19,6 +19,7 @@ import {
   type DeviceRegistry,
   type Discovery,
   keepFirstUnits,
+  passesUnitsOn,
 } from '../devices/registry/index.ts';
 import type { DeviceNames, EditLog } from '../edits/index.ts';
 import type { EditFilter } from '../pipeline/edit-filter.ts';
@@ -139,8 +140,9 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       const issues = settings
         ? all?.filter((issue) => reading.issues?.includes(issue) || !isCorrecting(settings.get(issue.field)))
         : all;
-      if (issues ?? reading.units ?? reading.labels ?? reading.roles ?? reading.states)
-        devices.state?.noteFields(site, device, { ...reading, issues }, receivedMs);
+      const convertedFrom = reading.convertedFrom && passesUnitsOn(input) ? reading.convertedFrom : undefined;
+      if (issues ?? convertedFrom ?? reading.units ?? reading.labels ?? reading.roles ?? reading.states)
+        devices.state?.noteFields(site, device, { ...reading, convertedFrom, issues }, receivedMs);
     },
     fieldsOf: (key) => devices.state?.budget.metricsOf(key) ?? [],
     noteBatch: (batch, from, to) => registry.noteBatch(batch, from, to),

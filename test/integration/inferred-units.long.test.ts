@@ -34,6 +34,22 @@ it('gives consumption for a unit in a name, and alerts only of the battery that 
   expect(await node.cli('alert history')).not.toMatch(/full|water/);
 });
 
+it('says which units are guessed from a name, until they are corrected or confirmed', async () => {
+  const { node } = await startSite();
+  await node.cli('input add msh/+ --format json --device {from}');
+  const json = { from: 'n', current: 83.5, voltage: 4, power: '2 kW', depth_cm: 3, humidity: 40 };
+  await publish(node, 'msh/!a1b2c3d4', json);
+  await eventually(async () =>
+    expect(await node.cli('device show n')).toContain('from the name: current in A, depth_cm in cm, voltage in V.'),
+  );
+  await expect(node.cli('metric set n current --sent-in V')).rejects.toThrow('cannot be converted');
+  for (const step of ['current --sent-in mA', 'voltage --sent-in V', 'depth_cm --sent-in mm'])
+    await node.cli(`metric set n ${step}`);
+  await publish(node, 'msh/!0badcafe', json);
+  await shows(node, 'n', { metrics: { current: 0.0835, voltage: 4 }, units: { depth_cm: 'mm' } });
+  expect(await node.cli('device show n')).not.toMatch(/guessed|!/);
+});
+
 it('keeps a field in its first unit', async () => {
   const { node } = await startSite({ at: '2027-03-01T12:30:00Z' });
   const send = (value: number, unit: string) => publish(node, 'mesh/v1/home/boiler/state', { gas: { value, unit } });

@@ -5,6 +5,7 @@ import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { silenceText } from '../../../core/liveness/words.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
+import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import {
   type DeviceLabel,
   isProbe,
@@ -19,7 +20,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
 import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.ts';
 import { externalTarget } from '../../clients/external-store.ts';
-import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
+import { callSite, gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';
 import { pointToOtherSites } from '../../clients/other-sites.ts';
 import { queryStore } from '../../clients/store-query.ts';
@@ -109,11 +110,20 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
     for (const [headings, rows] of detailsOf(device)) {
       if (rows.length > 0) sections.push(table(headings, rows));
     }
+    if (!others) sections.push(...(await assumedUnitNotes(options, device.device)));
     const all = others ? [] : ((await inputsIfKnown(admin.endpoints))?.unread ?? []);
     const unread = all.filter(({ account, keys }) => account === own || (keys && own.startsWith(`${account}.`)));
     sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
     return { json: { ...device, ...(unread.length > 0 && { unread }) }, text: sections.join('\n\n') };
   });
+}
+
+/** A note on the units that only a name implies. */
+async function assumedUnitNotes(options: ListOptions, device: string): Promise<string[]> {
+  const views = await callSite(options, METRIC_SETTINGS.list, { query: { device } }).catch(() => []);
+  const assumed = views.filter(({ isUnitAssumed }) => isUnitAssumed).map(({ metric, unit }) => `${metric} in ${unit}`);
+  const step = `To correct or confirm one: lattice metric set ${device} METRIC --sent-in UNIT`;
+  return assumed.length > 0 ? [`${oneLine(`Units guessed from the name: ${assumed.join(', ')}.`, 500)}\n${step}`] : [];
 }
 
 /** A note if the device has values that no alert sees. */

@@ -31,6 +31,12 @@ export function addMetricCommands(program: Command): void {
     .option('--min <number>', 'treat a lower corrected value as unavailable', number)
     .option('--max <number>', 'treat a higher corrected value as unavailable', number)
     .option('--unit <unit>', 'unit of the corrected value, if the device states none or a wrong one')
+    .addOption(
+      new Option(
+        '--sent-in <unit>',
+        'unit that the device sends without saying so; sets the scale and offset',
+      ).conflicts(['scale', 'offset', 'unit']),
+    )
     .option('--label <text>', 'name to show in the console and Home Assistant')
     .option('--states <on/off>', 'words to show for true (1) and false (0), such as open/closed')
     .addOption(kindOption('what the numbers mean, for consumption').conflicts('counter'))
@@ -47,6 +53,7 @@ A kind applies to the stored readings too, including imported ones.
 Examples:
   $ lattice metric set cellar temperature --offset -0.7
   $ lattice metric set cellar temperature --min -50 --max 80
+  $ lattice metric set node current --sent-in mA
   $ lattice metric set grid energy --kind net
   $ lattice metric set tank level --scale 0.1 --unit cm --label 'Water level'`)
     .run(async (options, device, name) => (await load()).setMetric(device, name, options));

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import {
   type AddRequest,
@@ -11,6 +11,7 @@ import {
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
 import { deviceId, isSameText } from '../../../core/protocol/index.ts';
+import { sentIn } from '../../../core/units/assumed.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { settingText } from '../../views/metric-setting.ts';
@@ -34,7 +35,14 @@ export async function listMetrics(device: string | undefined, options: Options):
 }
 
 export function setMetric(device: string, metric: string, options: Options): Promise<number> {
-  return change(device, { metric, ...Object.fromEntries(SETTABLE.map((name) => [name, options[name]])) }, options);
+  const { sentIn: unit } = options;
+  const converting = typeof unit === 'string' ? sentIn(metric, unit) : {};
+  if (converting === undefined) throw new LatticeError('USAGE', `${metric} cannot be converted from ${unit}.`);
+  return change(
+    device,
+    { metric, ...Object.fromEntries(SETTABLE.map((name) => [name, options[name]])), ...converting },
+    options,
+  );
 }
 
 export async function clearMetric(device: string, metric: string, options: Options): Promise<number> {

@@ -42,6 +42,7 @@ import {
   ROLE_PREFIX,
   ROUTE_LEAF,
   SEEN_LEAF,
+  SENT_UNIT_PREFIX,
   STATES_PREFIX,
   TYPE_PREFIX,
   UNIT_PREFIX,
@@ -199,6 +200,10 @@ export class SharedDevices {
   /** The unit that the device states for a metric that is not in the built-in table. */
   statedUnit(site: string, device: string, metric: string): string | undefined {
     return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(UNIT_PREFIX + metric)?.value as string | undefined;
+  }
+
+  isConverted(site: string, device: string, metric: string): boolean {
+    return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(SENT_UNIT_PREFIX + metric)?.value !== undefined;
   }
 
   /** A value of the type that an unavailable metric last had; a number if it has had none. */

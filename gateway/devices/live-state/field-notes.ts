@@ -12,6 +12,7 @@ import {
   metricLeaf,
   OUT_OF_RANGE_PREFIX,
   ROLE_PREFIX,
+  SENT_UNIT_PREFIX,
   STATES_PREFIX,
   UNIT_PREFIX,
 } from './places.ts';
@@ -23,7 +24,7 @@ const TEXT_LENGTH_MAX = 200;
 const PENDING_MAX = 10_000;
 const issuesSchema = countedIssueSchema.array();
 
-export type FieldNote = Pick<NormalReading, 'units' | 'labels' | 'roles' | 'states' | 'issues'>;
+export type FieldNote = Pick<NormalReading, 'units' | 'convertedFrom' | 'labels' | 'roles' | 'states' | 'issues'>;
 
 interface Leaves {
   get: (key: string, leaf: string) => unknown;
@@ -32,6 +33,7 @@ interface Leaves {
 
 interface Pending {
   units: Record<string, string>;
+  sent?: Record<string, string>;
   labels: Record<string, string>;
   roles: Record<string, string>;
   states: Record<string, string>;
@@ -51,10 +53,17 @@ export class FieldNotes {
   }
 
   /** `key`: site/device. */
-  note(key: string, { units, labels, roles, states, issues = [] }: FieldNote, lastMs: number): void {
-    const pending = this.#pending.get(key) ?? { units: {}, labels: {}, roles: {}, states: {}, issues: undefined };
+  note(key: string, { units, convertedFrom, labels, roles, states, issues = [] }: FieldNote, lastMs: number): void {
+    const pending: Pending = this.#pending.get(key) ?? {
+      units: {},
+      labels: {},
+      roles: {},
+      states: {},
+      issues: undefined,
+    };
     this.#pending.set(key, pending);
     Object.assign(pending.units, units);
+    if (convertedFrom) pending.sent = Object.assign(pending.sent ?? {}, convertedFrom);
     Object.assign(pending.labels, labels);
     Object.assign(pending.roles, roles);
     Object.assign(pending.states, states);
@@ -86,8 +95,9 @@ export class FieldNotes {
     for (const [key, counts] of this.#outOfRange)
       for (const [field, issue] of counts) this.#leaves.set(key, OUT_OF_RANGE_PREFIX + field, issue);
     this.#outOfRange.clear();
-    for (const [key, { units, labels, roles, states, issues }] of this.#pending) {
+    for (const [key, { units, sent = {}, labels, roles, states, issues }] of this.#pending) {
       this.#describe(key, UNIT_PREFIX, units);
+      this.#describe(key, SENT_UNIT_PREFIX, sent);
       this.#describe(key, LABEL_PREFIX, labels);
       this.#describe(key, STATES_PREFIX, states);
       for (const [name, role] of Object.entries(roles)) {

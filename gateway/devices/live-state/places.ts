@@ -22,6 +22,8 @@ export const ISSUES_LEAF = '=issues';
 /** Maps each of the device's sensors to its assigned field name; see core/inputs/names.ts. */
 export const NAMES_LEAF = '=names';
 export const UNIT_PREFIX = '=u.';
+/** The unit that a known metric was sent in, before its conversion. */
+export const SENT_UNIT_PREFIX = '=su.';
 export const LABEL_PREFIX = '=l.';
 export const STATES_PREFIX = '=st.';
 export const ROLE_PREFIX = '=r.';

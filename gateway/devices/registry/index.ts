@@ -7,3 +7,4 @@ export { asExported, withInferred } from './inferred.ts';
 export { inputProblems } from './input-problems.ts';
 export { STEP_SPREAD_MS, shiftLastSeenOnSteps } from './last-seen-shift.ts';
 export { type Arrival, CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
+export { passesUnitsOn } from './quantity.ts';

@@ -201,6 +201,9 @@ export function isHeldState(field: string, value: MetricValue | null, notes: Fie
   return (value === 0 || value === 1) && TWO_STATES.test(wordsOf(field));
 }
 
+/** Whether a decoder passes on the numbers that a device sends, without knowing their units. */
+export const passesUnitsOn = (input = 'lattice'): boolean => UNITLESS_INPUT.test(input) && input !== 'esphome';
+
 export function sendsOnChange(input = ''): boolean {
   return ON_CHANGE_INPUT.test(input);
 }

@@ -26,6 +26,7 @@ function start(parts: Site): RunningMetrics {
     device: devices.entry,
     devices: devices.entries,
     statedUnit: (device, metric) => state.devices.statedUnit(site, device, metric),
+    isConverted: (device, metric) => state.devices.isConverted(site, device, metric),
     storedFields: (device) => fieldsOf({ site, store, clock: admin.clock }, device),
     imported: () => importedAmong(parts),
     storedMetric: (...name) => storedMetric({ site, store, clock: admin.clock }, ...name),

@@ -15,8 +15,9 @@ import {
   metricOf,
   storedName,
 } from '../../../core/protocol/index.ts';
+import { otherUnitsOf, sentIn } from '../../../core/units/assumed.ts';
 import { markedUnits } from '../../../core/units/index.ts';
-import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { asExported, type DeviceEntry, passesUnitsOn } from '../../devices/registry/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 
 export interface SiteMetricsOptions {
@@ -27,6 +28,8 @@ export interface SiteMetricsOptions {
   devices: () => DeviceEntry[];
   /** The unit that the device states for a metric. */
   statedUnit: (device: string, metric: string) => string | undefined;
+  /** Whether a known metric has arrived with a unit. */
+  isConverted?: (device: string, metric: string) => boolean;
   /** The device's stored fields, imported ones too, and whether each is numeric. */
   storedFields?: (device: string) => Promise<Map<string, boolean>>;
   /** The devices that have only stored history. */
@@ -167,6 +170,17 @@ export class SiteMetrics {
       .sort((one, other) => (one.device < other.device ? -1 : 1));
   }
 
+  #isUnitAssumed(entry: DeviceEntry, metric: string, { unit, scale, offset, formula }: MetricSetting): boolean {
+    if ((unit ?? scale ?? offset ?? formula) !== undefined) return false;
+    const stated = asExported(entry).units ?? {};
+    if (metricOf(metric) === undefined)
+      return Object.hasOwn(entry.units ?? {}, metric) && !Object.hasOwn(stated, metric);
+    // A sender on Lattice's topics that describes itself or states other units, as a weather station does, uses the metric table's.
+    const isOwn = (entry.input ?? 'lattice') === 'lattice';
+    if (isOwn ? entry.meta?.manufacturer || Object.keys(stated).length > 0 : !passesUnitsOn(entry.input)) return false;
+    return otherUnitsOf(metric).length > 0 && !this.#options.isConverted?.(entry.device, metric);
+  }
+
   #view(entry: DeviceEntry, metric: string): MetricView {
     const own = <T>(record: Record<string, T> = {}): T | undefined =>
       Object.hasOwn(record, metric) ? record[metric] : undefined;
@@ -186,6 +200,7 @@ export class SiteMetrics {
         (isNumeric && (metricIn(metric, own(entry.units))?.symbol ?? (!isUncorrected && own(entry.units)))) ||
         undefined,
       markedUnit: own(markedUnits(entry, [metric]).markedUnits),
+      ...(typeof value === 'number' && this.#isUnitAssumed(entry, metric, settings) && { isUnitAssumed: true }),
       settings,
       sinceMs,
       ...(!this.#options.device(entry.device) && { imported: true, unit: settings.unit ?? metricOf(metric)?.symbol }),
@@ -217,15 +232,14 @@ function checkChange({ metric, value, settings }: MetricView, change: MetricChan
 export function checkUnit(metric: string, unit: string, stated: string | undefined): void {
   const known = metricOf(metric)?.symbol ?? stated;
   const convert = converterOf(metric, unit);
-  const offset = convert?.(0) ?? 0;
-  const scale = Number((((convert?.(1e6) ?? 0) - offset) / 1e6).toPrecision(12));
-  if (known === undefined || known === unit || (scale === 1 && offset === 0)) return;
+  if (known === undefined || known === unit || convert?.(1) === 1) return;
   if (KW_PER_UNIT.has(known) && /Wh$/i.test(unit))
     refuse(
       `${metric} is stored in ${known}. To count its energy, run \`lattice meter set DEVICE:METRIC ROLE\` without --unit.`,
     );
   if (metricOf(metric) === undefined) return;
-  const conversion = `--scale ${scale}${offset === 0 ? '' : ` --offset ${offset}`}`;
+  const { scale, offset } = sentIn(metric, unit) ?? {};
+  const conversion = `--scale ${scale}${offset ? ` --offset ${offset}` : ''}`;
   refuse(
     `${metric} is stored ${known === '' ? 'without a unit' : `in ${known}`}, and that cannot change. ` +
       (convert === undefined ? '' : `If the device really sends ${unit}, convert it with ${conversion}. `) +

@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { statedKindOf } from '../../../../../core/protocol/devices/number-kinds.ts';
+import { otherUnitsOf, sentIn } from '../../../../../core/units/assumed.ts';
 import type { Conversion } from '../../../../../core/units/display.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time, UsedBy } from '../../components/index.ts';
@@ -123,7 +124,9 @@ export function MetricsCard({ params, name, metrics, states, imported, onSaved }
               {
                 label: 'Value',
                 cell: (view) =>
-                  valueText(view, unitOf(states, view.metric)) + (view.problem ? ` (${view.problem})` : ''),
+                  valueText(view, unitOf(states, view.metric)) +
+                  (view.problem ? ` (${view.problem})` : '') +
+                  (view.isUnitAssumed ? ` (${view.unit} is guessed from the name)` : ''),
               },
               { label: 'Raw value', cell: rawText },
               { label: 'Settings', class: 'wide', cell: (view) => settingsText(view) || '–' },
@@ -208,14 +211,18 @@ function AdjustDialog(props: {
   onSaved: (changed: MetricChanged) => void;
   onClose: () => void;
 }) {
-  const { metric, value, unit, settings } = props.view;
+  const { metric, value, unit, settings, isUnitAssumed } = props.view;
+  const others = isUnitAssumed ? otherUnitsOf(metric) : [];
+  const [sent, setSent] = useState('');
   const [edited, setEdited] = useState<Partial<Record<Option, string>>>({});
   const [kind, setKind] = useState<(typeof KINDS)[number][0]>();
   const isShown = (option: Option): boolean => {
     if (props.isImported && !['label', 'unit', 'states'].includes(option)) return false;
     if (option === 'label' || settings[option] !== undefined) return true;
     if (option === 'states') return !unit && [0, 1].includes(Number(value));
-    return typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined);
+    return (
+      typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined || (!!isUnitAssumed && !others[0]))
+    );
   };
   const fields = FIELDS.filter(([option]) => isShown(option)).map(([option, name, hint]) => {
     const [conversion, saved] = [conversionOf(props.view, option), settings[option]];
@@ -238,9 +245,12 @@ function AdjustDialog(props: {
     const { min, max } = { ...settings, ...Object.fromEntries(changes) };
     if ((min ?? -Infinity) > (max ?? Infinity)) throw new FieldError('min', 'The minimum is above the maximum.');
     if (kind !== undefined) changes.push(['kind', kind || null]);
-    if (changes.length > 0)
+    if (changes.length > 0 || sent)
       props.onSaved(
-        await gateway(METRIC_SETTINGS.set, { params: props.params, body: { metric, ...Object.fromEntries(changes) } }),
+        await gateway(METRIC_SETTINGS.set, {
+          params: props.params,
+          body: { metric, ...(sent && sentIn(metric, sent)), ...Object.fromEntries(changes) },
+        }),
       );
   };
   return (
@@ -252,6 +262,18 @@ function AdjustDialog(props: {
     >
       {!props.isImported && (
         <p class="hint">Changes apply from the next reading. Empty a field to remove its setting.</p>
+      )}
+      {others.length > 0 && (
+        <SelectField
+          label="The device sends"
+          hint={`It states no unit. Another unit is converted to ${unit}.`}
+          options={[
+            ['', `Not known (${unit} is guessed)`],
+            ...[String(unit), ...others].map((each) => [each, each] as const),
+          ]}
+          value={sent}
+          onChange={setSent}
+        />
       )}
       {fields.map(({ option, label, hint, initial }) => (
         <TextField
