@@ -84,6 +84,18 @@ export default (farm: Farm): void => {
       await shows(page, 'dialog', /such as 49\.1 °F/);
     });
 
+    it('marks a guessed unit, until the owner says what the device sends', async () => {
+      const cleared = { metric: 'temperature', unit: null, scale: null, offset: null };
+      undo(() => farm.call(METRIC_SETTINGS.set, { params, body: cleared }));
+      const page = await farm.open('/devices/cold-room');
+      await shows(page, '#metrics', /°C is guessed from the name/);
+      await press(page, 'Adjust temperature');
+      await page.getByLabel('The device sends').selectOption('°C');
+      await farm.check(page, 'units-guessed');
+      await press(page, 'Save');
+      await shows(page, '#metrics', /^(?!.*guessed).*unit "°C"/s);
+    });
+
     it("shows a board and its link in the board's units, or else in the site's", async () => {
       const item = { kind: 'chart', device: 'cold-room', metric: 'temperature' } as const;
       const board = await farm.call(BOARDS.add, { body: { name: 'Dock', item } });
