@@ -99,6 +99,13 @@ test('installs few packages, and no bundler', () => {
   expect(packages.length).toBeLessThan(30);
 });
 
+test('runs a codec, with the WebAssembly and the Buffer that it installs', async () => {
+  const codec = join(folder, 'decoder.js');
+  writeFileSync(codec, 'const Decoder = (bytes) => ({ level: Buffer.from(bytes).readInt16BE(0) });');
+  const decoded = await output(lattice, 'decode', 'soil/a', 'ff38', '--hex', '--codec', codec, '--json');
+  expect(JSON.parse(decoded).devices[0].fields).toMatchObject({ level: -200 });
+});
+
 test('every part exports the same names as its source', async () => {
   const files = new Map(importPaths());
   expect([...files.keys()]).toContain('broker');

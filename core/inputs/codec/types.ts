@@ -38,4 +38,4 @@ export interface Loaded {
   bytes: number;
 }
 
-export const CODEC_LIMITS = { stepsMax: 1_000_000, memoryMiB: 32, resultCharsMax: 1_024 * 1_024 } as const;
+export const CODEC_LIMITS = { stepsMax: 250_000, memoryMiB: 32, resultCharsMax: 1_024 * 1_024 } as const;

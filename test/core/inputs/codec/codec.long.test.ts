@@ -116,8 +116,8 @@ describe('a codec', () => {
     ['return Promise.resolve({ data: {} });', 'must not be async'],
     ['require("./helper.js");', 'line 2: a codec must be one file, but this one requires ./helper.js'],
     ['setTimeout(() => {});', "'setTimeout' is not defined"],
-    ['for (let at = 0; ; ) try { while (input.bytes[0]) at++; } catch {}', 'my.js, line 2: it exceeds 1000000 steps'],
-    ['/(a+)+b/.test("a".repeat(50));', 'it exceeds 1000000 steps'],
+    ['for (let at = 0; ; ) try { while (input.bytes[0]) at++; } catch {}', 'my.js, line 2: it exceeds 250000 steps'],
+    ['/(a+)+b/.test("a".repeat(50));', 'it exceeds 250000 steps'],
     ['const all = []; for (;;) all.push(new Uint8Array(1e6));', 'it exceeds 32 MiB of memory'],
     ['let all = null; for (;;) all = [all, {}];', /it exceeds/],
     ['return decodeUplink(input);', 'stack overflow'],
@@ -187,7 +187,7 @@ describe('the sandbox', () => {
     let nowMs = 0;
     const sandbox = new Sandbox({ monotonicMs: () => nowMs });
     const looping = program(body('while (input.bytes[0] === 1) JSON.stringify([1]);\nreturn { a: 1 };'));
-    expect(sandbox.run(looping, input(1)).error).toBe('my.js, line 2: it exceeds 1000000 steps');
+    expect(sandbox.run(looping, input(1)).error).toBe('my.js, line 2: it exceeds 250000 steps');
     nowMs += 50;
     expect(sandbox.run(program(VENDOR), input(1)).json).toBeDefined();
     expect(sandbox.run(looping, input(1)).error).toMatch(/exceeds 20000 steps, a lower limit|is paused/);
@@ -340,7 +340,7 @@ describe('a new rule', () => {
   it.each([
     [{ codec: 'function a() {\n}}', file: 'my.js' }, /does not load: my.js, line 2: SyntaxError/],
     [{ codec: 'function decode() {}' }, /defines no function decodeUplink, Decode or Decoder/],
-    [{ codec: 'for (;;) {}' }, /exceeds 1000000 steps/],
+    [{ codec: 'for (;;) {}' }, /exceeds 250000 steps/],
     [{ codec: 'import x from "./x.js"; export const decodeUplink = x;' }, /x\.js/],
     [{ proto: 'syntax = "proto3"; message A { int32 a = 1; } message B { int32 b = 1; }' }, /--message: A, B/],
     [{ proto: 'syntax = "proto3"; import "b.proto"; message A { B b = 1; }' }, /no such Type or Enum 'B'/],
