@@ -15,8 +15,9 @@ import {
   unreadTest,
   withRules,
 } from '../../core/inputs/index.ts';
+import { compilePattern, patternFault } from '../../core/inputs/pattern.ts';
 import { jsonBytes, needsUpgrade, rejecting, sourceOf, withoutSource } from '../../core/inputs/sources.ts';
-import { type FeedResult, filterMatches, fnv1a, type InputsQuery } from '../../core/protocol/index.ts';
+import { type FeedResult, fnv1a, type InputsQuery } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { sequenceOf } from '../persistence/state/index.ts';
@@ -89,15 +90,16 @@ export class InputRules {
   readonly isUnread = (topic: string): boolean => this.#isUnread(topic);
 
   /** Lists the rules and the user's topics, after any change is durable and in force. */
-  async answer({ user, sampled, withSources, change }: InputsQuery): Promise<FeedResult> {
+  async answer({ user, sampled, pattern, withSources, change }: InputsQuery): Promise<FeedResult> {
     if (change !== undefined) await this.#change(change);
     const { topics, omitted } = this.unread.list(user.role === 'operator', sampled);
     const permissions = this.#options.permissionsOf(user);
     const visible = topics.filter(({ topic }) => permissions.mayRead(topic));
     const rules = this.#added().map((each) => (withSources ? each : { ...each, rule: withoutSource(each.rule) }));
     const result = { type: 'inputs', rules, topics: visible, omitted, knowsCodecs: true } as const;
-    if (sampled === undefined || user.role !== 'operator') return result;
-    const isWanted = (topic: string): boolean => filterMatches(sampled, topic) && permissions.mayRead(topic);
+    if (!sampled || !pattern || patternFault(pattern) || user.role !== 'operator') return result;
+    const wanted = compilePattern(pattern);
+    const isWanted = (topic: string): boolean => wanted.test(topic) && permissions.mayRead(topic);
     const recent = [...(await recentMessages(this.#options.store, isWanted)), ...this.unread.earlier(sampled)];
     return { ...result, recent: recent.filter(({ topic }) => isWanted(topic)) };
   }

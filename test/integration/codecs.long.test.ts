@@ -75,6 +75,8 @@ test('previews the last binary messages of an unread topic, and a sample that le
   const sampled = await add('--sample', '4142', '--hex');
   expect(sampled.rule).toEqual((await add()).rule);
   expect(previewed(sampled)).toEqual([0x42]);
+  const unseen = await node.json('input add new/frame --device new --dry-run --sample 4142 --hex --codec', file(LEVEL));
+  expect([unseen.rule.encoding, previewed(unseen)]).toEqual([undefined, [0x42]]);
 });
 
 test('keeps the messages of a failing codec, and stores them at their own time after a fix', async () => {
@@ -89,6 +91,8 @@ test('keeps the messages of a failing codec, and stores them at their own time a
   expect((await lattice('dead-letter', 'replay', '--all', '--data', node.dataDir)).stdout).toContain('No rule reads');
   await site.clock.advance(2_000);
   expect(previewed(await node.json(`input add ${UPLINKS} --codec`, file(LEVEL)))).toEqual([9]);
+  const ofOthers = UPLINKS.replace('+', 'soil-{n}');
+  expect(previewed(await node.json(`input add ${ofOthers} --dry-run --codec`, file(LEVEL)))).toEqual([]);
   expect(previewed(await node.json('input add tank/frame --device tank --codec', file(LEVEL)))).toEqual([8, 7]);
   expect(await node.json('dead-letter replay --all')).toMatchObject({ stored: 3 });
   const expected = [7, 8, 9].map((level, at) => ({ level, atMs: times[at] }));

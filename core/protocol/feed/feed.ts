@@ -40,6 +40,8 @@ const inputsQuerySchema = z.object({
   user: inquirySchema.shape.user,
   /** An MQTT filter. Topics that match it are listed with full payload samples, and others with truncated ones. */
   sampled: z.string().optional(),
+  /** A rule's topic within `sampled`, whose recent messages are wanted. */
+  pattern: z.string().optional(),
   /** Asks for the rules' codecs and .proto files, instead of their digests. */
   withSources: z.boolean().optional(),
   /** Adds or replaces the input rule for the filter, or removes it if `added` is absent. */
@@ -165,7 +167,6 @@ export type FeedResult = { isStreamed?: true } & (
       /** The input rules added at run time, and when each was in force; see core/inputs/added-rules.ts. */
       rules?: { version: string; spans: unknown[] };
     }
-  /** `recent`: further messages on the `sampled` topics. */
   | { type: 'inputs'; rules: unknown[]; topics: unknown[]; omitted: number; recent?: unknown[]; knowsCodecs?: true }
   | ({ type: 'clients' } & ClientList)
   | { type: 'committed' }

@@ -75,20 +75,22 @@ export class SiteInputs {
     const { config, clock, fieldsOf, explain } = this.#options;
     const filter = filterOf(request.rule.topic);
     const sampled = filter.replace(/[^/]*\+[^/]*/g, '+');
-    const site = await this.#gather({ user, sampled, withSources: true });
+    const site = await this.#gather({ user, sampled, pattern: request.rule.topic, withSources: true });
     const isSampled = ({ topic }: UnreadTopic): boolean => filterMatches(sampled, topic);
     const isWhole = (each: UnreadTopic): boolean => bytesOf(each).length < UNREAD_LIMITS.sampleBytesMax;
     const others = rulesOf(site).filter(({ topic }) => filterOf(topic) !== filter);
     const former = rulesOf(site).find((each) => !others.includes(each));
     const { codec, proto, format } = { ...former, ...request.rule };
     const isBinary = Boolean(codec ?? proto) || BINARY_FORMATS.includes(format as string);
+    const isFrame = isBinary && request.sampleBase64 !== undefined;
     let seen = isBinary ? [...site.seen, ...site.recent].sort((a, b) => b.lastMs - a.lastMs) : site.seen;
     let messages = seen.filter((each) => isSampled(each) && (each.count === 0 || isWhole(each)));
     if ((request.sample ?? request.sampleBase64) !== undefined) {
       const { topic = filter.replace(/[+#]/g, 'x'), account = '' } = seen.find(isSampled) ?? {};
       messages = [{ topic, account, ...sampleOf(bytesOf(request)), count: 1, lastMs: Math.round(clock.wallMs()) }];
-      // Only the device's own messages show how it encodes a binary payload.
-      if (!isBinary || !seen.some(isSampled)) seen = [...messages, ...seen.filter((each) => !isSampled(each))];
+      // A sample's bytes do not show how the device encodes them, and its text does so only for want of a real message.
+      if (!isBinary || !(isFrame || seen.some(isSampled)))
+        seen = [...messages, ...seen.filter((each) => !isSampled(each))];
     }
     const rule = draftRule(request.rule, { config, added: rulesOf(site), seen, fieldsOf });
     // A site that has such a rule was upgraded before, so a node that is offline need not prevent a correction.
@@ -104,7 +106,8 @@ export class SiteInputs {
       throw new LatticeError('USAGE', "A site's codecs may have 2 MiB in total. A rule with + can replace several.");
     const previews = (rule.format === 'ignore' ? [] : previewed(messages)).map((each) => {
       const { topic, account, lastMs: receivedMs } = each;
-      const result = explain({ topic, account, receivedMs, payload: bytesOf(each) }, added);
+      const rules = added.map((one) => (isFrame && one === rule ? { ...rule, encoding: 'raw' as const } : one));
+      const result = explain({ topic, account, receivedMs, payload: bytesOf(each) }, rules);
       return { topic, sample: sampleText(each), result };
     });
     const shown = withoutSource(rule);

@@ -1,3 +1,4 @@
+import { setImmediate as turn } from 'node:timers/promises';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { type Readable, recordPoint } from '../buffer/index.ts';
 import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
@@ -70,7 +71,14 @@ async function replayMessages(
   page: MessageLetter[],
   result: ReplayResult,
 ): Promise<void> {
-  const reasons = await Promise.all(page.map((letter) => (ingest === undefined ? letter.reason : ingest(letter))));
+  // Gives each message its own turn of the event loop, since a codec may take long.
+  let previous = Promise.resolve();
+  const reasons = await Promise.all(
+    page.map((letter) => {
+      previous = previous.then(() => turn());
+      return previous.then(() => (ingest === undefined ? letter.reason : ingest(letter)));
+    }),
+  );
   const taken: number[] = [];
   for (const [index, { id }] of page.entries()) {
     const reason = reasons[index];

@@ -80,11 +80,11 @@ describe("a broker's input rules", () => {
     for (const byte of [1, 2, 3]) await send(byte);
     await put(gateway, 'boiler/frame', { format: 'cbor' });
     for (const byte of [4, 5]) await send(byte);
-    const { topics, recent = [] } = await ask(gateway, { sampled: 'boiler/+' });
+    const { topics, recent = [] } = await ask(gateway, { sampled: 'boiler/+', pattern: 'boiler/f{rest}' });
     const bytes = [...topics, ...recent].map((each) => atob((each as { sampleBase64: string }).sampleBase64));
     expect(bytes).toEqual([3, 5, 4, 2, 1].map((byte) => String.fromCharCode(0xff, byte)));
     const user = { username: 'rita', role: 'reader' };
-    expect(await ask(gateway, { user, sampled: '#' })).not.toHaveProperty('recent');
+    expect(await ask(gateway, { user, sampled: '#', pattern: '#' })).not.toHaveProperty('recent');
   });
 
   it('replicates a rule and its removal to a broker that was not asked', async () => {

@@ -58,13 +58,14 @@ export function Explained({ result: { reason, error, devices } }: { result: Expl
 }
 
 function Decoded({
-  result: { device, availability, fields = {}, units = {}, issues = [], error },
+  result: { device, availability, time, fields = {}, units = {}, issues = [], error },
 }: {
   result: ExplainedDevice;
 }) {
   const items = Object.entries(fields).map(
     ([name, value]) => [name, `${value} ${Object.hasOwn(units, name) ? units[name] : ''}`] as const,
   );
+  if (time !== undefined && fields['tq'] !== 'none') items.unshift(['Time', `${time} `]);
   return (
     <>
       <Facts items={[['Device', device], ...(availability ? [['State', availability] as const] : []), ...items]} />
