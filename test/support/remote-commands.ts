@@ -22,6 +22,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['device show plug', /locked-out/],
   ['input add plug/level --device plug --format value', /Added/],
   ['input list', /plug\/level +value/],
+  ['input source plug/level', /has a codec/, 2],
   ['input remove plug/level', /Removed the rule/],
   ['metric list', /METRIC +VALUE|No metrics yet/],
   ['metric set plug level --offset -1', /No device named plug has reported/, 1],
