@@ -21,11 +21,14 @@ export class Counters {
   readonly quotas = new Quotas();
   /** Recently refused clients, by account, or by address if they had not logged in. */
   readonly refusedClients: RecentRefusals<Finding>;
+  /** Kept apart, since anybody can cause these, and could evict the others. */
+  readonly unknownLogins: RecentRefusals<Finding>;
   readonly #commitsUs: RecentPercentiles;
 
   /** `windows`: the number of commit latency histograms; rotate() clears the oldest. */
   constructor(windows: number, clock: Clock) {
     this.refusedClients = new RecentRefusals(clock);
+    this.unknownLogins = new RecentRefusals(clock);
     this.#commitsUs = new RecentPercentiles(windows);
   }
 

@@ -161,7 +161,7 @@ export class Bridge {
   }
 
   #connect(secrets: BridgeSecrets, onEnd: (error: LatticeError) => void, onUp: () => void): BridgeConnection {
-    const { config, port } = this.#options;
+    const { config, port, clock } = this.#options;
     return new BridgeConnection({
       config,
       secrets,
@@ -183,7 +183,8 @@ export class Bridge {
         // newer local one.
         this.#outbox?.afterBacklog(subscribe);
       },
-      onReplay: (hasBacklog) => this.#inbox.expectReplay(hasBacklog),
+      onReplay: (hasBacklog) => this.#inbox.replays.open(clock.monotonicMs(), hasBacklog),
+      onBurst: () => this.#inbox.replays.expectBurst(clock.monotonicMs()),
       onSubscribed: () => {
         this.#wasSubscribed = true;
       },

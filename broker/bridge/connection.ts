@@ -1,7 +1,9 @@
+import { type Duplex, Transform } from 'node:stream';
 import mqtt, { type IClientOptions, type IConnackPacket, type IPublishPacket, type MqttClient } from 'mqtt';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { acknowledgeWhenDurable } from '../../core/net/mqtt/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
+import { PacketScanner } from '../mqtt/validation/index.ts';
 import type { StoredSubscription } from '../persistence/state/index.ts';
 import { connectFault } from './faults.ts';
 import type { InMessage } from './inbox.ts';
@@ -28,6 +30,8 @@ export interface ConnectionOptions {
   onSubscribed: () => void;
   /** Called before a SUBSCRIBE that makes the remote broker send its retained messages. */
   onReplay: (isSessionResumed: boolean) => void;
+  /** Retained messages are about to arrive: after SUBACK, or before it. A resumed session's backlog is not mistaken for them. */
+  onBurst: () => void;
   /** The remote broker refused some subscriptions; the rest work. */
   onWithheld: (error: LatticeError) => void;
   /** The socket may be writable again. */
@@ -71,6 +75,9 @@ export class BridgeConnection {
     client.on('connect', (connack) => this.#connected(connack));
     client.on('error', (error) => this.#end(connectFault(error, config)));
     client.on('close', () => this.#end(new LatticeError('BRIDGE_DOWN', `${config.url} closed the connection.`)));
+    // MQTT.js pipes the socket into its parser, which would buffer a packet of any size.
+    const open = client['streamBuilder'];
+    client['streamBuilder'] = () => withStubs(open(client), options.packetBytesMax, config.protocolVersion === 5);
     client.connect();
   }
 
@@ -90,13 +97,14 @@ export class BridgeConnection {
   }
 
   #connected(connack: IConnackPacket): void {
-    const { isSubscribed, subscriptions, config, onUp, onRoom, onReplay } = this.#options;
+    const { isSubscribed, subscriptions, config, onUp, onRoom, onReplay, onBurst } = this.#options;
     this.#hasAsked = (connack.sessionPresent && isSubscribed) || subscriptions.length === 0;
     this.#client.stream.on('drain', onRoom);
     onUp(this.#channelOf(connack), () => {
       if (this.#hasAsked) return;
       // With MQTT 5, a resumed session gets no retained messages again (Retain Handling 1), so expect them only in other cases.
       if (config.protocolVersion === 4 || !connack.sessionPresent) onReplay(connack.sessionPresent);
+      if (!connack.sessionPresent) onBurst();
       this.#subscribe();
     });
   }
@@ -108,6 +116,7 @@ export class BridgeConnection {
     const wanted = Object.fromEntries(subscriptions.map(({ topic, qos }) => [topic, { qos, ...options }]));
     this.#client.subscribe(wanted, (error, _granted, packet) => {
       if (this.#hasEnded) return;
+      this.#options.onBurst();
       if (!error) {
         onSubscribed();
         return;
@@ -147,10 +156,11 @@ export class BridgeConnection {
   }
 
   #clientOptions(): IClientOptions {
-    const { config, secrets, clientId, packetBytesMax } = this.#options;
+    const { config, secrets, clientId } = this.#options;
     const { username, keepaliveS, cleanStart, protocolVersion } = config;
     const sessionExpiryInterval = cleanStart ? 0 : NO_EXPIRY_S;
-    const properties = { sessionExpiryInterval, receiveMaximum: INBOUND_MAX, maximumPacketSize: packetBytesMax };
+    // No Maximum Packet Size: the remote broker would drop larger messages, and nobody here would know.
+    const properties = { sessionExpiryInterval, receiveMaximum: INBOUND_MAX };
     return {
       ...secrets,
       clientId,
@@ -168,6 +178,19 @@ export class BridgeConnection {
       ...(protocolVersion === 5 ? { properties } : {}),
     };
   }
+}
+
+/** Makes the socket pipe a stub in place of each oversized message. */
+function withStubs(socket: Duplex, packetBytesMax: number, isMqtt5: boolean): Duplex {
+  const scanner = new PacketScanner({ packetBytesMax, connectPacketBytesMax: 0, isServer: true });
+  const packets: Uint8Array[] = [];
+  scanner.isMqtt5 = isMqtt5;
+  scanner.interceptor = { take: (all, at, _, end) => packets.push(all.subarray(at, end)) > 0, chunkDone: () => true };
+  const filter = new Transform({
+    transform: (chunk, _, done) => done(scanner.feed(chunk).violation?.error, Buffer.concat(packets.splice(0))),
+  });
+  socket.pipe(filter).on('error', () => socket.destroy());
+  return Object.assign(socket, { pipe: filter.pipe.bind(filter) });
 }
 
 function inMessageOf({ topic, payload, qos, retain, properties }: IPublishPacket): InMessage {

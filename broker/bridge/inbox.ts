@@ -1,10 +1,11 @@
+import { ReplayWindow } from '../feed/index.ts';
 import { isReserved, topicFault } from '../mqtt/auth/index.ts';
+import { skippedBytes } from '../mqtt/validation/index.ts';
 import { encodedBytes } from '../properties/index.ts';
 import type { EchoMemory, LoopBreaker } from './loop-guard.ts';
 import { HOPS_MAX } from './path.ts';
 import type { BridgeCounters, BridgePort } from './port.ts';
 import { fromPacketProperties, type PacketProperties } from './properties.ts';
-import { ReplayWindow } from './replay-window.ts';
 import type { Routes } from './routes.ts';
 
 export interface InMessage {
@@ -27,16 +28,11 @@ export interface InboxOptions {
 }
 
 export class Inbox {
+  readonly replays = new ReplayWindow();
   readonly #options: InboxOptions;
-  readonly #replays = new ReplayWindow();
 
   constructor(options: InboxOptions) {
     this.#options = options;
-  }
-
-  /** The remote broker is about to send its retained messages. */
-  expectReplay(hasBacklog: boolean): void {
-    this.#replays.open(this.#options.monotonicMs(), hasBacklog);
   }
 
   /** Resolves when the message may be acknowledged: it is durable or was discarded. Rejects on a disk error. */
@@ -63,8 +59,7 @@ export class Inbox {
       return;
     }
     breaker.cameIn(topic, payload, monotonicMs());
-    const isReplay = (isRepeat: boolean): boolean => this.#replays.isReplay(topic, isRepeat, monotonicMs());
-    await port.publish(clientId, { ...rest, topic, properties, isReplay });
-    counters.received += 1;
+    await port.publish(clientId, { ...rest, topic, properties, replays: this.replays });
+    counters[skippedBytes(payload) ? 'invalid' : 'received'] += 1;
   }
 }

@@ -27,7 +27,7 @@ const limitsSchema = z.strictObject({
     .max(PACKET_BYTES_MAX)
     .default(PACKET_BYTES_MAX)
     .describe(
-      'Largest MQTT packet, header included, capped at a quarter of `journal.bytesMax`; a larger one closes the connection.',
+      'Largest MQTT packet, header included, capped at a quarter of `journal.bytesMax`; a larger message is dropped and reported.',
     ),
   connectPacketBytesMax: z
     .int()

@@ -6,4 +6,5 @@ export { FeedOrigin } from './origin.ts';
 export { FeedRecorder } from './recorder.ts';
 export { RefusedRecords } from './refused.ts';
 export { FeedRelay } from './relay.ts';
+export { ReplayWindow } from './replay-window.ts';
 export { erasTopic, StandIn } from './stand-in.ts';

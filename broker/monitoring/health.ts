@@ -36,6 +36,7 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
         parts.flatMap((part) => part.problems ?? []),
       ),
       ...counters.refusedClients.problems(),
+      ...counters.unknownLogins.problems(),
     ];
     const refusals = [...counters.quotas.refusals(), ...store.state.retained.quotas.refusals()];
     let queued = 0;

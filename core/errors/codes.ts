@@ -191,7 +191,7 @@ export const ERROR_CODES = {
   },
   PACKET_TOO_LARGE: {
     what: "The packet exceeds the broker's size limit.",
-    remedy: 'Send smaller packets, or raise limits.packetBytesMax.',
+    remedy: 'Send smaller packets, or raise limits.packetBytesMax, up to 2 MiB.',
   },
   PROTOCOL_UNSUPPORTED: {
     what: "The broker does not support the client's MQTT version.",

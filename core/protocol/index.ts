@@ -134,7 +134,7 @@ export {
   parseBrokerList,
 } from './mqtt/broker-list.ts';
 export { brokerUrlSchema } from './mqtt/broker-url.ts';
-export { FIRST_RECEIVED, ReceiveTimeProperty } from './mqtt/first-received.ts';
+export { FIRST_RECEIVED, ReceiveTimeProperty, UNDATED } from './mqtt/first-received.ts';
 export { parseShareFilter } from './mqtt/share-filter.ts';
 export {
   isStreamFilter,

@@ -130,7 +130,8 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
         );
       if (!registry.knowsNames(site, device, reading)) {
         const texts = valuesOf({ metrics: {}, unavailable: Object.keys(reading.texts ?? {}) });
-        const refused = devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, receivedMs, account);
+        const seenMs = reading.timing === 'history' ? Math.min(reading.tsMs ?? receivedMs, receivedMs) : receivedMs;
+        const refused = devices.state?.admit(site, device, { ...texts, ...valuesOf(reading) }, seenMs, account);
         if (refused?.size) parts.onFieldsDropped?.(deviceKey(site, device));
         dropFields(reading, refused);
       }

@@ -332,13 +332,13 @@ describeWithPeers('third-party clients', ['mosquitto_pub', 'mosquitto_sub', 'cur
     });
   });
 
-  it('disconnects a client that sends 2 MiB or writes outside the mesh, and logs why', async () => {
+  it('drops a message of 2 MiB, refuses one outside the mesh, and logs why', async () => {
     const big = await run(
       'mosquitto_pub',
       [...mesh.mosquittoArgs(0), '-q', '1', '-t', 'mesh/v1/home/big/state', '-s'],
       'x'.repeat(2 * 1024 * 1024),
     );
-    expect(big.code).not.toBe(0);
+    expect(big.code).toBe(0);
     await eventually(() => expect(brokerLog()).toContain('PACKET_TOO_LARGE'));
     const { code, stderr } = await lattice('pub', '$elsewhere/topic', 'x', '--data', mesh.dataDir);
     expect(stderr).toMatch(/^PUBLISH_REFUSED: .*elsewhere\/topic/);

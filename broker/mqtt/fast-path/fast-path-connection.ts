@@ -32,7 +32,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   #grant = grants++;
   /** The ACL version plus the route table's generation, to detect stale caches. Both only grow, so the sum changes with either. */
   #version: number | undefined;
-  #isDevice = false;
+  #listsUnread = false;
   #announcerShard = NO_SHARD;
   #hasTaken = false;
   /** Whether the client has published in the current chunk. */
@@ -137,7 +137,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     const isTaken = isQos1
       ? this.#fastPath.takeDurable(this, route, bytes, start, end, topicEnd)
       : this.#fastPath.routeVolatile(this, route, bytes, start, end, topicEnd);
-    if (!isTaken || (route.shard === NO_SHARD && !this.#isDevice)) return isTaken;
+    if (!isTaken || (route.shard === NO_SHARD && !this.#listsUnread)) return isTaken;
     const payloadAt = this.connection.mqtt5 === undefined ? propertiesAt : propertiesEnd(bytes, propertiesAt);
     if (route.shard === NO_SHARD) this.#noteUnread(route, bytes as Buffer, payloadAt, end);
     else this.connection.share?.charge(route.shard, route.topic, end - payloadAt);
@@ -180,7 +180,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     if (version !== this.#version) {
       this.#version = version;
       this.#account = permissions?.account ?? '';
-      this.#isDevice = permissions?.isDevice === true;
+      this.#listsUnread = permissions?.isDevice || permissions?.isBridge === true;
       this.#lastRoute = undefined;
       this.#grant = grants++;
       this.#announcerShard = this.#fastPath.recorder.announcerShardOf(this.connection.identity?.username ?? '');

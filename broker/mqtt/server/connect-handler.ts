@@ -1,5 +1,6 @@
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
@@ -62,6 +63,7 @@ export class ConnectHandler {
     client.id = sessionKey('', clientId);
     const identity = await this.#clientAuthenticator.identify({ address, certificate, ...credentials });
     connection.identity = identity;
+    counters.unknownLogins.admitted(`${address} ${clientId}`, 'AUTH_FAILED');
     const { directory } = this.#options.authenticator;
     const isBridge = connection.hasBridgeBit || looksLikeBridge(clientId, client._will?.topic);
     const permissions = new Permissions(
@@ -173,7 +175,21 @@ export class ConnectHandler {
     log.warn({ code: reason.code, clientId: client.id, address, username: identity?.username }, reason.message);
     const names = { username: username || connection.certificate?.device?.name, clientId: clientIdOf(client.id) };
     observer.loginRefused({ address, account: identity?.username, ...names }, reason);
+    if (username && (reason.code === 'AUTH_FAILED' || reason.code === 'AUTH_THROTTLED'))
+      this.#noteUnknownLogin(address, names.clientId, username);
     return Object.assign(reason, { returnCode: connackCodeOf(reason) });
+  }
+
+  /** Reports a login that an anonymous Mosquitto would admit. Other usernames than Tasmota's are not shown: they may be passwords. */
+  #noteUnknownLogin(address: string, clientId: string, username: string): void {
+    const { config, counters, authenticator } = this.#options;
+    const [{ records, users }, isTasmota] = [authenticator.directory, username === 'DVES_USER'];
+    if (!(isTasmota || config.allowAnonymous) || records.has(username) || users.has(username)) return;
+    const login = isTasmota ? "username DVES_USER, Tasmota's factory login," : 'username';
+    const clear = `, or clear its username${isTasmota ? ' with `MqttUser 0`' : ''}: allowAnonymous admits only clients without one`;
+    const advice = ` Give it a login with \`lattice device add NAME${isTasmota ? ' --kind tasmota' : ''}\`${config.allowAnonymous ? clear : ''}.`;
+    const finding = findingOf('AUTH_FAILED', { aspect: 'unknown-login', address }, { login }, advice);
+    counters.unknownLogins.note(`${address} ${clientId}`, finding);
   }
 
   /**

@@ -1,7 +1,7 @@
 import type { IConnectPacket } from 'mqtt-packet';
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { IntakeShare } from '../../feed/index.ts';
+import type { IntakeShare, ReplayWindow } from '../../feed/index.ts';
 import type { ClientCertificate, Permissions } from '../auth/index.ts';
 import type { StrictStream } from '../validation/index.ts';
 import type { AedesClient } from './aedes-types.ts';
@@ -51,6 +51,8 @@ export interface Connection {
   refusal: LatticeError | undefined;
   /** Whether CONNECT had Mosquitto's bridge bit, for which the parser sets No Local and Retain As Published. */
   hasBridgeBit: boolean;
+  /** Set for another broker's bridge, which sends its retained messages each time it connects. */
+  replays?: ReplayWindow;
   isIdGenerated: boolean;
   hasStoredWill: boolean;
   /** Whether the client has connected with the same will topic before; see StoredWills. */

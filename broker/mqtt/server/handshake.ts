@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import type { IConnectPacket } from 'mqtt-packet';
+import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
+import { ReplayWindow } from '../../feed/index.ts';
 import { ownBytes } from '../../persistence/state/index.ts';
 import { forwardedProperties } from '../../properties/index.ts';
 import { REASON } from '../validation/index.ts';
@@ -16,6 +18,7 @@ import { InboundAliases } from './topic-aliases.ts';
 
 export interface HandshakeOptions {
   config: BrokerConfig;
+  clock: Clock;
   aedes: AedesInternals;
   connectHandler: ConnectHandler;
   wills: StoredWills;
@@ -36,7 +39,7 @@ export class Handshake {
   }
 
   async run(connection: Connection, packet: IConnectPacket): Promise<void> {
-    const { aedes, connectHandler, wills, presence } = this.#options;
+    const { aedes, connectHandler, wills, presence, clock } = this.#options;
     const { client, mqtt5 } = this.#read(connection, packet);
     if (mqtt5?.authenticationMethod !== undefined)
       return this.#refuse(connection, REASON.badAuthenticationMethod, new Error('bad authentication method'));
@@ -60,6 +63,9 @@ export class Handshake {
     if (client.closed) return;
     client.connecting = false;
     client.connected = true;
+    if (connection.permissions?.isBridge) connection.replays = new ReplayWindow();
+    connection.replays?.open(clock.monotonicMs(), false);
+    connection.replays?.expectBurst(clock.monotonicMs());
     this.#sendConnack(connection, 0);
     startSender(connection);
   }

@@ -5,14 +5,17 @@ import {
   deadLetter,
   FEED_REQUEST_TOPIC,
   FEED_RESPONSE_TOPIC,
+  FIRST_RECEIVED,
   isMeshName,
   meshTopic,
   parseMeshTopic,
+  UNDATED,
 } from '../../../core/protocol/index.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { type Clock, HLC_COUNTS } from '../../../core/time/index.ts';
-import type { BrokerLimits } from '../../config/config.ts';
+import { type BrokerLimits, PACKET_BYTES_MAX } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
-import type { FeedRecorder, FeedRelay, InputRules, IntakeShare } from '../../feed/index.ts';
+import type { FeedRecorder, FeedRelay, InputRules, IntakeShare, ReplayWindow } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   encodeRecord,
@@ -28,10 +31,11 @@ import {
   volatileMessage,
   type Will,
 } from '../../persistence/state/index.ts';
-import { type MessageProperties, receivedAt } from '../../properties/index.ts';
+import { appended, type MessageProperties, receivedAt } from '../../properties/index.ts';
 import { accountOf, clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
+import { skippedBytes } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
 import type { HeldConnections } from './held-connections.ts';
@@ -60,11 +64,7 @@ export interface BridgedMessage {
   /** The brokers that it has passed, if known. */
   path: readonly string[];
   properties?: MessageProperties | undefined;
-  /**
-   * Whether this is an old retained message that the remote broker resent on SUBSCRIBE, and so must not be ingested again.
-   * `isRepeat`: its payload equals the topic's last known one.
-   */
-  isReplay?: (isRepeat: boolean) => boolean;
+  replays?: ReplayWindow | undefined;
 }
 
 interface OwnOptions {
@@ -111,6 +111,8 @@ export const HOLD_MS = 1_000;
 /** Refused topics are truncated in reports, because they may be very long. */
 const REFUSED_TOPIC_CHARS_MAX = 256;
 const REFUSAL_LOG_INTERVAL_MS = 5_000;
+/** Topics that describe devices: Home Assistant's discovery, zigbee2mqtt's lists and Homie's attributes. Reading them again is harmless. */
+const DESCRIPTION = /\/(?:config|bridge\/(?:devices|groups|info)|\$(?:description|unit|format))$/;
 
 /** Handles client publishes: authorizes, persists, routes, and only then acknowledges. */
 export class Ingress {
@@ -248,8 +250,9 @@ export class Ingress {
   /** Resolves once the message is durable (unless QoS 0) and routed. */
   async takeBridged(clientId: string, message: BridgedMessage): Promise<void> {
     const { store, counters, recorder, observer } = this.#options;
-    const { path, ...packet } = message;
-    const isReplay = this.#isReplay(message);
+    const { path, replays, ...packet } = message;
+    const refusal = this.#tooLarge(clientId, packet.topic, packet.payload);
+    if (refusal) return observer.publishRefused({ address: '', account: clientId }, refusal, packet.topic);
     await new Promise<void>((resolve, reject) => {
       const route = (): void => {
         counters.published += 1;
@@ -257,15 +260,15 @@ export class Ingress {
       };
       if (packet.qos > 0 || packet.retain) {
         const record = { ...this.#recordOf(message, clientId), clientId, path: [...path] };
-        if (isReplay && record.receipt !== undefined) record.receipt.shard = NO_SHARD;
+        this.#screenBridged(record, replays);
         const committed = (): void => {
-          observer.received(packet, clientId, record.receipt);
+          this.#received(clientId, packet, record.receipt);
           // A broker that is cut off applies the record without a second copy, so the remote broker must keep the message.
           if (store.refusal === undefined) route();
           else reject(store.refusal);
         };
         store.commitWith(record, committed, (error) => {
-          if (!isReplay) store.state.feed.forgetBridged(packet.topic);
+          store.state.feed.forgetBridged(packet.topic);
           // Pass an unwritten message to alerts and automations only at QoS 0. At a higher QoS, it may be a resend of an old reading.
           if (packet.qos === 0) recorder.noteUnwritten(encodeRecord(record));
           reject(error);
@@ -273,7 +276,9 @@ export class Ingress {
         return;
       }
       const volatile = volatileMessage(packet.topic, packet.payload, { ...packet, marks: { via: clientId, path } });
-      observer.received(packet, clientId, recorder.record(volatile, clientId));
+      const receipt = recorder.record(volatile, clientId);
+      if (receipt !== undefined) store.state.feed.noteBridged(packet.topic, packet.payload);
+      this.#received(clientId, packet, receipt);
       // Do not overtake earlier messages from the same bridge.
       store.after(() => {
         this.#routeVolatile(volatile);
@@ -296,26 +301,49 @@ export class Ingress {
     observer.received(packet, account, record.receipt);
   }
 
-  #isReplay({ topic, payload, retain, isReplay }: BridgedMessage): boolean {
-    const { store, recorder } = this.#options;
-    if (recorder.shardOf(topic) === NO_SHARD) return false;
-    const { feed, retained } = store.state;
-    const isLast = feed.noteBridged(topic, payload);
-    if (!retain || isReplay === undefined) return false;
-    return isReplay(isLast || [...retained.matching(topic)].some((kept) => payload.equals(kept.payload)));
+  /** Keeps a replayed retained message from counting as a new reading: gateways do not get it again, or get it marked as undated. */
+  #screenBridged(record: PublishRecord, replays: ReplayWindow | undefined, messageId?: number): void {
+    const { topic, payload, qos, retain, receipt, properties } = record;
+    const { store, clock } = this.#options;
+    const isLast = receipt !== undefined && store.state.feed.noteBridged(topic, payload);
+    if (!retain || replays === undefined) return;
+    const [kept] = store.state.retained.matching(topic);
+    // A message with a receive time needs no mark, so it never counts as the topic's first.
+    const before = isLast ? payload : (kept?.payload ?? (isDated(record) ? Buffer.alloc(0) : undefined));
+    const { isInBurst, replay } = replays.take({ topic, payload, qos, messageId }, before, clock.monotonicMs()) ?? {};
+    if (isInBurst) replays.prolong(clock, (written) => queueMicrotask(() => store.after(written)));
+    if (!replay || receipt === undefined || DESCRIPTION.test(topic)) return;
+    if (replay === 'same') receipt.shard = NO_SHARD;
+    else record.properties = appended(properties, UNDATED.encode('1'));
   }
 
   #refusalOf({ identity, permissions }: Connection, { topic, payload }: IncomingPacket): LatticeError | undefined {
     const fault = topicFault(topic);
     if (fault !== undefined) return fault;
-    if (payload?.length ? permissions?.mayPublish(topic) : permissions?.mayClear(topic)) return undefined;
+    const isAllowed = payload?.length ? permissions?.mayPublish(topic) : permissions?.mayClear(topic);
+    if (isAllowed) return this.#tooLarge(identity?.username ?? '', topic, payload);
     return new LatticeError('TOPIC_FORBIDDEN', `"${identity?.username ?? ''}" may not publish to "${topic}".`);
+  }
+
+  /** If the payload is the stub of an oversized message, reports that as a problem and returns the error. */
+  #tooLarge(account: string, topic: string, payload: Buffer): LatticeError | undefined {
+    const bytes = skippedBytes(payload);
+    if (bytes === undefined) return undefined;
+    const { counters, limits } = this.#options;
+    const values = { topic: topic.slice(0, REFUSED_TOPIC_CHARS_MAX), bytes, bytesMax: limits.packetBytesMax };
+    const advice =
+      bytes > PACKET_BYTES_MAX
+        ? ' Make it smaller, or send it elsewhere: broker.limits.packetBytesMax cannot exceed 2 MiB.'
+        : ' To accept it, raise broker.limits.packetBytesMax in settings.yaml, and restart.';
+    const finding = findingOf('PACKET_TOO_LARGE', { aspect: 'oversized', account }, values, advice);
+    counters.refusedClients.note(`oversized/${account}`, finding);
+    return new LatticeError('PACKET_TOO_LARGE', finding.reason);
   }
 
   #refuse({ identity, client, address }: Connection, packet: IncomingPacket, error: LatticeError): void {
     const { brokerId, site, counters, clock, log } = this.#options;
     counters.refused += 1;
-    const { payload } = packet;
+    const payload = skippedBytes(packet.payload) ? Buffer.alloc(0) : packet.payload;
     const topic = packet.topic.slice(0, REFUSED_TOPIC_CHARS_MAX);
     log.warn({ code: error.code, username: identity?.username, clientId: client.id, address, topic }, error.message);
     this.#options.observer.publishRefused({ address, account: identity?.username }, error, topic);
@@ -361,6 +389,8 @@ export class Ingress {
     const account = connection.identity?.username ?? '';
     const record = this.#recordFrom(connection, packet);
     if (packet.qos === 2 && !isWill && packet.messageId !== undefined) record.messageId = packet.messageId;
+    const isScreened = packet.retain && !isWill && connection.replays !== undefined && !isDated(packet);
+    if (isScreened) this.#screenBridged(record, connection.replays, packet.messageId);
     if (isWill) {
       record.will = true;
       record.connection = connection.number;
@@ -394,6 +424,7 @@ export class Ingress {
     };
     const failed = (error: unknown): void => {
       settle();
+      if (isScreened) store.state.feed.forgetBridged(packet.topic);
       if (packet.qos === 0) this.#options.recorder.noteFailed(record, error);
       observer.journalRefused(connection, error, packet.topic);
       this.#noteUnwritten(connection, packet, record);
@@ -412,12 +443,13 @@ export class Ingress {
     else if (packet.retain) this.retaining.noteEarly(record);
   }
 
-  #received({ identity, permissions }: Connection, packet: IncomingPacket, receipt: Receipt | undefined): void {
+  /** `from` is a client's connection, or the account of one of this broker's bridges. */
+  #received(from: Connection | string, packet: IncomingPacket, receipt: Receipt | undefined): void {
     const { observer, inputs } = this.#options;
-    const account = identity?.username ?? '';
+    const account = typeof from === 'string' ? from : (from.identity?.username ?? '');
     observer.received(packet, account, receipt);
-    if (receipt === undefined && permissions?.isDevice && inputs.isUnread(packet.topic))
-      inputs.unread.note(account, packet.topic, packet.payload);
+    if (receipt || !(typeof from === 'string' || from.permissions?.isDevice || from.permissions?.isBridge)) return;
+    if (inputs.isUnread(packet.topic)) inputs.unread.note(account, packet.topic, packet.payload);
   }
 
   /** QoS 2: the packet id is remembered until PUBREL, to deduplicate retransmissions. */
@@ -521,6 +553,11 @@ export class Ingress {
 function isRepeatedBirth({ isReturning, pendingPublishes, client }: Connection, packet: IncomingPacket): boolean {
   if (!isReturning || pendingPublishes > 0 || client.closed) return false;
   return packet.qos === 0 && packet.retain && packet.topic === client.will?.topic;
+}
+
+/** Whether another Lattice site has stated when it received the message. */
+function isDated({ properties }: Pick<IncomingPacket, 'properties'>): boolean {
+  return FIRST_RECEIVED.find(properties && Buffer.from(properties.encoded, 'base64')) !== undefined;
 }
 
 function charge(

@@ -45,6 +45,8 @@ export class PacketHandlers {
   intercept(connection: Connection, packet: Packet, bytes: Buffer): Handling {
     const { sender, mqtt5 } = connection;
     if (sender === undefined) return undefined;
+    if (connection.replays && /publish|subscribe/.test(packet.cmd))
+      connection.replays.firstPacketId ??= packet.messageId;
     switch (packet.cmd) {
       case 'publish':
         return this.#publish(connection, packet, bytes);
@@ -90,8 +92,13 @@ export class PacketHandlers {
       }
     }
     if (refusal === undefined) return undefined;
-    // MQTT 3 has no negative acknowledgement: close the connection, or acknowledge anyway for a lenient account [MQTT-3.3.5-2].
-    if (mqtt5 === undefined && !permissions?.isLenient) return Promise.reject(refusal);
+    // MQTT 3 has no negative acknowledgement: close the connection, or acknowledge anyway for a lenient account [MQTT-3.3.5-2]
+    // and for an oversized message, which the client would otherwise resend for ever.
+    const isTooLarge = refusal.code === 'PACKET_TOO_LARGE';
+    if (mqtt5 === undefined && !permissions?.isLenient && !isTooLarge) return Promise.reject(refusal);
+    // An MQTT 5 client was told the limit, and at QoS 0 only DISCONNECT can tell it of the loss.
+    if (isTooLarge && mqtt5 !== undefined && packet.qos === 0 && !permissions?.isBridge)
+      return violate(connection, { error: refusal, reasonCode: REASON.packetTooLarge });
     if (packet.qos === 0) return Promise.resolve();
     const cmd = packet.qos === 1 ? 'puback' : 'pubrec';
     return this.#replyInOrder(

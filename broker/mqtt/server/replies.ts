@@ -14,6 +14,7 @@ const REASON_OF_ERROR: Partial<Record<ErrorCode, number>> = {
   LOG_FULL: REASON.quotaExceeded,
   CONNECTIONS_EXHAUSTED: REASON.quotaExceeded,
   SESSIONS_EXHAUSTED: REASON.quotaExceeded,
+  PACKET_TOO_LARGE: REASON.quotaExceeded,
   TOPIC_FORBIDDEN: REASON.notAuthorized,
   TOPIC_INVALID: REASON.topicNameInvalid,
 };
@@ -66,7 +67,8 @@ export function connackOf(
   }
   const properties = {
     receiveMaximum: Math.min(limits.receiveMaximum, limits.inflightInboundMax),
-    maximumPacketSize: limits.packetBytesMax,
+    // A bridge that knew the limit would drop larger messages unreported.
+    ...(!connection.permissions?.isBridge && { maximumPacketSize: limits.packetBytesMax }),
     topicAliasMaximum: limits.topicAliasesMax,
     ...(connection.isIdGenerated && { assignedClientIdentifier: clientIdOf(client.id) }),
     ...(client._serverKeepAlive !== undefined && { serverKeepAlive: client._serverKeepAlive }),

@@ -1,5 +1,3 @@
-import { propertiesEnd } from '../../properties/index.ts';
-
 /*
  * zigbee2mqtt lists all its devices in one message, with several kB per device, mostly help texts. The list can exceed the packet limit,
  * but disconnecting zigbee2mqtt would stop all its readings. So an oversized list is reduced to the JSON keys in KEYS.
@@ -22,26 +20,8 @@ export function topicAt(bytes: Buffer, at: number): string | undefined {
   return end <= bytes.length ? bytes.toString('utf8', at + 2, end) : undefined;
 }
 
-/** Shortens a valid PUBLISH packet. Undefined if it holds no list of devices, or still exceeds `bytesMax`. */
-export function shortenDeviceList(
-  packet: Buffer,
-  bodyStart: number,
-  isMqtt5: boolean,
-  bytesMax: number,
-): Buffer | undefined {
-  const first = packet[0] as number;
-  const idEnd = bodyStart + 2 + packet.readUInt16BE(bodyStart) + (first & 0b110 ? 2 : 0);
-  const payloadStart = isMqtt5 ? propertiesEnd(packet, idEnd) : idEnd;
-  const list = shortened(packet.subarray(payloadStart), bytesMax - payloadStart);
-  if (list === undefined) return undefined;
-  const header = [first];
-  for (let rest = payloadStart - bodyStart + list.length; rest > 0; rest >>= 7)
-    header.push(rest > 0x7f ? (rest & 0x7f) | 0x80 : rest);
-  return Buffer.concat([Buffer.from(header), packet.subarray(bodyStart, payloadStart), list]);
-}
-
-/** Parses one device at a time, since the whole list would take many times its size in memory. */
-function shortened(list: Buffer, bytesMax: number): Buffer | undefined {
+/** Undefined if it is no list of devices, or stays over `bytesMax`. Parses one device at a time, to save memory. */
+export function shortenDeviceList(list: Buffer, bytesMax: number): Buffer | undefined {
   const devices: string[] = [];
   let [depth, start, bytes, containers] = [0, 0, 1, 0];
   for (let at = 0; at < list.length; at++) {

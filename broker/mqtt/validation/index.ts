@@ -1,6 +1,7 @@
 export { type StrictStream, strictDuplex, type ViolationContext } from './duplex.ts';
 export { loginNamesIn } from './login-names.ts';
 export { FlushScheduler, Outbox } from './outbox.ts';
+export { skippedBytes } from './oversized.ts';
 export type { PacketInterceptor } from './packet-interceptor.ts';
 export { DISCONNECT, PUBLISH, PUBREL, SUBSCRIBE, UNSUBSCRIBE } from './packets.ts';
 export { checkProperties } from './properties.ts';

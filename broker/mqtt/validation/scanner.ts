@@ -1,6 +1,6 @@
-import { asBuffer } from '../../../core/bytes/index.ts';
 import { type ConnectSummary, checkConnect, isMqtt5Connect } from './connect.ts';
 import { DEVICE_LIST_FACTOR, shortenDeviceList, topicAt } from './device-list.ts';
+import { HEAD_BYTES, payloadAt, rebuilt } from './oversized.ts';
 import type { PacketInterceptor } from './packet-interceptor.ts';
 import { CONNECT, checkBody, checkFirstByte, DISCONNECT } from './packets.ts';
 import { malformed, tooLarge, type Violation } from './violation.ts';
@@ -10,6 +10,8 @@ export interface PacketLimits {
   packetBytesMax: number;
   /** The limit for CONNECT, which is unauthenticated. */
   connectPacketBytesMax: number;
+  /** For the stream of a server, which has no CONNECT. The interceptor must take every packet. */
+  isServer?: boolean;
 }
 
 export interface ScanResult {
@@ -40,14 +42,17 @@ export class PacketScanner {
   /** Sizes of the current packet, set by #readHeader. */
   #headerBytes = 0;
   #packetBytes = 0;
+  /** The rest of an oversized PUBLISH, which is discarded as it arrives. */
+  #skipBytes = 0;
   #violation: Violation | undefined;
   /** Whether CONNECT asked for MQTT 5, even if it was invalid. */
   isMqtt5 = false;
   packets = 0;
   interceptor: PacketInterceptor | undefined;
 
-  constructor({ packetBytesMax, connectPacketBytesMax }: PacketLimits) {
-    this.#limits = { packetBytesMax, connectPacketBytesMax };
+  constructor({ packetBytesMax, connectPacketBytesMax, isServer = false }: PacketLimits) {
+    this.#limits = { packetBytesMax, connectPacketBytesMax, isServer };
+    if (isServer) this.#phase = 'open';
   }
 
   get connect(): ConnectSummary | undefined {
@@ -85,6 +90,9 @@ export class PacketScanner {
       }
     }
 
+    const skipped = Math.min(this.#skipBytes, chunk.length - at);
+    this.#skipBytes -= skipped;
+    at += skipped;
     let runStart = at;
     while (at < chunk.length) {
       const header = this.#readHeader(chunk, at, chunk.length);
@@ -125,10 +133,21 @@ export class PacketScanner {
       header = this.#readHeader(this.#partial as Buffer, 0, this.#partialBytes);
     }
     if (header !== 'whole') return at;
-    const upTo = Math.min(chunk.length, at + this.#packetBytes - this.#partialBytes);
-    this.#keep(chunk, at, upTo);
-    if (this.#partialBytes === this.#packetBytes) this.#partialBytes = 0;
-    return upTo;
+    for (let lacking = this.#lackingBytes(); lacking > 0; lacking = this.#lackingBytes()) {
+      if (at === chunk.length) return at;
+      const upTo = Math.min(chunk.length, at + lacking);
+      this.#keep(chunk, at, upTo);
+      at = upTo;
+    }
+    this.#skipBytes = this.#packetBytes - this.#partialBytes;
+    this.#partialBytes = 0;
+    return at;
+  }
+
+  /** Only the head of an oversized packet is kept, unless the head shows a device list. */
+  #lackingBytes(): number {
+    const isWhole = !this.#isOversized || (this.#partialBytes >= this.#headBytes && this.#isDeviceList());
+    return (isWhole ? this.#packetBytes : this.#headBytes) - this.#partialBytes;
   }
 
   #keep(chunk: Uint8Array, start: number, end: number): void {
@@ -149,7 +168,7 @@ export class PacketScanner {
   /** Reads the fixed header, section 2.2, and sets #headerBytes and #packetBytes once it is whole. */
   #readHeader(bytes: Uint8Array, start: number, end: number): 'whole' | 'partial' | 'violated' {
     const connected = this.#phase === 'open';
-    const fault = checkFirstByte(bytes[start] as number, connected);
+    const fault = this.#limits.isServer ? undefined : checkFirstByte(bytes[start] as number, connected);
     if (fault !== undefined) return this.#violate(fault);
     let remaining = 0;
     for (let digit = 0; digit < 4; digit++) {
@@ -164,7 +183,7 @@ export class PacketScanner {
         else if (byte === 0 && digit > 0 && this.isMqtt5)
           return this.#violate(malformed('MQTT-1.5.5-1', 'The remaining length is not minimally encoded'));
         const bytesMax = connected ? this.#limits.packetBytesMax : this.#limits.connectPacketBytesMax;
-        if (this.#packetBytes <= bytesMax || (connected && this.#mayBeDeviceList(bytes, start, end))) return 'whole';
+        if (this.#packetBytes <= bytesMax || (connected && (bytes[start] as number) >> 4 === PUBLISH)) return 'whole';
         return this.#violate(
           tooLarge(this.#packetBytes, connected ? 'packetBytesMax' : 'connectPacketBytesMax', bytesMax),
         );
@@ -177,24 +196,26 @@ export class PacketScanner {
     return this.#packetBytes > this.#limits.packetBytesMax && this.#phase === 'open';
   }
 
-  #mayBeDeviceList(bytes: Uint8Array, start: number, end: number): boolean {
-    if ((bytes[start] as number) >> 4 !== PUBLISH || this.interceptor?.isDeviceList === undefined) return false;
-    if (this.#packetBytes > DEVICE_LIST_FACTOR * this.#limits.packetBytesMax) return false;
-    const topic = topicAt(asBuffer(bytes).subarray(start, end), this.#headerBytes);
-    return topic === undefined || this.interceptor.isDeviceList(topic);
+  get #headBytes(): number {
+    return Math.min(HEAD_BYTES, this.#limits.packetBytesMax);
   }
 
-  /** Returns a reassembled packet, shortened if it is an oversized device list. Undefined if it is invalid or still too large. */
+  #isDeviceList(): boolean {
+    if (this.#packetBytes > DEVICE_LIST_FACTOR * this.#limits.packetBytesMax) return false;
+    const topic = topicAt((this.#partial as Buffer).subarray(0, this.#headBytes), this.#headerBytes);
+    return topic !== undefined && this.interceptor?.isDeviceList?.(topic) === true;
+  }
+
+  /** Returns a reassembled packet. An oversized one becomes a shortened device list or a stub; undefined if it is invalid. */
   #fitted(bytes: Buffer): Buffer | undefined {
     if (!this.#isOversized) return bytes;
-    if (this.#readHeader(bytes, 0, this.#packetBytes) !== 'whole' || !this.#checkPacket(bytes, 0)) return undefined;
+    const isList = this.#skipBytes === 0;
+    if (isList && !this.#checkPacket(bytes, 0)) return undefined;
     const { packetBytesMax } = this.#limits;
-    const packet = shortenDeviceList(
-      bytes.subarray(0, this.#packetBytes),
-      this.#headerBytes,
-      this.isMqtt5,
-      packetBytesMax,
-    );
+    const end = payloadAt(bytes.subarray(0, this.#headBytes), this.#headerBytes, this.isMqtt5);
+    const list = isList ? shortenDeviceList(bytes.subarray(end, this.#packetBytes), packetBytesMax - end) : undefined;
+    const head = bytes.subarray(0, end);
+    const packet = end > this.#headBytes ? undefined : rebuilt(head, this.#headerBytes, this.#packetBytes, list);
     if (packet === undefined) this.#violate(tooLarge(this.#packetBytes, 'packetBytesMax', packetBytesMax));
     else this.#readHeader(packet, 0, packet.length);
     return packet;

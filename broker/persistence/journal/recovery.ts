@@ -3,8 +3,9 @@ import type { Logger } from 'pino';
 import { asBuffer } from '../../../core/bytes/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import type { Damage } from '../../../core/files/index.ts';
+import { LOCAL_SOURCE, sourceOfAccount } from '../../../core/protocol/index.ts';
 import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
-import { BRIDGE_SESSION_PREFIX, BrokerState, decodeRecord, IngestedCursor, type StateLimits } from '../state/index.ts';
+import { BrokerState, decodeRecord, IngestedCursor, type StateLimits } from '../state/index.ts';
 import { CHECKPOINT, CHECKPOINT_MIRROR, readCheckpoint, repairCheckpoint, salvageRetained } from './checkpoint-file.ts';
 
 const READ_BYTES = 1_024 * 1_024;
@@ -67,7 +68,7 @@ export async function replayJournal(state: BrokerState, log: DurableLog): Promis
       cursor.open(asBuffer(payload));
       while (cursor.next()) {
         feed.count(cursor.shard);
-        if (cursor.account().startsWith(BRIDGE_SESSION_PREFIX))
+        if (sourceOfAccount(cursor.account()) !== LOCAL_SOURCE)
           feed.noteBridged(cursor.topic(), cursor.bytes.subarray(cursor.payloadStart, cursor.payloadEnd));
       }
       feed.passed(position, payload.length);

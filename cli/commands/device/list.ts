@@ -4,7 +4,7 @@ import { ago, oneLine, table } from '../../../core/command/output.ts';
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { silenceText } from '../../../core/liveness/words.ts';
-import { isRetired } from '../../../core/operations/devices.ts';
+import { DEVICES, isRetired } from '../../../core/operations/devices.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import {
   type DeviceLabel,
@@ -114,7 +114,16 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
     const all = others ? [] : ((await inputsIfKnown(admin.endpoints))?.unread ?? []);
     const unread = all.filter(({ account, keys }) => account === own || (keys && own.startsWith(`${account}.`)));
     sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
-    return { json: { ...device, ...(unread.length > 0 && { unread }) }, text: sections.join('\n\n') };
+    const params = { site: device.site, device: device.device };
+    const refused = await callSite(options, DEVICES.rejections, { params, timeoutMs: 4_000 }).catch(() => undefined);
+    const oversized = refused?.rejections.filter(({ code }) => code === 'PACKET_TOO_LARGE') ?? [];
+    sections.push(
+      ...oversized.map(({ atMs, reason }) => oneLine(`${ago(atMs, systemClock.wallMs())}: ${reason}`, 600)),
+    );
+    return {
+      json: { ...device, ...(unread.length > 0 && { unread }), ...(oversized.length > 0 && { oversized }) },
+      text: sections.join('\n\n'),
+    };
   });
 }
 

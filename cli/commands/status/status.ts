@@ -436,7 +436,7 @@ function verdictLines(mesh: MeshStatus): string[] {
 }
 
 function brokerState({ journalFault, problems = [], isDraining }: BrokerHealth): string {
-  if (journalFault !== undefined || problems.length > 0) return 'UNHEALTHY';
+  if (journalFault !== undefined || !problems.every(isDeviceProblem)) return 'UNHEALTHY';
   return isDraining ? 'draining' : 'up';
 }
 

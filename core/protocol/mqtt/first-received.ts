@@ -47,3 +47,6 @@ export class ReceiveTimeProperty {
 
 /** Sent over bridges: when the message first reached a broker of any site. */
 export const FIRST_RECEIVED = new ReceiveTimeProperty('lattice-received', 1_000);
+
+/** Marks an old retained message of another broker. Its arrival says nothing about when it was published. */
+export const UNDATED = new UserProperty('lattice-undated');

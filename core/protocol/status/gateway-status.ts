@@ -226,5 +226,7 @@ export function isDeviceProblem({ code }: { code: string }): boolean {
     'DEVICE_CLOCK_WRONG',
     'CERTIFICATE_EXPIRING',
     'SITE_MOVED',
+    'PACKET_TOO_LARGE',
+    'AUTH_FAILED',
   ].includes(code);
 }

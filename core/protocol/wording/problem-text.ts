@@ -113,6 +113,9 @@ const BY_ASPECT = {
   journal: ({ part }) => [`${part} cannot save readings.`, 'Check its disk.'],
   loss: ({ lost }) => `${lost}`,
   login: ({ account, cause }) => [`"${account}" cannot connect.`, text(cause)],
+  oversized: ({ account, topic, bytes, bytesMax }) =>
+    `A message of ${bytes} bytes from "${account}" on ${JSON.stringify(topic)} was dropped; the limit is ${bytesMax}.`,
+  'unknown-login': ({ address, login }) => `The device at ${address} cannot connect: its ${login} has no account.`,
   setting: ({ setting }) => `The saved setting ${setting} is invalid and is ignored.`,
   record: ({ collection, id }) => `A saved ${collection} cannot be read${id && `: ${id}`}.`,
   scopes: ({ cause }) => ['The brokers were not sent which devices the users with a scope may see.', text(cause)],

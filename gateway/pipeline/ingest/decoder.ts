@@ -7,6 +7,7 @@ import {
   FIRST_RECEIVED,
   fnv1a,
   type InputMessage,
+  UNDATED,
 } from '../../../core/protocol/index.ts';
 import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
 import { FLAGS, NONE, type Shape } from '../../series/index.ts';
@@ -116,9 +117,12 @@ export class Decoder {
       }
       const index = batch.count;
       const afterEdit = hasEdits ? orders[messages.eraTag[at] as number]?.(receivedMs) : undefined;
-      const firstMs = hasProperties ? FIRST_RECEIVED.timeOf(messages.properties.get(at), receivedMs) : receivedMs;
+      const properties = hasProperties ? messages.properties.get(at) : undefined;
+      const firstMs = properties ? FIRST_RECEIVED.timeOf(properties, receivedMs) : receivedMs;
+      const isUndated = properties !== undefined && UNDATED.find(properties) !== undefined;
       // A message that arrived before a deletion, rename or merge skips the cached plans, since they hold the device's present name.
-      const mayPlan = usesPlans && observer === undefined && afterEdit === undefined && firstMs === receivedMs;
+      const mayPlan =
+        usesPlans && observer === undefined && afterEdit === undefined && firstMs === receivedMs && !isUndated;
       const isPlanned = mayPlan && this.#plans.read(scanner, messages, at, batch, nowMs);
       if (isPlanned && this.#names.isRemote((batch.shapes[index] as Shape).device)) batch.pop();
       else if (isPlanned) {
@@ -139,6 +143,7 @@ export class Decoder {
         payload: messages.payload(at),
         receivedMs,
         firstMs,
+        isUndated,
         account: messages.accounts[messages.account[at] as number] as string,
         addedRules,
         shard,

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { appendFile, writeFile } from 'node:fs/promises';
 import { connect as connectSocket } from 'node:net';
 import { join } from 'node:path';
 import { eventually } from '../../support/eventually.ts';
@@ -41,6 +41,11 @@ export class Mosquitto {
 
   get url(): string {
     return `mqtt://127.0.0.1:${this.port}`;
+  }
+
+  /** Adds configuration lines, which take effect at the next start. */
+  configure(lines: readonly string[]): Promise<void> {
+    return appendFile(this.#configFile, `${lines.join('\n')}\n`);
   }
 
   /** Starts or restarts Mosquitto on the same data. */

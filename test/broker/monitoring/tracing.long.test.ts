@@ -81,7 +81,7 @@ describe("a broker's rejections", () => {
       .poll(async () => (await inspect('plug')).rejections.map(({ code, topic }) => [code, topic]).sort())
       .toEqual([
         ['CLIENT_ID_TAKEN', undefined],
-        ['PACKET_TOO_LARGE', undefined],
+        ['PACKET_TOO_LARGE', 'mesh/v1/home/plug/state'],
         ['TOPIC_FORBIDDEN', 'tele/plug/SENSOR'],
       ]);
     expect((await inspect('other')).rejections).toEqual([]);

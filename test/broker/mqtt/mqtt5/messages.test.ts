@@ -199,7 +199,9 @@ describe('MQTT 5 reason codes', () => {
     expect((await second.send(publishPacket('t', '', { qos: 2, messageId: 2 })).next('disconnect')).reasonCode).toBe(
       0x93,
     );
-    expect(await (await open(port)).send(publishPacket('t', 'x'.repeat(256))).next('disconnect')).toMatchObject({
+    expect(
+      await (await open(port)).send(publishPacket('t', 'x'.repeat(256), { qos: 0 })).next('disconnect'),
+    ).toMatchObject({
       reasonCode: 0x95,
       properties: { reasonString: expect.stringContaining('packetBytesMax') },
     });

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
-import { generate } from 'mqtt-packet';
+import { generate, type Packet, parser } from 'mqtt-packet';
 import { expect, test } from 'vitest';
+import { skippedBytes } from '../../../../broker/mqtt/validation/oversized.ts';
 import { PacketScanner } from '../../../../broker/mqtt/validation/scanner.ts';
 
 const TOPIC = 'zigbee2mqtt/bridge/devices';
@@ -48,6 +49,24 @@ test.each([
   ['a list that is mostly brackets', publish(JSON.stringify(Array(4).fill({ x: Array(200).fill({}) })))],
   ['a list that stays too long', publish(listOf(Array(99).fill('a')))],
   ['a list of over eight times the limit', publish(listOf(Array(20).fill('a'), 'x'.repeat(600)))],
-])('refuses %s', (_, packet) => {
-  for (const chunkBytes of [1, 100, 99_999]) expect(scan(packet, chunkBytes)).toBe('PACKET_TOO_LARGE');
+])('replaces %s by a stub, and reads on', (_, packet) => {
+  for (const chunkBytes of [1, 100, 99_999]) {
+    const packets: Packet[] = [];
+    parser()
+      .on('packet', (each) => packets.push(each))
+      .parse(scan(Buffer.concat([packet, packet, PING]), chunkBytes) as Buffer);
+    const read = packets.map((each) => (each.cmd === 'publish' ? skippedBytes(each.payload as Buffer) : each.cmd));
+    expect(read).toEqual([packet.length, packet.length, 'pingreq']);
+  }
+});
+
+test('buffers only the head of an oversized message, and refuses one whose topic exceeds that', () => {
+  const scanner = new PacketScanner({ packetBytesMax: 100_000, connectPacketBytesMax: 100 });
+  scanner.feed(generate({ cmd: 'connect', clientId: 'a' }));
+  const picture = publish('x'.repeat(300_000), 4, 1, 'camera');
+  for (let at = 0; at < picture.length; at += 1_000) {
+    scanner.feed(picture.subarray(at, at + 1_000));
+    expect(scanner.bufferedBytes).toBeLessThanOrEqual(8_192);
+  }
+  expect(scan(publish('x', 4, 0, 't'.repeat(2_000)), 100)).toBe('PACKET_TOO_LARGE');
 });

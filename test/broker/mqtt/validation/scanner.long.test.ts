@@ -213,7 +213,7 @@ describe('PacketScanner, sizes', () => {
     const limits = { packetBytesMax: 1_000, connectPacketBytesMax: first.length };
     const fits = packet(0x30, field('a'), Buffer.alloc(1_000 - 3 - 3));
     expect(fits.length).toBe(1_000);
-    const over = Buffer.of(0x30, ...remainingLength(998));
+    const over = Buffer.of(0x82, ...remainingLength(998));
     const scanned = scan(Buffer.concat([first, fits, over]), [], new PacketScanner(limits));
     expect(scanned).toMatchObject({ code: 'PACKET_TOO_LARGE', passed: Buffer.concat([first, fits]) });
     expect(scanned.violation).toContain('1001 bytes long; the limit is 1000');
