@@ -12,7 +12,13 @@ import { KillableNode } from './killable-node.ts';
 type Added = { url: string; token: string; settings: string };
 
 /** Texts that occur only in the HTTP server and in each parser. */
-const MARKERS = ['insecureHTTPParser', 'not JSON, a form', 'baromrelin', 'sensordatavalues', 'not Protobuf'];
+const MARKERS = [
+  'insecureHTTPParser',
+  'not JSON, a form',
+  'A station sends a form',
+  'sensordatavalues',
+  'not Protobuf',
+];
 const hookOf = (file: string): string => `
   import { appendFileSync } from 'node:fs';
   import { registerHooks } from 'node:module';

@@ -31,12 +31,7 @@ export function addMetricCommands(program: Command): void {
     .option('--min <number>', 'treat a lower corrected value as unavailable', number)
     .option('--max <number>', 'treat a higher corrected value as unavailable', number)
     .option('--unit <unit>', 'unit of the corrected value, if the device states none or a wrong one')
-    .addOption(
-      new Option(
-        '--sent-in <unit>',
-        'unit that the device sends without saying so; sets the scale and offset',
-      ).conflicts(['scale', 'offset', 'unit']),
-    )
+    .option('--sent-in <unit>', 'unit that the device sends without saying so; sets the scale and offset')
     .option('--label <text>', 'name to show in the console and Home Assistant')
     .option('--states <on/off>', 'words to show for true (1) and false (0), such as open/closed')
     .addOption(kindOption('what the numbers mean, for consumption').conflicts('counter'))

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import {
   type AddRequest,
@@ -35,14 +35,9 @@ export async function listMetrics(device: string | undefined, options: Options):
 }
 
 export function setMetric(device: string, metric: string, options: Options): Promise<number> {
-  const { sentIn: unit } = options;
-  const converting = typeof unit === 'string' ? sentIn(metric, unit) : {};
-  if (converting === undefined) throw new LatticeError('USAGE', `${metric} cannot be converted from ${unit}.`);
-  return change(
-    device,
-    { metric, ...Object.fromEntries(SETTABLE.map((name) => [name, options[name]])), ...converting },
-    options,
-  );
+  const converting = typeof options['sentIn'] === 'string' && sentIn(metric, options['sentIn']);
+  const given = SETTABLE.filter((name) => options[name] !== undefined).map((name) => [name, options[name]]);
+  return change(device, { metric, ...converting, ...Object.fromEntries(given) }, options);
 }
 
 export async function clearMetric(device: string, metric: string, options: Options): Promise<number> {

@@ -11,9 +11,7 @@ export function readWeather(upload: Upload): Translation {
   if (!Object.keys(reading).some(metricOf) && !form.has('dateutc'))
     throw new LatticeError('READING_SCHEMA', 'The request has no dateutc, and no weather field such as tempf.');
   // Subscribers get a known metric as a plain number.
-  const fields = Object.entries(reading).map(([name, each]) => [
-    name,
-    metricOf(name) && isObject(each) ? each['value'] : each,
-  ]);
-  return { messages: [stateMessage(upload, payloadOf(Object.fromEntries(fields)))], reply: 'success' };
+  for (const [name, each] of Object.entries(reading))
+    if (metricOf(name) && isObject(each)) reading[name] = each['value'];
+  return { messages: [stateMessage(upload, payloadOf(reading))], reply: 'success' };
 }

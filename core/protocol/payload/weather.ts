@@ -43,7 +43,7 @@ const ROWS: Row[] = [
   ['(soil|soil_ec|leaf|lds)_?batt(\\d+)', '$1.battery_voltage_$2', 'V'], ['(w[hns]\\d+|console|bgt)_?batt', '$1.battery_voltage', 'V'],
   ['(ws\\d+)cap_volt', '$1.capacitor.battery_voltage', 'V'], ['(ws\\d+)_ver', '$1.version'], ['runtime', 'uptime'],
 ];
-const TABLE = ROWS.map(([key, ...rest]) => [new RegExp(`^(?:${key})$`, 'i'), ...rest] as const);
+let patterns: RegExp[] | undefined;
 /** Keys that describe the station or the request. */
 const OMITTED =
   /^(?:passkey|password|id|mac|action|dateutc|realtime|rtfreq|interval|freq|model|stationtype|softwaretype|gain\d+_piezo)$/i;
@@ -58,14 +58,9 @@ export function isStationUpload(json: unknown): json is Json {
 export function stationReading(sent: Json): Json {
   // Ambient Weather's stations use the same keys, but 1 is a good battery.
   const isAmbient = String(sent['stationtype']).startsWith('AMB');
-  const fields = Object.entries(sent).flatMap(([key, value]) => {
-    if (OMITTED.test(key)) return [];
-    return [
-      typeof value === 'object'
-        ? [key, value]
-        : fieldOf(key, String(value), isAmbient && key.includes('batt') ? [] : TABLE),
-    ];
-  });
+  const fields = Object.entries(sent).flatMap(([key, raw]) =>
+    OMITTED.test(key) ? [] : [fieldOf(key, raw, isAmbient)],
+  );
   const date = String(sent['dateutc'] ?? '').trim() || 'now';
   return { ...Object.fromEntries(fields), ...(!/^now$/i.test(date) && { ts: `${date.replace(/Z$/, '')}Z` }) };
 }
@@ -85,11 +80,14 @@ export function fromStation(sent: Json, fields: string[], options: string[] = []
   return { ...(!hasAny(options) && reading), ...Object.fromEntries(others) };
 }
 
-function fieldOf(key: string, text: string, table: typeof TABLE): [name: string, value: unknown] {
-  const [pattern, template, unit, convertsAs] = table.find(([each]) => each.test(key)) ?? [];
+function fieldOf(key: string, raw: unknown, isAmbient: boolean): [name: string, value: unknown] {
+  if (typeof raw === 'object') return [key, raw];
+  patterns ??= ROWS.map(([each]) => new RegExp(`^(?:${each})$`, 'i'));
+  const at = isAmbient && key.includes('batt') ? -1 : patterns.findIndex((each) => each.test(key));
+  const [pattern, [, template, unit, convertsAs] = []] = [patterns[at], ROWS[at]];
   const name = pattern && template ? key.toLowerCase().replace(pattern, template) : key;
   // Some stations pad numbers with zeros, which parseValue would take for an identifier.
-  const value = parseValue(text.replace(/^0+(?=\d)/, ''));
+  const value = parseValue(String(raw).replace(/^0+(?=\d)/, ''));
   if (typeof value !== 'number') return [name, value];
   if (value === NO_VALUE) return [name, null];
   const metric = convertsAs ?? name;

@@ -15,7 +15,7 @@ import {
   metricOf,
   storedName,
 } from '../../../core/protocol/index.ts';
-import { otherUnitsOf, sentIn } from '../../../core/units/assumed.ts';
+import { sentIn } from '../../../core/units/assumed.ts';
 import { markedUnits } from '../../../core/units/index.ts';
 import { asExported, type DeviceEntry, passesUnitsOn } from '../../devices/registry/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
@@ -43,6 +43,8 @@ export type Audit = <T>(change: () => Promise<T>) => Promise<T>;
 
 /** A list of all metrics looks up this many imported devices in the store, and has only the settings of the others. */
 const IMPORTED_MAX = 100;
+/** The units of the quantities that devices often send in another. */
+const OFTEN_OTHER = /^(?:°C|[AVW]|kWh|hPa|m\/s|mm(?:\/h)?)$/;
 const LATE = 'A gateway did not confirm the change in time; until it has it, it uses the earlier settings.';
 
 /** Lists the metrics of the site's devices, and checks and makes changes to their settings. */
@@ -177,8 +179,13 @@ export class SiteMetrics {
       return Object.hasOwn(entry.units ?? {}, metric) && !Object.hasOwn(stated, metric);
     // A sender on Lattice's topics that describes itself or states other units, as a weather station does, uses the metric table's.
     const isOwn = (entry.input ?? 'lattice') === 'lattice';
-    if (isOwn ? entry.meta?.manufacturer || Object.keys(stated).length > 0 : !passesUnitsOn(entry.input)) return false;
-    return otherUnitsOf(metric).length > 0 && !this.#options.isConverted?.(entry.device, metric);
+    if (
+      isOwn
+        ? (entry.meta?.manufacturer ?? 'unknown') !== 'unknown' || Object.keys(stated).length > 0
+        : !passesUnitsOn(entry.input)
+    )
+      return false;
+    return OFTEN_OTHER.test(metricOf(metric)?.symbol ?? '') && !this.#options.isConverted?.(entry.device, metric);
   }
 
   #view(entry: DeviceEntry, metric: string): MetricView {
@@ -238,7 +245,7 @@ export function checkUnit(metric: string, unit: string, stated: string | undefin
       `${metric} is stored in ${known}. To count its energy, run \`lattice meter set DEVICE:METRIC ROLE\` without --unit.`,
     );
   if (metricOf(metric) === undefined) return;
-  const { scale, offset } = sentIn(metric, unit) ?? {};
+  const { scale, offset } = convert ? sentIn(metric, unit) : {};
   const conversion = `--scale ${scale}${offset ? ` --offset ${offset}` : ''}`;
   refuse(
     `${metric} is stored ${known === '' ? 'without a unit' : `in ${known}`}, and that cannot change. ` +

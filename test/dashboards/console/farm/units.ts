@@ -90,7 +90,7 @@ export default (farm: Farm): void => {
       const page = await farm.open('/devices/cold-room');
       await shows(page, '#metrics', /°C is guessed from the name/);
       await press(page, 'Adjust temperature');
-      await page.getByLabel('The device sends').selectOption('°C');
+      await page.getByLabel('The device sends').fill('°C');
       await farm.check(page, 'units-guessed');
       await press(page, 'Save');
       await shows(page, '#metrics', /^(?!.*guessed).*unit "°C"/s);

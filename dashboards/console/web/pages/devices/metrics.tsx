@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { statedKindOf } from '../../../../../core/protocol/devices/number-kinds.ts';
-import { otherUnitsOf, sentIn } from '../../../../../core/units/assumed.ts';
+import { sentIn } from '../../../../../core/units/assumed.ts';
 import type { Conversion } from '../../../../../core/units/display.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time, UsedBy } from '../../components/index.ts';
@@ -17,6 +17,7 @@ import { unitOf } from './row-parts.tsx';
 const REFRESH_MS = 5_000;
 const PAGE_SIZE = 25;
 const FIELDS = [
+  ['sentIn', 'The device sends', 'A unit, such as mA or °F. Readings are converted from it.'],
   ['label', 'Label', undefined],
   ['states', 'Words for on and off', 'For true or 1 first, such as open/closed.'],
   ['scale', 'Scale', 'The value is raw × scale + offset. The scale applies in the unit of the raw value.'],
@@ -124,9 +125,7 @@ export function MetricsCard({ params, name, metrics, states, imported, onSaved }
               {
                 label: 'Value',
                 cell: (view) =>
-                  valueText(view, unitOf(states, view.metric)) +
-                  (view.problem ? ` (${view.problem})` : '') +
-                  (view.isUnitAssumed ? ` (${view.unit} is guessed from the name)` : ''),
+                  valueText(view, unitOf(states, view.metric)) + (view.problem ? ` (${view.problem})` : ''),
               },
               { label: 'Raw value', cell: rawText },
               { label: 'Settings', class: 'wide', cell: (view) => settingsText(view) || '–' },
@@ -177,7 +176,8 @@ export function MetricsCard({ params, name, metrics, states, imported, onSaved }
 
 function valueText(view: MetricView, states?: string): string {
   const [{ metric, value }, { field, symbol }] = [view, displayOf(view)];
-  return typeof value === 'number' ? `${field(value)} ${symbol}` : withUnit(metric, value, '', states);
+  const guess = view.isUnitAssumed ? ` (${view.unit} is guessed from the name)` : '';
+  return typeof value === 'number' ? `${field(value)} ${symbol}${guess}` : withUnit(metric, value, '', states);
 }
 
 /**
@@ -211,21 +211,18 @@ function AdjustDialog(props: {
   onSaved: (changed: MetricChanged) => void;
   onClose: () => void;
 }) {
-  const { metric, value, unit, settings, isUnitAssumed } = props.view;
-  const others = isUnitAssumed ? otherUnitsOf(metric) : [];
-  const [sent, setSent] = useState('');
+  const { metric, value, unit, settings } = props.view;
   const [edited, setEdited] = useState<Partial<Record<Option, string>>>({});
   const [kind, setKind] = useState<(typeof KINDS)[number][0]>();
   const isShown = (option: Option): boolean => {
     if (props.isImported && !['label', 'unit', 'states'].includes(option)) return false;
+    if (option === 'sentIn') return props.view.isUnitAssumed === true;
     if (option === 'label' || settings[option] !== undefined) return true;
     if (option === 'states') return !unit && [0, 1].includes(Number(value));
-    return (
-      typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined || (!!isUnitAssumed && !others[0]))
-    );
+    return typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined);
   };
   const fields = FIELDS.filter(([option]) => isShown(option)).map(([option, name, hint]) => {
-    const [conversion, saved] = [conversionOf(props.view, option), settings[option]];
+    const [conversion, saved] = [conversionOf(props.view, option), option === 'sentIn' ? '' : settings[option]];
     const label = conversion?.symbol ? `${name} (${conversion.symbol})` : name;
     const initial = String(typeof saved === 'number' && conversion ? conversion.field(saved) : (saved ?? ''));
     return { option, label, hint, conversion, initial };
@@ -236,6 +233,7 @@ function AdjustDialog(props: {
       ({ option, label, conversion, initial }): [Option | 'kind', string | number | null][] => {
         const text = edited[option]?.trim();
         if (text === undefined || text === initial) return [];
+        if (option === 'sentIn') return Object.entries(sentIn(metric, text)) as [Option, string | number | null][];
         if (text === '' || option === 'label' || option === 'unit' || option === 'states')
           return [[option, text || null]];
         const typed = numberOf(label, text, conversion?.symbol);
@@ -245,12 +243,9 @@ function AdjustDialog(props: {
     const { min, max } = { ...settings, ...Object.fromEntries(changes) };
     if ((min ?? -Infinity) > (max ?? Infinity)) throw new FieldError('min', 'The minimum is above the maximum.');
     if (kind !== undefined) changes.push(['kind', kind || null]);
-    if (changes.length > 0 || sent)
+    if (changes.length > 0)
       props.onSaved(
-        await gateway(METRIC_SETTINGS.set, {
-          params: props.params,
-          body: { metric, ...(sent && sentIn(metric, sent)), ...Object.fromEntries(changes) },
-        }),
+        await gateway(METRIC_SETTINGS.set, { params: props.params, body: { metric, ...Object.fromEntries(changes) } }),
       );
   };
   return (
@@ -262,18 +257,6 @@ function AdjustDialog(props: {
     >
       {!props.isImported && (
         <p class="hint">Changes apply from the next reading. Empty a field to remove its setting.</p>
-      )}
-      {others.length > 0 && (
-        <SelectField
-          label="The device sends"
-          hint={`It states no unit. Another unit is converted to ${unit}.`}
-          options={[
-            ['', `Not known (${unit} is guessed)`],
-            ...[String(unit), ...others].map((each) => [each, each] as const),
-          ]}
-          value={sent}
-          onChange={setSent}
-        />
       )}
       {fields.map(({ option, label, hint, initial }) => (
         <TextField
