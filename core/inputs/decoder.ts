@@ -1,11 +1,19 @@
 import { LatticeError } from '../errors/index.ts';
-import type { InputMessage } from '../protocol/index.ts';
+import type { FieldIssue, InputMessage } from '../protocol/index.ts';
 import { isObject, type Observation, parsePayload } from '../protocol/index.ts';
-import type { InputRule } from './config.ts';
 import type { Declarations } from './declarations.ts';
 import type { Field } from './fields.ts';
 
 export type Captures = Readonly<Record<string, string | undefined>>;
+
+/** One reading of a binary message, as JSON. */
+export interface Unpacked {
+  data: unknown;
+  device?: string | undefined;
+  time?: unknown;
+  units: ReadonlyMap<string, string>;
+  issues: FieldIssue[];
+}
 
 export interface RoutedMessage extends Pick<InputMessage, 'slice' | 'arrivedMs'> {
   topic: string;
@@ -20,8 +28,8 @@ export interface RoutedMessage extends Pick<InputMessage, 'slice' | 'arrivedMs'>
    * publishes a duplicate. Undefined in a dry run.
    */
   id?: number | undefined;
-  /** The rule whose codec decodes a LoRaWAN uplink's frame, in place of the network server's. */
-  codecRule?: InputRule | undefined;
+  /** Runs a rule's codec on a LoRaWAN uplink's frame. Its result replaces that of the network server's codec. */
+  unpack?: (() => Unpacked[]) | undefined;
   /** Reports the payload's keys that nothing reads. */
   onUnreadKeys?: ((keys: string[]) => void) | undefined;
   /** Decoder state that is replicated between gateways, for facts that rarely change, such as units. */

@@ -1,12 +1,13 @@
 import { z } from 'zod';
 import { LatticeError } from '../errors/index.ts';
-import { isObject, parsePairs } from '../protocol/index.ts';
+import { parsePairs } from '../protocol/index.ts';
 import { filterOf, withRules } from './added-rules.ts';
 import { completeBinaryRule, withSourceFormat } from './codec/draft.ts';
 import { FORMATS_OF, type InputRule, type InputsConfig, ruleSchema } from './config.ts';
 import { tryParse } from './decoder.ts';
 import { compilePattern, patternFault, placeholdersOf } from './pattern.ts';
 import { createInputRouter } from './router.ts';
+import { isSenml } from './rule.ts';
 import type { UnreadTopic } from './unread-topics.ts';
 
 export type RuleRequest = z.input<typeof ruleSchema>;
@@ -124,9 +125,7 @@ function formatOf(sample = '{'): InputRule['format'] {
   if (sample.includes('\ufffd'))
     throw usage('The payload is binary. Read it with --codec, --format cbor or --format protobuf.');
   if (LINE_PROTOCOL.test(sample)) return 'line-protocol';
-  const json = tryParse(Buffer.from(sample));
-  if (Array.isArray(json) && json.some((each) => isObject(each) && ('n' in each || 'bn' in each) && 'v' in each))
-    return 'senml';
+  if (isSenml(tryParse(Buffer.from(sample)))) return 'senml';
   return hasFields(sample) ? 'json' : 'value';
 }
 

@@ -7,6 +7,7 @@ import {
   spend,
 } from '../protocol/index.ts';
 import { forAddedRules, type RuledMessage } from './added-rules.ts';
+import { unpack } from './codec/unpack.ts';
 import type { InputsConfig } from './config.ts';
 import { Access, type DeclarationStore, Declarations, type Recents, recentOf, volatileStore } from './declarations.ts';
 import type { Report, RoutedMessage } from './decoder.ts';
@@ -87,6 +88,7 @@ function createDecoder(
       if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
       const id = message.isTrial ? undefined : (message.tieBreak ?? receivedMs);
       const declaredFor = (other: string): Declarations => scopeOf(input, other).declared;
+      const codecRule = codecRuleOf(topic);
       const routed: RoutedMessage = {
         id,
         topic,
@@ -98,7 +100,7 @@ function createDecoder(
         arrivedMs: message.arrivedMs,
         declaredFor,
         slice: message.slice,
-        codecRule: codecRuleOf(topic),
+        unpack: codecRule && (() => unpack(codecRule, routed)),
         ...scopeOf(input, key),
       };
       if (input === 'rule')

@@ -73,20 +73,13 @@ export function decodeByRule(rule: InputRule, message: RoutedMessage, access: Ac
 }
 
 function rowsOf(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): Row[] {
-  const { key, payload, receivedMs } = message;
+  const { payload } = message;
   if (rule.format === 'line-protocol') return lineRows(payload);
   if (BINARY_FORMATS.includes(rule.format)) return unpackedRows(rule, message, fieldsOf);
   const issues: FieldIssue[] = [];
   const parsed = parsePayload(payload, issues);
   const json = (rule.format === 'json' && typeof parsed === 'string' && parsePairs(parsed)) || parsed;
-  if (rule.format === 'senml') {
-    return senmlSamples(json, receivedMs, key).map((sample) => ({
-      time: sample.time,
-      isTimeRelative: sample.isRelative,
-      fields: leavesOf(sample.values).map((field) => ({ ...field, unit: own(sample.units, field.source) })),
-      issues: [...issues.splice(0), ...sample.issues],
-    }));
-  }
+  if (rule.format === 'senml') return senmlRows(json, message, issues);
   const { time, values } = parseTimedValues(json) ?? {};
   if (values) return [{ time, fields: leavesOf(values.length === 1 ? values[0] : values), issues }];
   if (rule.format === 'value') return [{ time: undefined, fields: leavesOf(json), issues }];
@@ -99,9 +92,22 @@ function rowsOf(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): R
   return jsonRows(rule, json, message, issues, fieldsOf);
 }
 
+function senmlRows(json: unknown, { key, receivedMs }: RoutedMessage, issues: FieldIssue[]): Row[] {
+  return senmlSamples(json, receivedMs, key).map((sample) => ({
+    time: sample.time,
+    isTimeRelative: sample.isRelative,
+    fields: leavesOf(sample.values).map((field) => ({ ...field, unit: own(sample.units, field.source) })),
+    issues: [...issues.splice(0), ...sample.issues],
+  }));
+}
+
+export function isSenml(json: unknown): boolean {
+  return Array.isArray(json) && json.some((each) => isObject(each) && ('n' in each || 'bn' in each) && 'v' in each);
+}
+
 function unpackedRows(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): Row[] {
   return unpack(rule, message).flatMap(({ data, device, time, units, issues }) =>
-    jsonRows(rule, data, message, issues, fieldsOf).map((row) => {
+    (isSenml(data) ? senmlRows(data, message, issues) : jsonRows(rule, data, message, issues, fieldsOf)).map((row) => {
       const fields = row.fields.map((field) => ({ ...field, unit: units.get(field.source) ?? field.unit }));
       return { ...row, device, time: row.time ?? time, fields };
     }),

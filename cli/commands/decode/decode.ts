@@ -1,20 +1,13 @@
 import { buffer } from 'node:stream/consumers';
 import { io } from '../../../core/command/io.ts';
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
+import { printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import {
-  createInputs,
-  type DecodeFault,
-  draftRule,
-  type ExplainedDevice,
-  type Explanation,
-  explainMessage,
-  sampleOf,
-} from '../../../core/inputs/index.ts';
+import { createInputs, draftRule, explainMessage, sampleOf } from '../../../core/inputs/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { addedRules } from '../../clients/inputs.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
+import { explanationText } from '../../views/explanation.ts';
 import { hexBytes, type RuleOptions, ruleOf } from '../input/request.ts';
 
 export interface DecodeCommandOptions extends RuleOptions {
@@ -46,34 +39,4 @@ export async function decode(topic: string, text: string, options: DecodeCommand
   const result = explainMessage(message, decoding);
   printResult(options.json, result, explanationText);
   return result.outcome === 'accepted' ? EXIT.ok : EXIT.failed;
-}
-
-export function explanationText({ input, reason, error, devices }: Explanation): string {
-  if (reason !== undefined) return `Ignored. ${reason}`;
-  return error ? rejection(error) : devices.map((device) => deviceText(device, input)).join('\n\n');
-}
-
-function rejection({ code, message }: DecodeFault): string {
-  return `Rejected. ${code}: ${oneLine(message, 400)}`;
-}
-
-function deviceText(result: ExplainedDevice, input: string | undefined): string {
-  const { site, device, meta, availability, time, fields = {}, issues = [], error } = result;
-  const units = new Map(Object.entries(result.units ?? {}));
-  const rows = Object.entries(fields).map(([name, value]) => [
-    name,
-    JSON.stringify(value),
-    oneLine(units.get(name) ?? ''),
-  ]);
-  return [
-    `Device  ${site}/${device}${meta ? ` (${oneLine(Object.values(meta).join(', '))})` : ''}`,
-    `Input   ${input}`,
-    availability && `State   ${availability}`,
-    time && `Time    ${time}${fields['tq'] === 'none' ? ' (receive time)' : ''}`,
-    time && `\n${table(['FIELD', 'VALUE', 'UNIT'], rows)}`,
-    ...issues.map(({ field, reason }) => `Warning: ${oneLine(`${field} ${reason}`, 400)}.`),
-    error && rejection(error),
-  ]
-    .filter((line) => line !== undefined)
-    .join('\n');
 }

@@ -3,8 +3,8 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { filterOf, ruleOptions, sourceOf } from '../../../core/inputs/index.ts';
 import { type AddResult, INPUTS } from '../../../core/operations/inputs.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import { explanationText } from '../../views/explanation.ts';
 import { unreadTable } from '../../views/unread-topics.ts';
-import { explanationText } from '../decode/decode.ts';
 import { hexBytes, type RuleOptions, ruleOf } from './request.ts';
 
 interface Options {

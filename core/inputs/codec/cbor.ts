@@ -5,10 +5,19 @@ import { shortestFloat } from '../../bytes/shortest-float.ts';
 const content = (next: TagDecodeControl): unknown => next();
 const fraction = (next: TagDecodeControl): number => Number((next() as unknown[]).toReversed().join('e'));
 const TAGS = { 0: content, 1: content, 4: fraction, 55799: content };
+/** The names of SenML's integer keys, from -6: https://www.rfc-editor.org/rfc/rfc8428#section-6 */
+const SENML_LABELS = 'bs bv bu bt bn bver n u v vs vb s t ut vd'.split(' ');
 
 /** Converts CBOR to JSON values. Integer keys become names, and byte strings base64. */
 export function readCbor(bytes: Uint8Array): unknown {
-  return plain(decode(bytes, { useMaps: true, rejectDuplicateMapKeys: true, tags: TAGS }));
+  const value: unknown = decode(bytes, { useMaps: true, rejectDuplicateMapKeys: true, tags: TAGS });
+  const records = Array.isArray(value) && value.every((each) => each instanceof Map) ? value : [];
+  const isSenml = records.some((each) => typeof (each.get(0) ?? each.get(-2)) === 'string' && each.has(2));
+  return plain(
+    isSenml
+      ? records.map((each) => new Map([...each].map(([key, item]) => [SENML_LABELS[key + 6] ?? key, item])))
+      : value,
+  );
 }
 
 function plain(value: unknown): unknown {

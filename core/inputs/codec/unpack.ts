@@ -1,22 +1,21 @@
 import { asBuffer } from '../../bytes/index.ts';
 import { LatticeError } from '../../errors/index.ts';
-import { assertPayloadSize, type FieldIssue, isObject, parseTimestamp } from '../../protocol/index.ts';
+import { assertPayloadSize, isObject, parseTimestamp } from '../../protocol/index.ts';
 import { systemClock } from '../../time/index.ts';
 import type { InputRule } from '../config.ts';
-import { asObject, asText, type Captures, type JsonObject, type RoutedMessage, tryParse } from '../decoder.ts';
+import {
+  asObject,
+  asText,
+  type Captures,
+  type JsonObject,
+  type RoutedMessage,
+  tryParse,
+  type Unpacked,
+} from '../decoder.ts';
 import { fillTemplate, placeholdersOf } from '../pattern.ts';
 import { bytesOf } from './frame.ts';
 import { Sandbox } from './sandbox.ts';
 import type { Program } from './types.ts';
-
-/** One reading of a binary message, as JSON. */
-export interface Unpacked {
-  data: unknown;
-  device?: string | undefined;
-  time?: unknown;
-  units: ReadonlyMap<string, string>;
-  issues: FieldIssue[];
-}
 
 const WARNINGS_MAX = 5;
 const programs = new WeakMap<InputRule, Program>();

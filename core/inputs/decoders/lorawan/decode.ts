@@ -1,7 +1,14 @@
 import { LatticeError } from '../../../errors/index.ts';
 import { isObject, metricOf, parsePayload, parseTimestamp } from '../../../protocol/index.ts';
-import { type Unpacked, unpack } from '../../codec/unpack.ts';
-import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
+import {
+  asObject,
+  asText,
+  metaOf,
+  parseObject,
+  type Report,
+  type RoutedMessage,
+  type Unpacked,
+} from '../../decoder.ts';
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
 import { Measurements, mapField } from './measurements.ts';
 import { isRepeated } from './repeats.ts';
@@ -71,7 +78,7 @@ function uplinkReport(
 ): Report[] {
   const uplinkMs = parseTimestamp(report.time, 'UTC') ?? message.receivedMs;
   const measurements = new Measurements(uplinkMs);
-  const unpacked = message.codecRule && unpack(message.codecRule, message);
+  const unpacked = message.unpack?.();
   const isUplink = ({ device = report.device, time = report.time }: Unpacked): boolean =>
     device === report.device && time === report.time;
   for (const { data } of unpacked?.filter(isUplink) ?? [{ data: decoded ?? {} }])

@@ -225,6 +225,28 @@ describe('CBOR', () => {
     fc.assert(property, { seed: SEED });
   });
 
+  it('is read as SenML if it has its keys', () => {
+    const pack = [
+      [
+        [-3, 1_767_225_000],
+        [0, 'temperature'],
+        [1, 'K'],
+        [2, 278.15],
+      ],
+      [
+        [0, 'door'],
+        [4, true],
+        [6, 10],
+      ],
+    ];
+    const updates = decode('c/a', encode(pack.map((record) => new Map(record))));
+    expect(summary(updates)).toEqual([
+      ['a', { temperature: 5 }],
+      ['a', { door: true }],
+    ]);
+    expect(updates.map(({ reading }) => reading?.tsMs)).toEqual([1_767_225_000_000, 1_767_225_010_000]);
+  });
+
   it('has short floats, integer keys, decimal fractions and tagged times', () => {
     // {"t": 21.3 as float32, 1: 1.5 as float16, "d": 273.15, "ts": 1(1767225000)}
     const updates = decode('c/a', Buffer.from('a46174fa41aa666601f93e006164c48221196ab3627473c11a6955b6a8', 'hex'));
