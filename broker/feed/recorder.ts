@@ -81,10 +81,11 @@ export class FeedRecorder {
   /**
    * The shard for topics that this account may have declared by Home Assistant discovery; NO_SHARD if it may not use discovery.
    * Only gateways know which topics it declared, so all candidates are ingested. One shard per account keeps states ordered after
-   * their discovery messages.
+   * their discovery messages. It is that of the account's `offDelayTopic`, so the bridges that Lattice opens share one.
    */
   announcerShardOf(account: string): number {
-    return this.#options.isAnnouncer(account) ? shardOf(this.#options.site, account) : NO_SHARD;
+    const [level = ''] = plainAccount(account).split('/');
+    return this.#options.isAnnouncer(account) ? shardOf(this.#options.site, level) : NO_SHARD;
   }
 
   /** Whether the topic is zigbee2mqtt's list of devices, which may exceed the packet limit. */
@@ -117,7 +118,7 @@ export class FeedRecorder {
 
   /** The message's shard, receive time and account; undefined for a topic that gateways do not ingest. */
   receiptOf(topic: string, account: string, receivedMs?: number): Receipt | undefined {
-    const own = this.announcerShardOf(plainAccount(account));
+    const own = this.announcerShardOf(account);
     const shard = own !== NO_SHARD && this.isAnnounceable(topic) ? own : this.shardOf(topic);
     if (shard === NO_SHARD) return undefined;
     const context = this.contextOf(account);

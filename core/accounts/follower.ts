@@ -27,7 +27,7 @@ export interface FollowerOptions extends AccountScope, BrokerConnectorOptions {
  * Loads the cached accounts; after start(), keeps the directory in sync with the brokers. A cache that is damaged beyond repair
  * leaves the directory incomplete until a broker has sent every record. Throws FORMAT_UNSUPPORTED.
  */
-export function followAccounts(options: FollowerOptions): { start(): void; stop(): Promise<void> } {
+export function followAccounts(options: FollowerOptions) {
   const { site, directory, dataDir, clock, log } = options;
   const own = dataDir === undefined ? 'missing' : readAccountCache(dataDir);
   // If this process has no cache, use that of another process in the mesh, so that revocations stay in force.
@@ -47,6 +47,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   const writer = dataDir === undefined ? undefined : new AccountCacheWriter(dataDir, messages, options);
   let connection: FailoverConnection | undefined;
   let isStopped = false;
+  let synced: MqttClient | undefined;
 
   const apply = (topic: string, payload: Buffer): void => {
     if (isStopped || messages.get(topic)?.equals(payload) || !applyAccountMessage(options, topic, payload)) return;
@@ -70,6 +71,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
     });
     client.once('connect', () => {
       readRetained(client, accountFilters(site)).then(() => {
+        synced = client;
         for (const topic of lifted) apply(topic, Buffer.alloc(0));
         if (directory.isComplete || isStopped) return;
         directory.isComplete = true;
@@ -79,6 +81,7 @@ export function followAccounts(options: FollowerOptions): { start(): void; stop(
   };
 
   return {
+    isBehind: () => !synced?.connected,
     start() {
       if (directory.isComplete && cache === own) writer?.repair();
       else if (directory.isComplete) writer?.save();

@@ -12,7 +12,8 @@ import { createInputRouter, type InputRoute, type InputRouter } from './router.t
  */
 
 /** Topics that discovery never reads: Lattice's own, zigbee2mqtt's, and ESPHome's log, which are busy and hold no announced state. */
-const UNANNOUNCED = /^(?:\$|mesh\/v1\/|zigbee2mqtt\/|homeassistant\/\w+\/0x[\da-f]{16}\/.*config$)|\/debug$/;
+const UNANNOUNCED =
+  /^(?:\$|mesh\/v1\/|zigbee2mqtt\/|homeassistant\/(?:lattice\/|\w+\/0x[\da-f]{16}\/.*config$))|\/debug$/;
 /**
  * Topic paths that both a firmware's decoder and Home Assistant discovery read: availability, and Tasmota's command responses, of which the
  * Tasmota decoder takes only the relays.
@@ -30,6 +31,8 @@ export function discoveryFilters({ disabled, aliases }: InputsConfig): string[] 
 
 /** Whether brokers ingest the topic for an account that may publish discovery messages. */
 export function isAnnounceable(topic: string, routeOf: InputRouter): boolean {
+  // A Bluetooth sensor stays on its own shard, whichever receiver hears it.
+  if (topic.includes('/BTtoMQTT/') && routeOf(topic)?.input === 'openmqttgateway') return false;
   return !UNANNOUNCED.test(topic) && unlessYielding(routeOf(topic))?.input !== 'rule';
 }
 

@@ -91,7 +91,7 @@ function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftC
     format !== undefined && (!/^[^/]*[+#{]/.test(topic) || (route !== undefined && route.input !== 'rule'));
   if (isFilter && !isReplacing) rule.yields ??= true;
   if (rule.device === undefined && !placeholdersOf(rule.topic).includes('device')) {
-    const accounts = [...new Set(samples.map(({ account }) => account).filter(Boolean))];
+    const accounts = [...new Set(samples.flatMap(({ account }) => account.replace(/^\$\w+\//, '') || []))];
     if (accounts.length !== 1) {
       const seenBy = accounts.length === 0 ? 'No unread message was seen on' : `${accounts.join(', ')} publish on`;
       throw usage(`${seenBy} ${topic}. Name the device with --device, or with {device} for a level of the topic.`);

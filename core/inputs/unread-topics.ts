@@ -25,7 +25,7 @@ const ALWAYS_SAMPLED = 16;
 /** Topics on which supported firmware sends no readings: commands and their results, logs, discovery and bridge topics. */
 const CHATTER = [
   /^\$|^(?:cmnd|tasmota\/discovery|zigbee2mqtt\/bridge|esphome\/(?:discover|ping)|spBv1\.0|homie|home\/(?:internal|presence))(?:\/|$)/,
-  /^homeassistant\/(?:status|.+\/config)$/,
+  /^homeassistant\/(?:status|lattice\/.+|.+\/config)$/,
   /^(?:[^/]+\/)?(?:stat|tele)\/(?:.+\/)?(?:RESULT|INFO\d|STATUS\d*|LOGGING|UPTIME|UPGRADE|MARGINS|TIMEDPOWER|ZBSEND)$/,
   /^[^/]+\/cmnd\/|^zigbee2mqtt\/.+\/[sg]et\/|^shellies\/[^/]+\/(?:status\/|.*(?:settings|mute|start_self_test)$)/,
   /^[^/]+\/(?:status\/(?:ble|cloud|mqtt|ws|eth|knx|matter|bthome|\w+_ui)|(?:event|update|text|date|time|datetime)\/[^/]+\/state)$/,

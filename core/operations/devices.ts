@@ -201,6 +201,10 @@ export const DEVICES = {
     console: true,
     response: z.array(z.string()),
   }),
+  storedName: operation('GET /decode/name', "The name under which a device in an account's messages would be stored.", {
+    query: z.object({ account: z.string().min(1), device: z.string() }),
+    response: z.object({ device: z.string() }),
+  }),
   decode: operation('POST /decode', 'Show how a message would be decoded.', {
     access: 'reader',
     console: true,

@@ -10,5 +10,6 @@ export { noteLateWrite } from './late-writes.ts';
 export { openNoisePins } from './noise-pins.ts';
 export { type OnDemand, onDemand } from './on-demand.ts';
 export { Readings } from './readings.ts';
+export { trialName } from './shared-names.ts';
 export { Site } from './site.ts';
 export { localStatus, wholeStatus } from './status.ts';

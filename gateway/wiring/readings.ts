@@ -13,7 +13,7 @@ import { RecordBuffer, syncOptionsOf } from '../pipeline/buffer/index.ts';
 import type { Recovered } from '../pipeline/checkpoint/index.ts';
 import { type DeadLetterStore, DeadLetters } from '../pipeline/dead-letters/index.ts';
 import { type FeedClient, FeedConsumer } from '../pipeline/feed/index.ts';
-import { CrashGuard, Intake, type NameClaims } from '../pipeline/ingest/index.ts';
+import { CrashGuard, Intake, type IntakeOptions, type NameClaims } from '../pipeline/ingest/index.ts';
 import type { BehindNoticesOptions, Replicator } from '../pipeline/replication/index.ts';
 import type { Retimer } from '../pipeline/retime/index.ts';
 import { PipelineWatch } from '../pipeline/trace/index.ts';
@@ -77,6 +77,7 @@ export interface ReadingsOptions {
   forkInputs?: () => InputDecoder;
   /** Holds what devices have declared, such as discovery messages, for `inputs` to decode with. */
   declarations?: SharedStore;
+  accountsReady?: IntakeOptions['accountsReady'];
   claims?: NameClaims;
   sharedName?: ReturnType<typeof decodeOptionsOf>['sharedName'];
   feedClient: FeedClient;
@@ -190,6 +191,7 @@ export class Readings {
         forkInputs: options.forkInputs,
         hasRules: () => features?.hasRules() === true,
         declarations: options.declarations,
+        accountsReady: options.accountsReady,
         lookupStore: () => (this.replicator.isStoreUp ? options.reader : undefined),
         lookupClock: options.deps.clock,
         isRemoteSite: options.isRemoteSite,

@@ -10,6 +10,7 @@ import {
   REMOTE_BRIDGE,
   sourceOfAccount,
 } from '../../core/protocol/index.ts';
+import { delay } from '../../core/time/index.ts';
 import type { Site } from './site.ts';
 
 /** The declaration that records whether a bridge's devices are stored without its prefix. It is made once, so that no name changes. */
@@ -73,4 +74,25 @@ export function sharedNames(own: Site): NonNullable<DecodeOptions['sharedName']>
     if (sourceOfAccount(source) === LOCAL_SOURCE) return undefined;
     return omitsPrefix(source, deviceId(device), isTrial) ? deviceId(device) : undefined;
   };
+}
+
+/** Delays a bridge's first messages, whose names decide all later ones, for its account record: 60 s at most, or 2 s once all are read. */
+export async function awaitBridgeRecords(own: Site, accounts: string[], isBehind: () => boolean, signal: AbortSignal) {
+  for (const account of new Set(accounts.filter((each) => each.startsWith(REMOTE_BRIDGE) && !own.bridges.has(each)))) {
+    const isMissing = () => isBehind() || !own.authenticator.directory.records.has(plainAccount(account));
+    for (let ms = 0; ms < 60_000 && isMissing(); ms += isBehind() ? 50 : 1_500) await delay(own.deps.clock, 50, signal);
+    signal.throwIfAborted();
+    own.bridges.add(account);
+  }
+}
+
+/** The name, before any rename, that an untrusted account's device would get now. `login` may be a bridge's login or id. */
+export function trialName(own: Site, device: string, login: string): string {
+  const record = own.authenticator.directory.records.get(login);
+  const bridge = (record ? REMOTE_BRIDGE : '$bridge/') + login;
+  const known = record?.bridgeSinceMs ?? own.declarations.get(scopeOf(bridge), UNPREFIXED);
+  const account = known !== undefined || own.bridges.has(bridge) ? bridge : login;
+  const message = { topic: '', account, payload: Buffer.of(), receivedMs: own.clock.wallMs(), isTrial: true };
+  const wanted = own.decoding.sharedName?.(device, message) ?? prefixedName(plainAccount(account), device);
+  return own.claims.place({ site: own.config.site, device: wanted }, message, false);
 }

@@ -33,7 +33,7 @@ import { Readings, type ReadingsOptions } from './readings.ts';
 import { Scopes } from './scopes.ts';
 import type { ConnectedSites, Switches } from './services.ts';
 import { ShardParts } from './shards.ts';
-import { sharedNames } from './shared-names.ts';
+import { awaitBridgeRecords, sharedNames } from './shared-names.ts';
 
 const SETTINGS_WAIT_MS = 5_000;
 
@@ -63,6 +63,8 @@ export class Site {
   /** Like `declarations`, plus what was declared in messages that could not be stored. */
   readonly liveDeclarations: ScratchStore;
   readonly claims: NameClaims;
+  /** The accounts of the remote bridges whose messages this process has decoded. */
+  readonly bridges = new Set<string>();
   readonly inputs: InputParts;
   readonly readings: Readings;
   readonly devices: DeviceDirectory;
@@ -162,6 +164,7 @@ export class Site {
       claims: this.claims,
       sharedName: this.decoding.sharedName,
       declarations: this.declarations,
+      accountsReady: (accounts, signal) => awaitBridgeRecords(this, accounts, this.#accounts.isBehind, signal),
       feedClient: this.broker.feed,
       owns: this.owns,
       beforeCommit: () => this.shards?.watermarks.publish(),

@@ -30,22 +30,31 @@ function helpers(node: TestNode) {
   return { names, reads, alerts, publisher };
 }
 
-/** Publishes at Mosquitto. The message is retained, so that it also reaches a bridge that is still connecting. */
+/** Publishes at Mosquitto. Only discovery messages are retained. */
 async function publisherAt({ port }: Mosquitto) {
   const { mqtt } = await connectTo(port, {});
-  return (topic: string, body: object | string) => mqtt.publishAsync(topic, textOf(body), { qos: 1, retain: true });
+  return (topic: string, body: object | string) =>
+    mqtt.publishAsync(topic, textOf(body), { qos: 1, retain: topic.endsWith('/config') });
 }
 
 describeWithPeers('devices behind a bridge', ['mosquitto'], () => {
-  async function bridgeIn(node: TestNode, { username, password }: Login) {
+  async function bridgeIn(node: TestNode, { username, password }: Login, filter = 'tele/#') {
     const lines = [
       `address 127.0.0.1:${node.broker(0).port}`,
       `remote_username ${username}`,
       `remote_password ${password}`,
     ];
-    return publisherAt(
-      await Mosquitto.start(['allow_anonymous true', `connection ${username}`, ...lines, 'topic tele/# out 1']),
-    );
+    const mosquitto = await Mosquitto.start([
+      'allow_anonymous true',
+      `connection ${username}`,
+      ...lines,
+      `topic ${filter} out 1`,
+    ]);
+    const { mqtt } = await connectTo(mosquitto.port, {});
+    await new Promise((resolve) => {
+      mqtt.on('message', (_, state) => String(state) === '1' && resolve(0)).subscribe('$SYS/broker/connection/+/state');
+    });
+    return publisherAt(mosquitto);
   }
 
   it('keep their names over a bridge that Lattice opens, unless it has stored prefixed ones', async () => {
@@ -93,6 +102,53 @@ describeWithPeers('devices behind a bridge', ['mosquitto'], () => {
     expect((await node.json('device show plug')).availability).not.toBe('offline');
   });
 
+  it.each(['Lattice', 'Mosquitto'])(
+    'are read by discovery and by rules over a bridge that %s opens',
+    async (opener) => {
+      const mosquitto = opener === 'Lattice' ? await Mosquitto.start() : undefined;
+      const bridge = {
+        id: 'barn',
+        url: mosquitto?.url,
+        protocolVersion: 4,
+        routes: [{ direction: 'in', filter: '#' }],
+      };
+      const announce = async (publish: Awaited<ReturnType<typeof publisherAt>>) => {
+        const device = { identifiers: ['porch'] };
+        const heat = { device, state_topic: 'diy/heat', device_class: 'temperature', unit_of_measurement: '°F' };
+        await publish('homeassistant/sensor/porch/heat/config', heat);
+        await publish('homeassistant/binary_sensor/porch/pir/config', { device, state_topic: 'diy/pir', off_delay: 1 });
+        const own = { device: { identifiers: ['echo'] }, state_topic: 'homeassistant/lattice/home/echo' };
+        await publish('homeassistant/sensor/lattice_home_echo/level/config', own);
+        return publish;
+      };
+      const early = mosquitto && (await announce(await publisherAt(mosquitto)));
+      const { node } = await startSite({ settings: { broker: { bridges: mosquitto ? [bridge] : [] } } });
+      const { names, reads } = helpers(node);
+      const remote = early ?? (await announce(await bridgeIn(node, await node.json('user add barn --publish #'), '#')));
+      const metrics = async () => (await node.json('device show porch')).metrics;
+      await eventually(async () => {
+        await remote('homeassistant/lattice/home/echo', '1');
+        await remote('diy/heat', '41');
+        await remote('yard/tank', { temperature: 3 });
+        expect(await metrics()).toEqual({ temperature: 5 });
+      });
+      await remote('diy/pir', 'ON');
+      await eventually(async () => expect(await metrics()).toEqual({ temperature: 5, 'binary_sensor.pir': false }));
+      expect((await node.json('input list')).unread).toMatchObject([{ topic: 'yard/tank' }]);
+
+      const previewed = async (options: string) =>
+        (await node.json(`input add ${options}`)).previews[0].result.devices[0].device;
+      expect(await previewed('yard/tank --dry-run')).toBe('barn');
+      expect(await previewed('yard/{device}')).toBe('tank');
+      expect((await node.json('decode yard/tank {"level":1} --account barn')).devices).toMatchObject([
+        { device: 'tank' },
+      ]);
+      await remote('yard/tank', { temperature: 4 });
+      await reads('tank', 4);
+      expect(await names()).toEqual(['porch', 'tank']);
+    },
+  );
+
   it('keep the prefix of a login that no operator declared a bridge, also once it is', async () => {
     const { node } = await startSite();
     const { reads } = helpers(node);
@@ -106,6 +162,16 @@ describeWithPeers('devices behind a bridge', ['mosquitto'], () => {
     for (const device of ['pump', 'fan']) await plain(`tele/${device}/SENSOR`, tasmota(3));
     for (const device of ['till', 'door']) await declared(`tele/${device}/SENSOR`, tasmota(4));
     await Promise.all([reads('well', 3), reads('shed.fan', 3), reads('till', 4), reads('shop.door', 4)]);
+    const decoded = await node.json('decode tele/pump/SENSOR --account shed', textOf(tasmota(1)));
+    expect(decoded.devices).toMatchObject([{ device: 'well' }]);
+
+    // The manual's way to drop the prefix.
+    const renewed = await bridgeIn(node, await node.json('user add shed2 --role client --publish tele/# --bridge'));
+    await renewed('tele/fan/SENSOR', tasmota(5));
+    await reads('fan', 5);
+    await node.cli('device merge shed.fan fan --keep new --yes');
+    await renewed('tele/fan/SENSOR', tasmota(6));
+    await reads('fan', 6);
   });
 });
 

@@ -183,7 +183,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
       this.#listsUnread = permissions?.isDevice || permissions?.isBridge === true;
       this.#lastRoute = undefined;
       this.#grant = grants++;
-      this.#announcerShard = this.#fastPath.recorder.announcerShardOf(this.connection.identity?.username ?? '');
+      this.#announcerShard = this.#fastPath.recorder.announcerShardOf(this.#account);
     }
     const last = this.#lastRoute;
     if (last !== undefined && isKey(last.bytes, bytes, start, end)) return last;

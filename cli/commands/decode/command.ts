@@ -8,7 +8,7 @@ export function addDecodeCommand(program: Command): void {
     .argument('<topic>', 'MQTT topic')
     .argument('<payload>', 'its payload; - reads standard input')
     .option('--hex', 'the payload is the hex notation of a binary one')
-    .option('--account <name>', 'the device account that publishes it (default: an operator)')
+    .option('--account <name>', 'the login or bridge that publishes it (default: an operator)')
     .option('--config <file>', "a gateway's YAML configuration (default: settings.yaml in the data folder)")
     .details(`
 Runs the gateway's decoders and your rules. It needs no running mesh and publishes nothing, so it knows

@@ -3,8 +3,10 @@ import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { createInputs, draftRule, explainMessage, sampleOf } from '../../../core/inputs/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { ownName } from '../../clients/device-names.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 import { addedRules } from '../../clients/inputs.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 import { explanationText } from '../../views/explanation.ts';
@@ -36,7 +38,12 @@ export async function decode(topic: string, text: string, options: DecodeCommand
     decoding.inputsConfig = { ...config, rules: [rule] };
     decoding.inputs = createInputs(decoding.inputsConfig);
   }
-  const result = explainMessage(message, decoding);
+  // Only a gateway knows the names of devices behind a bridge, so a first pass collects those to ask for.
+  const names = new Map<string, string | undefined>();
+  if (!options.config) explainMessage(message, { ...decoding, sharedName: (name) => void names.set(name, undefined) });
+  const ask = (device: string) => callSite(options, DEVICES.storedName, { query: { account, device } });
+  await Promise.allSettled([...names.keys()].map(async (name) => names.set(name, (await ask(name)).device)));
+  const result = explainMessage(message, { ...decoding, sharedName: (name) => names.get(name) });
   printResult(options.json, result, explanationText);
   return result.outcome === 'accepted' ? EXIT.ok : EXIT.failed;
 }

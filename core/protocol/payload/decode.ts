@@ -63,7 +63,7 @@ function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpd
     if (own?.kind === 'state') return decodeState(own, payload, context);
     if (own !== undefined) return own.kind === 'backfill' ? runSteps(decodeBackfill(own, payload, context), slice) : [];
     if (topic.startsWith(`${MESH_ROOT}/`) && !message.isOffDelay) {
-      const account = payload.length === 0 && options.inputs && topic.split('/')[3];
+      const account = payload.length === 0 && options.inputs && topic.split('/').slice(3, -1).join('/');
       if (!account || topic !== offDelayTopic(options.site, account)) return decodeFreeTopic(message, context);
       return decodeUpdates({ ...message, account, isOffDelay: true }, options);
     }

@@ -14,7 +14,7 @@ import { INPUTS } from '../../../core/operations/inputs.ts';
 import { auditedRequest, type Route, router } from '../../api/index.ts';
 import { inputProblems } from '../../devices/registry/index.ts';
 import { watchOffDelays } from '../../pipeline/ingest/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { type Feature, type Site, trialName } from '../../wiring/index.ts';
 import { SiteInputs } from './site-inputs.ts';
 
 /**
@@ -71,11 +71,13 @@ function serve(route: Route, site: Site): void {
       const device = site.devices.entry(site.devices.nameOf(own));
       return device?.input === 'rule' ? [] : Object.keys(device?.metrics ?? {});
     },
-    explain: (message, addedRules) =>
-      explainMessage(
-        { ...trial(), ...message, addedRules },
-        { ...decoding, inputs: site.inputs.decode, inputsConfig: withRules(config, addedRules) },
-      ),
+    explain(message, addedRules) {
+      const sharedName = (device: string): string => trialName(site, device, message.account);
+      const options = { ...decoding, sharedName, inputsConfig: withRules(config, addedRules) };
+      const result = explainMessage({ ...trial(), ...message, addedRules }, { ...options, inputs: site.inputs.decode });
+      for (const each of result.devices) each.device = site.devices.nameOf(each.device, each.site);
+      return result;
+    },
   });
   const userOf = ({ identity }: FastifyRequest): Identity => identity as Identity;
   const auditOf =
@@ -92,6 +94,7 @@ function serve(route: Route, site: Site): void {
     return inputs.add(userOf(request), body, auditOf(request));
   });
   route(INPUTS.remove, ({ body }, request) => inputs.remove(userOf(request), body.topic, auditOf(request)));
+  route(DEVICES.storedName, ({ query: q }) => ({ device: site.devices.nameOf(trialName(site, q.device, q.account)) }));
   route(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
     const inputsConfig = withRules(config, site.readings.intake.addedRules);
     const message = { topic, payload: Buffer.from(payloadBase64, 'base64'), account: '', ...trial() };

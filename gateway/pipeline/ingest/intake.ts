@@ -22,6 +22,7 @@ const SLICE = { workMax: 300_000, refusals: 50 };
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
   declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
+  accountsReady?: ((accounts: string[], signal: AbortSignal) => Promise<void>) | undefined;
   /** Creates a copy of the decoder `decoding.inputs` that does not save what it learns from messages, such as units and aliases. */
   forkInputs?: (() => InputDecoder) | undefined;
   /** Whether any alert rule or automation exists. */
@@ -88,6 +89,7 @@ export class Intake extends Appender {
   /** Ingests a feed batch and `extra` records. Retries until all are in the buffer; rejects if the signal aborts first. */
   async takeBatch(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
     const { onRefused, onProvisional, declarations, buffer } = this.#options;
+    await this.#options.accountsReady?.(fetched.messages.accounts, signal);
     const slice = { workMax: SLICE.workMax, usesPlans: !this.#failed.has(fetched.origin) };
     this.#failed.add(fetched.origin);
     let next: Decoded['next'];

@@ -27,7 +27,7 @@ export class NameResolver {
   /** Gives the update's device a separate name if another source (a bridge, or the local clients) has claimed its name. */
   place(update: DeviceUpdate, arrival: Arrival): void {
     const { topic, payload, account } = arrival;
-    const timersOf = payload.length === 0 && topic.split('/')[3];
+    const timersOf = payload.length === 0 && topic.split('/').slice(3, -1).join('/');
     const isOffDelay = timersOf && topic === offDelayTopic(update.site, timersOf);
     const message = isOffDelay ? { ...arrival, account: timersOf, isOffDelay } : arrival;
     const device = this.#options.claims?.place(update, message) ?? update.device;

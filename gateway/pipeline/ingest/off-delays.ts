@@ -25,14 +25,14 @@ export function watchOffDelays(
   options: OffDelaysOptions,
 ): { stop(): void } {
   const { site, clock, owns, send } = options;
-  /** The earliest monotonic time at which to send each account's next message, by the account's scope (its key in `store`). */
+  /** The earliest monotonic time at which to send each account's next message, by its scope, `homeassistant/ACCOUNT/ACCOUNT`. */
   const nextMs = new Map<string, number>();
   const timer: OnDemandTimer = new OnDemandTimer(clock, CHECK_MS, () => {
     for (const [scope, atMs] of nextMs) {
       const timers = (store.get(scope, OFF_TIMERS) ?? []) as OffTimer[];
-      const account = scope.slice(scope.lastIndexOf('/') + 1);
+      const [, account = '', level = ''] = /^\w+\/(([^/]*).*)\/\1$/.exec(scope) ?? [];
       if (timers.every(({ endedMs }) => endedMs !== undefined)) nextMs.delete(scope);
-      if (atMs > clock.monotonicMs() || !owns(shardOf(site, account))) continue;
+      if (atMs > clock.monotonicMs() || !owns(shardOf(site, level))) continue;
       if (!timers.some((each) => isExpired(each, clock.wallMs()))) continue;
       nextMs.set(scope, clock.monotonicMs() + RETRY_MS);
       send(offDelayTopic(site, account), scope).catch(() => {});

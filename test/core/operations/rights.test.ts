@@ -97,6 +97,7 @@ GET /data/edits/log operator
 GET /notes reader console
 POST /notes operator console note.add
 DELETE /notes/:id operator console note.remove
+GET /decode/name reader
 POST /decode reader console
 GET /inputs reader console
 GET /inputs/sources operator console
