@@ -66,11 +66,13 @@ function stopsShort(points: readonly Point[], at: number, rest: number): boolean
   const [from, to] = [points[at - 1] as Point, points[at] as Point];
   if (rest < from.value / 1_000) return false;
   const beside = Math.max(from.value - (points[at - 2] ?? from).value, (points[at + 1] ?? to).value - to.value);
-  if (rest > 3 * beside && rest > 10 * to.value) return true;
   let start = at - 1;
   while (points[start - 1]?.run === from.run && isInWindow(points, at, start - 1)) start--;
   const { timeMs, value } = points[start] as Point;
-  return value < from.value / 4 && Math.abs(to.timeMs - timeMs - DAY_MS) <= DAY_MS / 8;
+  const isDaily = from.timeMs - timeMs <= DAY_MS * 1.125;
+  // A total that has run for longer may be a register that overflowed during a gap, unless it restarts from almost exactly 0.
+  if (rest > 3 * beside && rest > (isDaily ? 10 : 200) * to.value) return true;
+  return isDaily && value < from.value / 4 && to.timeMs - timeMs >= DAY_MS * 0.875;
 }
 
 /**

@@ -155,6 +155,14 @@ describe("a counter's consumption", () => {
     expect((await amounts(readings)).slice(0, 3)).toEqual([9, 9, 9]);
   });
 
+  it('counts the night in which an unread register overflowed', async () => {
+    const readings = hourly(Array.from({ length: 120 }, (_, hour) => (8_990 + hour * 10) % 10_000));
+    const byDay = readings
+      .filter((_, hour) => hour % 24 >= 5 && hour % 24 <= 20)
+      .map(([ms, value]): Reading => [ms, value + 3]);
+    expect((await amounts(byDay)).reduce((sum, each) => sum + each)).toBe(1_110);
+  });
+
   const ZONES = ['UTC', 'Europe/Berlin', 'Asia/Kathmandu', 'America/Santiago', 'Australia/Lord_Howe', 'America/Havana'];
 
   it.each(ZONES)(`matches a model meter with faults in %s (seed ${SEED})`, async (zone) => {
