@@ -103,6 +103,8 @@ export function isListLike(cell: string): boolean | undefined {
   if (cell.length < 9 || !/^\d{1,3}([,.' ])\d{2,3}(?:\1\d{2,3})*\1\d{3}$/.test(cell)) return undefined;
   const groups = cell.split(/\D/).map(Number);
   const [min, max] = [Math.min(...groups), Math.max(...groups)];
+  // No item of a list is padded with zeros, as in 12,020,015.
+  if (/\D0/.test(cell)) return false;
   return max <= 2 * min || cell.length > 17 || (groups.length === 4 && cell.includes('.') && max <= 255);
 }
 

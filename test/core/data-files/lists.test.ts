@@ -18,6 +18,7 @@ it.each([
 
 it('reads large numbers, and skips a list among numbers', async () => {
   expect(await valuesOf(['120,121,119', '120,121,950'])).toEqual([120_121_119, 120_121_950]);
+  expect(await valuesOf(['12,020,015'])).toEqual([12_020_015]);
   expect(await valuesOf(['1,234,567,890,123'])).toEqual([1_234_567_890_123]);
   expect(await valuesOf(['120,121,119'], { decimal: 'point' })).toEqual([120_121_119]);
   expect(await valuesOf(['120', '121', '120,121,119'])).toEqual([120, 121, undefined]);
