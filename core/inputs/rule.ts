@@ -54,8 +54,10 @@ interface Row {
 
 type FieldsOf = (name: { device: string }) => string[];
 
-/** The captures that `input add` puts in place of each `+`. */
-const WILDCARD_CAPTURE = /\{level\d+\}/g;
+/** The captures that `input add` puts in place of each `+`, and the one by which a user marks a gateway. */
+const WILDCARD_CAPTURE = /\{(?:level\d+|gateway)\}/g;
+/** A gateway's name, or an id such as a MAC address. */
+const GATEWAY = /gateway|bridge|receiver|(?<![a-z])(?:gw|hub|rx)|^!|[\da-f]{6}|(?:[\da-f]{2}[:-]){5}/i;
 const CHANNEL = /^(?:l|ch|channel|phase|probe|port|relay|input|zone)[_:-]?(?:\d\d?|[a-d])$/i;
 
 export function decodeByRule(rule: InputRule, message: RoutedMessage, access: Access, fieldsOf?: FieldsOf): Report[] {
@@ -141,9 +143,11 @@ function jsonRows(
     const timeKey = rule.time ?? (isObject(item) ? timeKeysOf(item)[0] : undefined);
     const time = leaves.find(({ source }) => source === timeKey);
     // A time in an object, such as `{value}`, has no leaf of its own.
-    const wrapped = parseTimestamp(asObject(item)[timeKey ?? ''], 'UTC') ? asObject(item)[timeKey ?? ''] : undefined;
+    const whole = time || timeKey === undefined ? undefined : asObject(item)[timeKey];
+    const wrapped = parseTimestamp(whole, 'UTC') ? whole : undefined;
     if (rule.time !== undefined && !(time ?? wrapped)) issues.push({ field: rule.time, reason: 'is missing' });
-    const fields = leaves.filter((leaf) => leaf !== time);
+    const isPart = ({ source }: Field) => wrapped !== undefined && isListed(item) && source.startsWith(`${timeKey}.`);
+    const fields = leaves.filter((leaf) => leaf !== time && !isPart(leaf));
     return { time: time ? time.value : wrapped, isListed: isListed(item), fields, issues: issues.splice(0) };
   });
 }
@@ -215,19 +219,19 @@ function applyRule(
   };
   const device = row.device ?? fillTemplate(rule.device, lookUp);
   // Captures and tags that do not name the device go into the field names, so that two series never merge.
-  const isRelayed =
-    (row.device !== undefined || consumed.size > 0) && namesRelay(rule, topic, device, fields, fieldsOf);
+  const isRelayed = (row.device !== undefined || consumed.size > 0) && namesRelay(rule, topic, device, row, fieldsOf);
   const unused = labels.filter(
     ([name]) =>
       !placeholdersOf(rule.device).includes(name) &&
       !(rule.codec && name === 'port') &&
-      !(isRelayed && /^level\d+$/.test(name)),
+      !(isRelayed && /^(?:level\d+|gateway)$/.test(name)),
   );
   const prefix =
     rule.metric === undefined ? unused.map(([, text]) => text).join('.') : fillTemplate(rule.metric, lookUp);
   spend((prefix.length + topic.length / 8) * fields.length, 'field names');
-  for (const { source } of fields) names.add(source || 'value').add(prefixed(prefix, source));
-  const stored = fields.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
+  const opened = isRelayed && !row.device ? withoutEnvelope(rule, fields, consumed, fieldsOf?.({ device })) : fields;
+  for (const { source } of opened) names.add(source || 'value').add(prefixed(prefix, source));
+  const stored = opened.flatMap((field) => (consumed.has(field) ? [] : transform(rule, prefix, field, issues)));
   // For a payload that is just `{value, unit}`, applies the unit if it is valid for the field's metric, as °F is for `temperature`. This
   // must follow `transform`, which assigns the field's name.
   const unit = readsLiterally(rule) ? undefined : asText(fields.find(({ source }) => source === 'unit')?.value);
@@ -243,11 +247,16 @@ function applyRule(
 }
 
 /**
- * Whether the wildcard levels of a message that names its own device only say which gateway relayed it. They do not if they name a
- * quantity, a channel or a bare `value`, or if the device's fields or the rule's options already have them, as in release 0.6.0.
+ * Whether the wildcard levels of a message that names its own device only say which gateway relayed it. Unless a codec named the device,
+ * the last must look like a gateway, since `inlet` and `outlet` may be two sensors. They never do if they name a quantity, a channel or a
+ * bare `value`, or if the device's fields or the rule's options already have them, as in release 0.6.0.
  */
-function namesRelay(rule: InputRule, topic: string, device: string, fields: Field[], fieldsOf?: FieldsOf): boolean {
+function namesRelay(rule: InputRule, topic: string, device: string, row: Row, fieldsOf?: FieldsOf): boolean {
+  const { fields } = row;
   const levels = wildcardLevels(rule.topic.replace(WILDCARD_CAPTURE, '+'), topic);
+  const last = levels.findLast((level) => level !== device) ?? '';
+  const isMarked = row.device !== undefined || /gateway/i.test(rule.topic);
+  if (!isMarked && !GATEWAY.test(last)) return false;
   const keys = new Set(fields.map(({ source }) => source.split('.')[0] as string));
   if (levels.length === 0 || (rule.metric === undefined && fields.some(({ source }) => isValueKey(source))))
     return false;
@@ -259,6 +268,17 @@ function namesRelay(rule: InputRule, topic: string, device: string, fields: Fiel
   const hasLevels = (name: string): boolean =>
     !keys.has(name.split('.')[0] as string) && levels.every((level) => `.${name}.${device}.`.includes(`.${level}.`));
   return ![...optionNames(rule), ...(fieldsOf?.({ device }) ?? [])].some(hasLevels);
+}
+
+/** Takes a relayed message's readings out of its `payload`, unless the rule or the device's `stored` fields have them under that name. */
+function withoutEnvelope(rule: InputRule, fields: Field[], kept: Set<unknown>, stored: string[] = []): Field[] {
+  if (optionNames(rule).some((name) => /^payload\b/.test(name))) return fields;
+  const taken = new Set(fields.map(({ source }) => source));
+  return fields.map((field) => {
+    const source = /^payload\.(\D.*)/.exec(field.source)?.[1];
+    if (source === undefined || taken.has(source) || isHeaderKey(source) || kept.has(field)) return field;
+    return stored.some((name) => name.endsWith(field.source)) ? field : { ...field, source };
+  });
 }
 
 /** Gives an id to fields that would otherwise share a name: those from different topics, or renamed to the same name. */

@@ -62,7 +62,8 @@ export function stationReading(sent: Json): Json {
     OMITTED.test(key) ? [] : [fieldOf(key, raw, isAmbient)],
   );
   const date = String(sent['dateutc'] ?? '').trim() || 'now';
-  return { ...Object.fromEntries(fields), ...(!/^now$/i.test(date) && { ts: `${date.replace(/Z$/, '')}Z` }) };
+  const ts = /^\d+$|:.*[Z+-]/.test(date) ? date : `${date}Z`;
+  return { ...Object.fromEntries(fields), ...(!/^now$/i.test(date) && { ts }) };
 }
 
 /**

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { DEVICE_SCOPE, volatileStore } from '../../../core/inputs/declarations.ts';
 import { readInfluxWrite } from '../../../core/inputs/http/influxdb.ts';
 import { createInputs, inputsSchema } from '../../../core/inputs/index.ts';
 import { UnreadTopics } from '../../../core/inputs/unread-topics.ts';
@@ -38,6 +39,9 @@ describe("Home Assistant's InfluxDB lines", () => {
     ['climate.hall', 'current_temperature=68,temperature=70,min_temp=45,max_temp=95', { temperature: 20 }],
     ['climate.hall', 'current_temperature=41,min_temp=41,max_temp=86', { temperature: 5 }],
     ['climate.hall', 'current_temperature=21,min_temp=7,max_temp=35,current_humidity=40', { temperature: 21, humidity: 40 }],
+    ['climate.hall', 'current_temperature=41,min_temp=40,max_temp=90', { temperature: 5 }],
+    ['climate.cooler', 'current_temperature=68,min_temp=61,max_temp=79', { temperature: 20 }],
+    ['sensor.washer', 'value=10,device_class_str="duration"', { value: 10 }, 'min'],
     ['climate.flow', 'current_temperature=62,min_temp=20,max_temp=80', { temperature: 62 }],
     ['climate.hall', 'current_temperature=21', { temperature: 21 }],
     ['climate.hall', 'current_temperature=68', { current_temperature: 68 }],
@@ -55,6 +59,13 @@ describe("Home Assistant's InfluxDB lines", () => {
     ['sensor.mains', 'value=5,device_class_str="monetary"', { value: 5 }, 'EUR'],
   ])('%s %s', (entity, fields, values, measurement) => {
     expect(write(entity, fields, measurement)).toEqual(values);
+  });
+
+  test("continues a leak sensor's field, as release 0.6.0 named it", () => {
+    const store = volatileStore();
+    store.set(`${DEVICE_SCOPE}home/sink`, 'names', '["1pyt6tg.moisture","1pyt6tg.state"]');
+    const values = write('binary_sensor.sink_moisture', 'state="on",value=1', undefined, decoder({}, store));
+    expect(values).toEqual({ moisture: 1, state: true });
   });
 
   test('stores a price beside long attributes', () => {
@@ -82,7 +93,13 @@ describe("a weather station's upload over MQTT", () => {
     expect(readings(topic, FORM, [rule]).map(({ values, texts }) => [values, texts])).toEqual([[METRIC, undefined]]);
   });
 
-  test.each(['2025-12-31+23:59:00', '2025-12-31%2023%3A59%3A00', '2025-12-31 23:59:00'])('has the time %s', (date) => {
+  test.each([
+    '2025-12-31+23:59:00',
+    '2025-12-31%2023%3A59%3A00',
+    '2025-12-31 23:59:00',
+    '2026-01-01T00:59:00%2B01:00',
+    NOW_MS - 60_000,
+  ])('has the time %s', (date) => {
     const [reading] = readings('ecowitt/A1', `${FORM}&dateutc=${date}&solarradiation=5&freq=868M`, [rule]);
     expect(reading?.values).toEqual({ ...METRIC, solar_radiation: 5 });
     expect(reading).toMatchObject({ tsMs: NOW_MS - 60_000, units: { solar_radiation: 'W/m²' } });
@@ -114,8 +131,8 @@ describe('a message that names its device', () => {
     'has one set of fields under %s',
     (topic) => {
       const decode = decoder({ rules: [{ topic, device: '{from}' }] });
-      for (const gateway of ['!a1b2c3d4', '!0badcafe', 'barn'])
-        expect(summary(decode(`msh/EU/2/json/${gateway}`, BODY))).toEqual([['1001', { 'payload.temperature': 4 }]]);
+      for (const gateway of ['!a1b2c3d4', '!0badcafe', 'gw-barn', 'A4:C1:38:00:00:01'])
+        expect(summary(decode(`msh/EU/2/json/${gateway}`, BODY))).toEqual([['1001', { temperature: 4 }]]);
     },
   );
 
@@ -124,11 +141,26 @@ describe('a message that names its device', () => {
     ['m/+', '1', '2', { power: 1 }],
     ['m/+', 'temperature', 'humidity', { mean: 1 }],
     ['m/+', 'depth', 'flow', { value: 1 }],
+    ['m/+', 'inlet', 'outlet', { temperature: 1 }],
+    ['m/{level2}', 'inlet', 'outlet', { temperature: 1 }],
+    ['m/#', 'gw1/inlet', 'gw1/outlet', { temperature: 1 }],
     ['m/{side}', 'north', 'south', { power: 1 }],
   ])('keeps apart under %s the levels %s and %s', (topic, one, other, values) => {
     const decode = decoder({ rules: [{ topic, device: '{id}' }] });
     const [first, second] = [one, other].map((level) => summary(decode(`m/${level}`, { id: 'a', ...values })));
     expect(first).not.toEqual(second);
+  });
+
+  test('takes any level named {gateway} for one, and leaves in the payload what would clash', () => {
+    const body = { from: 1001, id: 1, payload: { id: 2, time: 3, temperature: 4 } };
+    const [reading] = readings('msh/barn', body, [{ topic: 'msh/{gateway}', device: '{from}' }]);
+    expect(reading?.values).toEqual({ id: 1, 'payload.id': 2, 'payload.time': 3, temperature: 4 });
+  });
+
+  test('keeps `payload` in the names that the device or the rule has', () => {
+    const [rule, field] = [{ topic: 'msh/+', device: '{from}' }, 'payload.temperature'];
+    expect(readings('msh/!a1b2c3d4', BODY, [rule], [field])[0]?.values).toEqual({ [field]: 4 });
+    expect(readings('msh/!a1b2c3d4', BODY, [{ ...rule, pick: ['payload'] }])[0]?.values).toEqual({ [field]: 4 });
   });
 
   test('continues the fields that the device has under a level', () => {
@@ -157,6 +189,11 @@ describe('a time in an object', () => {
           [TIMES[0], 17.25],
           [TIMES[1], 18.25],
         ]);
+  });
+
+  test('is no field of a sample', () => {
+    const log = TIMES.map((ms) => ({ time: { value: ms, unit: 'ms' }, x: 1 }));
+    expect(readings('logger', { log }, rules).map(({ values }) => values)).toEqual([{ x: 1 }, { x: 1 }]);
   });
 
   test.each([{ value: 12, unit: 's' }, { sunrise: NOW_MS - 1 }, { value: '2025-12-31 12:00', zone: 'Asia/Tokyo' }])(

@@ -13,6 +13,8 @@ export interface EntityField {
 const BATTERY_ENTITY = /(?:^|_)(battery(?:_(?:level|percent(?:age)?|low|state|voltage))?)(?:_\d+)?$/;
 const USED =
   /^(?:value|state|current_(?:temperature|humidity)|m(?:in|ax)_temp|(?:\w+_unit|unit_of_measurement|device_class)_str)$/;
+/** The metrics that a device class implies. A `duration` is as often the time left. */
+const CLASSED = Object.keys(METRICS).filter((name) => name !== 'uptime');
 /** Rooms are colder than this in °C, and warmer in °F. */
 const ROOM_DEGREES = 45;
 
@@ -41,7 +43,7 @@ export function entityField(
   // A state such as `on` comes both as text and as a number, which measures nothing.
   const isState = 'state' in values && 'value' in values;
   const named = batteryMetric(tags, { ...values, device_class_str: deviceClass }, field, isState ? field : metric);
-  const classed = Object.keys(METRICS).find(
+  const classed = CLASSED.find(
     (name) => [name, metricOf(name)?.haDeviceClass].includes(String(deviceClass)) && converterOf(name, unit),
   );
   return { metric: named, unit, preferred: named === 'value' ? classed : undefined };
@@ -53,7 +55,7 @@ export function entityField(
  */
 function temperatureUnit(min: number, max: number, domain: string | undefined): string {
   if (max < 75 || (min < 32 && max <= 100) || (domain === 'water_heater' && max <= 100)) return '°C';
-  return min > 40 && max >= 85 ? '°F' : '';
+  return min > 55 || (max >= 85 && min >= (max < 100 ? 40 : 41)) ? '°F' : '';
 }
 
 /** Names a Home Assistant battery entity's field so that `battery low` reads it. Other fields keep their `usual` name. */

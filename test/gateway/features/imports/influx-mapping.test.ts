@@ -30,3 +30,14 @@ it('takes composed and decomposed Unicode for one series, and keeps the first sp
   );
   expect(report.warnings).toEqual([]);
 });
+
+it("names the option that converts Home Assistant's weather, whose export has no units", () => {
+  const text = 'weather.home,domain=weather,entity_id=home temperature=41 1\n';
+  const piece = { type: 'lines', text, lines: 1, database: undefined, policy: undefined } as const;
+  const report = new FileReport('test.lp');
+  new InfluxMapping({}, 'home', report).readings(piece, true);
+  expect(report.warnings.join()).toContain('--unit home.temperature=UNIT');
+  expect(new InfluxMapping({ unit: ['home.temperature=°F'] }, 'home', report).readings(piece, true)).toEqual([
+    'reading,device=home,site=home temperature=5 1',
+  ]);
+});
