@@ -240,6 +240,8 @@ export const USES: Use[] = [
  * devices or have a field such as `ids`, but they do not take the name of one of the site's devices.
  */
 export const NO_NAMES = [
+  // Takes the name in a message, as the decoder gives it.
+  'GET /decode/name',
   // A waiting Pi is no device yet, and goes by its serial number.
   ...['device waiting', 'device approve', 'device reject'],
   'up',
