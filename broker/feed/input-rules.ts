@@ -6,11 +6,13 @@ import {
   type AddedRule,
   addedRuleSchema,
   createInputRouter,
+  fromStored,
   type InputRouter,
   type InputsConfig,
   RuleHistory,
   type RuleSpan,
   ruleSpansSchema,
+  toStored,
   UnreadTopics,
   unreadTest,
   withRules,
@@ -124,10 +126,10 @@ export class InputRules {
   #update(mustSave = false): void {
     if (this.#isStopped) return;
     const { store } = this.#options;
-    const rules = this.#added().map(({ rule }) => rule);
+    const rules = this.#added().map(fromStored);
     const open = this.spans.filter(({ until }) => until === undefined);
-    const ended = open.filter(({ rule }) => !rules.some((each) => isDeepStrictEqual(each, rule)));
-    const begun = rules.filter((each) => !open.some(({ rule }) => isDeepStrictEqual(each, rule)));
+    const ended = open.filter((span) => !rules.some((each) => isDeepStrictEqual(each, fromStored(span))));
+    const begun = rules.filter((each) => !open.some((span) => isDeepStrictEqual(each, fromStored(span))));
     if (ended.length + begun.length === 0 && !mustSave) return;
     // Flush the messages routed by the old rules first, so that the new rules' journal range starts exactly after them.
     store.appendWaiting();
@@ -137,7 +139,7 @@ export class InputRules {
     this.#use([
       ...this.#stillNeeded(past),
       ...open.filter((span) => !ended.includes(span)),
-      ...begun.map((rule) => ({ rule, from: now })),
+      ...begun.map((rule) => ({ ...toStored(rule), from: now })),
     ]);
     this.#save();
   }

@@ -17,7 +17,7 @@ export const FORMATS_OF = {
   codec: ['codec', 'refine'],
   proto: ['protobuf'],
   message: ['protobuf'],
-  encoding: BINARY_FORMATS,
+  encoding: [...BINARY_FORMATS, 'refine'],
   port: ['codec'],
 };
 

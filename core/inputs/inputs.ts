@@ -79,13 +79,16 @@ function createDecoder(
       }
       const observation = Object.assign(report, { input, basis: access.basis });
       const rule = input === 'rule' ? undefined : refinementOf(ofTopic);
-      return rule === undefined ? observation : refine(rule, observation, access);
+      if (rule === undefined) return observation;
+      // A codec's own options, such as its units, also hold for a device that has a narrower rule.
+      const codecRule = codecRuleOf(ofTopic) ?? rule;
+      return refine(rule, codecRule === rule ? observation : refine(codecRule, observation, access), access);
     };
     const decode = (found: InputRoute): Observation[] => {
       const { input, key, captures } = found;
       const path = captures['path'] ?? '';
-      // Ignore an empty payload, which only clears a retained message, unless it clears a Homie unit.
-      if (payload.byteLength === 0 && !path.endsWith('$unit')) return [];
+      // Ignore an empty payload, which only clears a retained message, unless it clears a Homie unit or is Protobuf's zeros.
+      if (payload.byteLength === 0 && !path.endsWith('$unit') && !(input === 'rule' && found.rule.proto)) return [];
       const id = message.isTrial ? undefined : (message.tieBreak ?? receivedMs);
       const declaredFor = (other: string): Declarations => scopeOf(input, other).declared;
       const codecRule = codecRuleOf(topic);

@@ -19,6 +19,8 @@ export type InputRouter = (topic: string) => InputRoute | undefined;
 /** The cache is cleared at this size. */
 const CACHED_TOPICS_MAX = 10_000;
 const CACHED_LENGTH_MAX = 512;
+/** Decoders match these after any first level, so they may be another program's topics. */
+const LOOSE_PATHS = /^(?:status(?:$|\/)|online$|(?:sensor|switch|light)\/[^/]+$)/;
 
 /**
  * Finds the rule or built-in decoder for a topic. Brokers journal exactly the topics that have one, and gateways decode them with
@@ -51,8 +53,7 @@ export function createInputRouter(config: InputsConfig): InputRouter {
       };
       const other = rule.yields && find(topic, at + 1);
       if (!other || other.input === 'rule') return route;
-      // Any program may have a topic `status` or `online`, in which a decoder reads only the availability of its own devices.
-      return /^(?:status|online)$/.test(other.captures['path'] ?? '') ? { ...other, fallback: route } : other;
+      return LOOSE_PATHS.test(other.captures['path'] ?? '') ? { ...other, fallback: route } : other;
     }
     if (written !== undefined) return { input: 'influxdb', captures: {}, key: written };
     const [custom, base] = aliases.find(([prefix]) => topic.startsWith(`${prefix}/`)) ?? ['', ''];

@@ -35,6 +35,7 @@ import { unpack } from './codec/unpack.ts';
 import { BINARY_FORMATS, type InputRule } from './config.ts';
 import type { Access } from './declarations.ts';
 import { asObject, asText, type Report, type RoutedMessage } from './decoder.ts';
+import { readingsOf } from './decoders/lorawan/measurements.ts';
 import { type Field, leavesOf, reportOf } from './fields.ts';
 import { fillTemplate, placeholdersOf, wildcardLevels } from './pattern.ts';
 import { unmatchedOptions } from './unmatched.ts';
@@ -88,7 +89,7 @@ function rowsOf(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): R
   if (typeof parseValue(json) === 'string') {
     throw new LatticeError(
       'READING_NOT_JSON',
-      `The rule for ${rule.topic} expects JSON; text needs \`format: value\`.`,
+      `The rule for ${rule.topic} expects JSON; text needs \`--format value\`.`,
     );
   }
   return jsonRows(rule, json, message, issues, fieldsOf);
@@ -108,12 +109,34 @@ export function isSenml(json: unknown): boolean {
 }
 
 function unpackedRows(rule: InputRule, message: RoutedMessage, fieldsOf?: FieldsOf): Row[] {
-  return unpack(rule, message).flatMap(({ data, device, time, units, issues }) =>
-    (isSenml(data) ? senmlRows(data, message, issues) : jsonRows(rule, data, message, issues, fieldsOf)).map((row) => {
-      const fields = row.fields.map((field) => ({ ...field, unit: units.get(field.source) ?? field.unit }));
+  return unpack(rule, message).flatMap((result) => {
+    const { data, device, time, issues } = result;
+    if (isSenml(data)) return senmlRows(data, message, issues).map((row) => ({ ...row, device }));
+    // A codec's fields get the same names as in a network server's uplink.
+    if (rule.codec && rule.time === undefined) {
+      const rows = readingsOf(result, message.receivedMs);
+      return (rows.length > 0 ? rows : [{ time, fields: [] }]).map(({ time, fields }): Row => {
+        const isOnly = ({ name }: Field): boolean =>
+          fields.filter((each) => (each.name ?? each.source) === name).length === 1;
+        spend(fields.length ** 2 / 8, 'field names');
+        const named = fields.flatMap((field) =>
+          field.isSuperseded ? [] : { ...field, source: (isOnly(field) && field.name) || field.source },
+        );
+        return { device, time, fields: named, issues: issues.splice(0) };
+      });
+    }
+    return jsonRows(rule, data, message, issues, fieldsOf).map((row) => {
+      // Protobuf's strings and enums are text, even `ON` and `OFF`.
+      const isText = ({ value }: Field): true | undefined =>
+        (rule.proto !== undefined && typeof value === 'string') || undefined;
+      const fields = row.fields.map((field) => ({
+        ...field,
+        isText: isText(field),
+        unit: result.units.get(field.source) ?? field.unit,
+      }));
       return { ...row, device, time: row.time ?? time, fields };
-    }),
-  );
+    });
+  });
 }
 
 function jsonRows(
@@ -301,7 +324,7 @@ function prefixed(prefix: string, source: string): string {
 export function transform(
   rule: InputRule,
   prefix: string,
-  { source: local, value, unit }: Field,
+  { source: local, value, unit, isText }: Field,
   issues: FieldIssue[],
 ): Field[] {
   const source = prefixed(prefix, local);
@@ -311,7 +334,7 @@ export function transform(
   const option = <T>(table: Record<string, T>): T | undefined =>
     optionOf(table, source) ?? optionOf(table, local || 'value');
   const name = optionOf(rule.rename, source) ?? prefixed(prefix, option(rule.rename) ?? local);
-  const field = { source, value, name, unit: option(rule.units) ?? unit };
+  const field = { source, value, name, isText, unit: option(rule.units) ?? unit };
   const [scale, offset] = [option(rule.scale), option(rule.offset)];
   if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
   // Leave a probe's error value, such as -127, unchanged: with an offset added, it would pass for a reading.

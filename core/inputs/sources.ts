@@ -6,7 +6,7 @@ const OLD_KEYS = ['topic', 'format', 'device', 'metric', 'time', 'pick', 'rename
 const OLD_FORMATS = ['json', 'value', 'line-protocol', 'senml', 'ignore', 'refine'];
 
 export const needsUpgrade = (rule: InputRule): boolean =>
-  !OLD_FORMATS.includes(rule.format) || Object.keys(rule).some((key) => !OLD_KEYS.includes(key));
+  !OLD_FORMATS.includes(rule.format) || Object.keys(rule).some((key) => key !== 'yields' && !OLD_KEYS.includes(key));
 
 export const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
 export const sourceOf = ({ codec, proto }: InputRule): string => codec ?? proto ?? '';

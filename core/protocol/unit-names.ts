@@ -44,7 +44,7 @@ function find(name: string): string | undefined {
   const words = name
     .normalize('NFKC')
     .replace(/(?:[)\]]|[_.](?:\d+|total|today|[lt]\d))$/i, '')
-    .replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_')
+    .replace(/(?<=[a-z]{3})(?=(?:m[VA]h?|kWh?)$)|(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_')
     .toLowerCase()
     .replace(/(?<=_(?:l|m3|[mk]?m))_per_/, '_');
   patterns ??= SPELLINGS.map(([symbol, endings, subject = '']) => [

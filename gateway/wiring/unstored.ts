@@ -120,7 +120,10 @@ export class Unstored {
     if (payloadBytes > MESSAGE_BYTES_MAX) return reason;
     // Without its rule, the message would be ignored, and its letter deleted.
     if (message.code === 'CODEC_FAILED' && !rules.routeOf(topic)) return 'No rule reads this topic now.';
-    const [refusal] = await intake.takeOne(
+    const {
+      readings,
+      refusals: [refusal],
+    } = await intake.takeOne(
       {
         addedRules: rules.added,
         topic,
@@ -138,7 +141,11 @@ export class Unstored {
       nowMs,
     );
     if (refusal === undefined && message.isCounted) {
-      this.#options.recovered.delivery.noteReplayed('gateway', { ...sourceOfTopic(topic), code: message.code });
+      this.#options.recovered.delivery.noteReplayed(
+        'gateway',
+        { ...sourceOfTopic(topic), code: message.code },
+        readings,
+      );
     }
     return refusal?.error.message;
   }

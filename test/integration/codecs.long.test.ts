@@ -100,6 +100,34 @@ test('keeps the messages of a failing codec, and stores them at their own time a
   expect((await node.json('decode tank/frame ff05 --hex')).devices).toMatchObject([{ fields: { level: 5 } }]);
 });
 
+test('counts what a replay stores, if a letter is a duplicate or has several readings', async () => {
+  const before = (await node.json('status')).delivery.counts;
+  const several =
+    'const decodeUplink = () => ({ readings: ["x", "y", "z"].map((device) => ({ device, data: { level: 1 } })) });';
+  for (const [rule, topic, payloads, fixed, stored] of [
+    [UPLINKS, UPLINKS.replace('+', 'row-2'), [uplink(5), uplink(5)], LEVEL, 1],
+    ['{device}/many', 'hub/many', [frame(1)], several, 4],
+  ] as const) {
+    await node.cli(`input add ${rule} --codec`, file(FAILING));
+    await publish(topic, [...payloads]);
+    await settled(async () => expect(await letters()).toHaveLength(payloads.length));
+    await node.cli(`input add ${rule} --codec`, file(fixed));
+    await node.cli('dead-letter replay --all');
+    await settled(async () => expect((await node.json('status')).delivery.counts.stored).toBe(before.stored + stored));
+  }
+});
+
+test("leaves zigbee2mqtt's devices to it under a rule for every topic of two levels", async () => {
+  await node.cli('input add {device}/{metric} --format value');
+  await publish('zigbee2mqtt/freezer', ['{"level":3}']);
+  await publish('boiler/level', ['4']);
+  await settled(async () =>
+    expect([await levels('freezer'), await levels('boiler')]).toMatchObject([[{ level: 3 }], [{ level: 4 }]]),
+  );
+  expect((await node.json('decode zigbee2mqtt/freezer {"level":3}')).devices).toMatchObject([{ device: 'freezer' }]);
+  await node.cli('input remove {device}/{metric}');
+});
+
 test("stores other devices' readings while a codec loops", async () => {
   await node.cli('input add stuck/frame --device stuck --codec', file('function decodeUplink() { for (;;); }'));
   await publish('stuck/frame', [1, 2, 3].map(frame));

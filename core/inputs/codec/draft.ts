@@ -3,8 +3,8 @@ import { LatticeError } from '../../errors/index.ts';
 import { filterOf, withRules } from '../added-rules.ts';
 import { BINARY_FORMATS, type InputRule, type InputsConfig, type ruleSchema } from '../config.ts';
 import { createInputRouter } from '../router.ts';
-import { apparentEncoding } from './frame.ts';
-import { programFault, uplinkOf } from './unpack.ts';
+import { apparentEncoding, isJson } from './frame.ts';
+import { programFault } from './unpack.ts';
 
 type Request = z.input<typeof ruleSchema>;
 
@@ -21,8 +21,10 @@ export function withSourceFormat(
   const [filter, routeOf] = [filterOf(request.topic).split('/'), createInputRouter(withRules(config, added))];
   const isUplink = UPLINK_TOPICS.some((example) => {
     const levels = example.split('/');
+    const fill = (level: string, { length }: string): string =>
+      level.replace('+', '0'.repeat(Math.max(1, length + 1 - level.length)));
     const filled = filter.flatMap((level, at) =>
-      level === '#' ? levels.slice(at) : level === '+' ? levels[at] : level,
+      level === '#' ? levels.slice(at) : level === '+' ? levels[at] : fill(level, levels[at] ?? ''),
     );
     return !/[+#]/.test(filter[0] as string) && /^(?:ttn|chirpstack)$/.test(routeOf(filled.join('/'))?.input ?? '');
   });
@@ -45,7 +47,7 @@ export function completeBinaryRule(
   const payloads = seen.map(({ sample = '', sampleBase64 }) =>
     sampleBase64 ? Buffer.from(sampleBase64, 'base64') : Buffer.from(sample),
   );
-  const apparent = payloads.filter((payload) => payload.length > 0 && !uplinkOf(payload)).map(apparentEncoding);
+  const apparent = payloads.filter((payload) => payload.length > 0 && !isJson(payload)).map(apparentEncoding);
   const encoding = (['raw', 'base64', 'hex'] as const).find((each) => apparent.includes(each));
   return encoding === undefined ? rule : { ...rule, encoding };
 }

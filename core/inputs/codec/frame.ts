@@ -15,6 +15,7 @@ export function apparentEncoding(payload: Uint8Array): Encoding {
 /** Returns a payload's bytes, or why they cannot be read. Nothing is guessed, since a misread frame still gives plausible numbers. */
 export function bytesOf(payload: Uint8Array, encoding: Encoding | undefined): Uint8Array | string {
   if (encoding === undefined) {
+    if (isJson(payload)) return 'the payload is JSON without a LoRaWAN frame; read `input.text`, or add --encoding raw';
     const apparent = apparentEncoding(payload);
     if (apparent !== 'raw')
       return `the payload looks like ${apparent}; add --encoding ${apparent}, or --encoding raw if it is not`;
@@ -26,6 +27,9 @@ export function bytesOf(payload: Uint8Array, encoding: Encoding | undefined): Ui
     return `the payload is not ${encoding}; check the rule's --encoding`;
   return new Uint8Array(Buffer.from(encoding === 'hex' ? text.replace(/^0x|[ :-]/gi, '') : text, encoding));
 }
+
+export const isJson = (payload: Uint8Array): boolean =>
+  /^\s*\{\s*".*\}\s*$/s.test(asBuffer(payload).toString('latin1'));
 
 function textOf(payload: Uint8Array): string {
   return asBuffer(payload)

@@ -47,6 +47,8 @@ BigInt.prototype.toJSON = function () { return Number(this); };
       }
       if (result instanceof Promise || result?.data instanceof Promise) throw new Error(name + ' must not be async');
       if (Array.isArray(result?.errors)) result.errors = result.errors.map((each) => each?.message ?? each);
+      for (const each of [result, ...(Array.isArray(result?.readings) ? result.readings : [])])
+        if (each?.data && (each.time instanceof Date || typeof each.time === 'number') && !isFinite(each.time)) each.time = 'invalid';
       return stringify(result) ?? 'null';
     };
   };

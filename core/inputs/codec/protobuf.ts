@@ -30,7 +30,7 @@ function typesIn({ nestedArray }: protobuf.NamespaceBase): protobuf.Type[] {
 /** Throws if the bytes are a message of another type, as far as their wire types show; protobufjs would read them as wrong values. */
 function checked(type: protobuf.Type, bytes: Uint8Array, isNested = false): Uint8Array {
   const reader = protobuf.Reader.create(bytes);
-  let isKnown = isNested;
+  let isKnown = isNested || bytes.length === 0;
   while (reader.pos < reader.len) {
     const tag = reader.uint32();
     const [field, wireType] = [type.fieldsById[tag >>> 3], tag & 7];
@@ -55,7 +55,7 @@ function messageOf(type: protobuf.Type, message: Values): unknown {
     if (field.repeated) values[field.name] = (value as unknown[]).map(convert);
     else if (field.map)
       values[field.name] = Object.fromEntries(
-        Object.entries(value as Values).map(([key, each]) => [key, convert(each)]),
+        Object.entries(value as Values).map(([key, each]) => [keyOf(field, key), convert(each)]),
       );
     // Protobuf 3 does not send a zero, unless the field is optional. So a missing number is 0, as 0 °C must be.
     else if (
@@ -65,6 +65,14 @@ function messageOf(type: protobuf.Type, message: Values): unknown {
       values[field.name] = convert(value);
   }
   return /^\.google\.protobuf\.\w+Value$/.test(type.fullName) && 'value' in values ? values['value'] : values;
+}
+
+/** protobufjs keys a map of 64-bit integers by their bytes. */
+function keyOf(field: protobuf.FieldBase, key: string): string {
+  const { keyType } = field as protobuf.MapField;
+  return keyType.endsWith('64')
+    ? String(protobuf.util.longFromHash(key, !keyType.startsWith('s') && keyType !== 'int64'))
+    : key;
 }
 
 function fieldOf({ type, resolvedType }: protobuf.Field, value: unknown): unknown {

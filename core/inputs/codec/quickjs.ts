@@ -75,7 +75,7 @@ function evaluate({ source, name }: Program, timeMs: number): QuickJSHandle {
     { timeMs, isRead: false },
     { used: 0, max: CODEC_LIMITS.stepsMax },
   ];
-  if (/\bBuffer\b|buffer\/?['"]/.test(source))
+  if (/\b(?:Buffer|atob|btoa|TextDecoder)\b|buffer\/?['"]/.test(source))
     vm.unwrapResult(vm.evalCode(bufferSource(), 'buffer', { type: 'global' }));
   let result = vm.evalCode(source, name, { type: 'global' });
   const isModule =
@@ -99,8 +99,8 @@ function call(entry: QuickJSHandle, name: string, { bytes, timeMs, ...input }: I
     fault,
   ]);
   const result = vm.callFunction(entry, vm.undefined, vm.newString(json));
-  if (result.error) return { ...failureOf(result.error, name), steps: steps.used };
-  return { json: vm.getString(result.value), steps: steps.used };
+  if (result.error) return failureOf(result.error, name);
+  return { json: vm.getString(result.value) };
 }
 
 function failureOf(handle: QuickJSHandle, file: string): Response {
@@ -146,11 +146,14 @@ function allocatable(bytes: number): number {
   return address;
 }
 
-/** A script that defines Node.js's `Buffer`, from npm's implementation for browsers. */
+/** A script that defines Node.js's `Buffer`, from npm's implementation for browsers, and the text functions that it makes easy. */
 function bufferSource(): string {
   const { resolve } = createRequire(createRequire(import.meta.url).resolve('buffer/'));
   const run = (name: string): string =>
     `((exports) => ((require) => { ${readFileSync(resolve(name), 'utf8')}\n return exports; })((id) => loaded[id]))({})`;
   return `{ const loaded = {}; loaded['base64-js'] = ${run('base64-js')}; loaded.ieee754 = ${run('ieee754')};
-    globalThis.Buffer = ${run('./index.js')}.Buffer; }`;
+    globalThis.Buffer = ${run('./index.js')}.Buffer;
+    globalThis.atob = (text) => Buffer.from(text, 'base64').toString('latin1');
+    globalThis.btoa = (text) => Buffer.from(text, 'latin1').toString('base64');
+    globalThis.TextDecoder = function (label = 'utf-8') { this.decode = (bytes) => Buffer.from(bytes).toString(label.replace('iso-8859-1', 'latin1')); }; }`;
 }

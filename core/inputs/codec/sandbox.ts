@@ -15,8 +15,8 @@ const TIME_LIMIT_MS = { call: 1_000, load: 5_000 };
  * beyond `freeMs`. In debt, a codec gets only `stepsMax` steps, which is enough for most messages. Beyond `debtMsMax`, it is not run.
  */
 const PENALTY = { freeMs: 5, factor: 20, stepsMax: 20_000, debtMsMax: 10_000 };
-/** The cost of a call without its steps, in the units of `countWork`. */
-const CALL_WORK = 2_000;
+/** Converts a call's duration to the units of `countWork`, by which ingestion yields to the event loop. */
+const WORK_PER_MS = 20_000;
 
 /** Runs programs in a worker thread, one at a time, and blocks meanwhile. */
 export class Sandbox {
@@ -34,23 +34,27 @@ export class Sandbox {
     return this.#call({ id: this.#idOf(program), program }, TIME_LIMIT_MS.load);
   }
 
-  run(program: Program, input: Input): Response {
+  /** Trials, such as previews, have a debt of their own, so that they cannot pause a codec that is in use. */
+  run(program: Program, input: Input, isTrial = false): Response {
     const id = this.#idOf(program);
-    const debtMs = Math.max(0, (this.#debtEndsMs.get(id) ?? 0) - this.#clock.monotonicMs());
+    const debtor = isTrial ? `${id} trial` : id;
+    const debtMs = Math.max(0, (this.#debtEndsMs.get(debtor) ?? 0) - this.#clock.monotonicMs());
     if (debtMs > PENALTY.debtMsMax)
       return { error: `${program.name} is paused, since earlier messages exceeded its limits` };
     const request = { id, input, stepsMax: debtMs > 0 ? PENALTY.stepsMax : CODEC_LIMITS.stepsMax };
-    let usedMs = cpuStopwatch();
+    const stopwatch = cpuStopwatch();
+    let loadMs = 0;
     let response = this.#call(request, TIME_LIMIT_MS.call);
-    if (response.isUnknown) response = { isOverrun: true, ...this.load(program) };
-    if (response.isOverrun && response.error === undefined) {
-      usedMs = cpuStopwatch();
-      response = this.#call(request, TIME_LIMIT_MS.call);
+    if (response.isUnknown) {
+      const { error } = this.load(program);
+      if (error === undefined) loadMs = stopwatch();
+      response = error === undefined ? this.#call(request, TIME_LIMIT_MS.call) : { error, isOverrun: true };
     }
-    countWork(CALL_WORK + (response.steps ?? 0) + (response.isOverrun ? CODEC_LIMITS.stepsMax : 0));
+    const usedMs = stopwatch();
+    countWork(Math.round(WORK_PER_MS * usedMs));
     if (!response.isOverrun) return response;
-    const addedMs = PENALTY.factor * Math.max(0, usedMs() - PENALTY.freeMs);
-    this.#debtEndsMs.set(id, this.#clock.monotonicMs() + debtMs + addedMs);
+    const addedMs = PENALTY.factor * Math.max(0, usedMs - loadMs - PENALTY.freeMs);
+    this.#debtEndsMs.set(debtor, this.#clock.monotonicMs() + debtMs + addedMs);
     return debtMs > 0 ? { error: `${response.error}, a lower limit since an earlier message exceeded one` } : response;
   }
 

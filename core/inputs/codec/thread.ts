@@ -33,7 +33,7 @@ async function load(program: Program): Promise<Loaded> {
       try {
         return { json: JSON.stringify({ data: read(bytes) ?? null }) };
       } catch (error) {
-        return { error: `the payload is not valid ${program.format} (${(error as Error).message})` };
+        return { error: `the payload cannot be read as ${program.format} (${(error as Error).message})` };
       }
     },
   };

@@ -28,8 +28,6 @@ export interface Response {
   isFatal?: true;
   /** No program is loaded under the id. */
   isUnknown?: true;
-  /** What the call cost. A step is a function call or a turn of a loop; the count is rounded down to 10,000s. */
-  steps?: number;
 }
 
 /** A loaded program, and the memory that it keeps. */
@@ -38,4 +36,5 @@ export interface Loaded {
   bytes: number;
 }
 
+/** A step is a function call or a turn of a loop. */
 export const CODEC_LIMITS = { stepsMax: 250_000, memoryMiB: 32, resultCharsMax: 1_024 * 1_024 } as const;

@@ -12,37 +12,39 @@ import {
   tryParse,
   type Unpacked,
 } from '../decoder.ts';
+import { leavesOf } from '../fields.ts';
 import { fillTemplate, placeholdersOf } from '../pattern.ts';
-import { bytesOf } from './frame.ts';
+import { bytesOf, isJson } from './frame.ts';
 import { Sandbox } from './sandbox.ts';
 import type { Program } from './types.ts';
 
 const WARNINGS_MAX = 5;
+const READING_KEYS = ['data', 'device', 'time', 'units'];
 const programs = new WeakMap<InputRule, Program>();
 let sandbox: Sandbox | undefined;
 
 /** Runs a rule's codec on a message, or reads its CBOR or Protobuf. Throws CODEC_FAILED, READING_TOO_LARGE. */
-export function unpack(
-  rule: InputRule,
-  message: Pick<RoutedMessage, 'topic' | 'payload' | 'receivedMs' | 'captures'>,
-): Unpacked[] {
-  const { topic, payload, receivedMs, captures } = message;
+export function unpack(rule: InputRule, { id, topic, payload, receivedMs, captures }: RoutedMessage): Unpacked[] {
   assertPayloadSize(payload);
   const program = programOf(rule);
   const uplink = program.format === 'codec' ? uplinkOf(payload) : undefined;
   // A frame without data, or on port 0, holds only commands to the network server.
   if (uplink !== undefined && (uplink.frame === '' || uplink.port === 0)) return [];
   const bytes = uplink
-    ? bytesOf(Buffer.from(uplink.frame), rule.encoding === 'hex' ? 'hex' : 'base64')
+    ? bytesOf(
+        Buffer.from(uplink.frame),
+        rule.encoding === 'hex' || uplink.json['data_encode'] === 'hexstring' ? 'hex' : 'base64',
+      )
     : bytesOf(payload, rule.encoding ?? (program.format === 'codec' ? undefined : 'raw'));
   sandbox ??= new Sandbox(systemClock);
-  const { json, error } = sandbox.run(program, {
+  const input = {
     bytes,
     fPort: uplink?.port ?? rule.port ?? (/^\d+$/.test(captures['port'] ?? '') ? Number(captures['port']) : 1),
     timeMs: parseTimestamp(uplink?.time, 'UTC') ?? receivedMs,
     topic,
     text: asBuffer(payload).toString('utf8'),
-  });
+  };
+  const { json, error } = sandbox.run(program, input, id === undefined);
   if (json === undefined) throw failure(error);
   const sender = uplink && rule.format === 'codec' ? senderOf(rule, captures, uplink.json) : undefined;
   return readingsOf(JSON.parse(json), program.name).map((reading) => {
@@ -79,10 +81,8 @@ const failure = (cause = ''): LatticeError =>
   new LatticeError('CODEC_FAILED', `Decoding failed: ${cause.replace(/\.$/, '')}.`);
 
 /** The frame in a message of The Things Stack or ChirpStack. Both omit a port of 0 and an empty frame. */
-export function uplinkOf(
-  payload: Uint8Array,
-): { json: JsonObject; frame: string; port: number; time: unknown } | undefined {
-  const json = /^\s*\{/.test(asBuffer(payload).toString('latin1', 0, 16)) ? asObject(tryParse(payload)) : {};
+function uplinkOf(payload: Uint8Array): { json: JsonObject; frame: string; port: number; time: unknown } | undefined {
+  const json = isJson(payload) ? asObject(tryParse(payload)) : {};
   const { uplink_message: ttn, fPort, deviceInfo, devEUI } = json;
   if (isObject(ttn))
     return {
@@ -91,7 +91,8 @@ export function uplinkOf(
       port: Number(ttn['f_port'] ?? 0),
       time: ttn['received_at'] ?? json['received_at'],
     };
-  if (typeof fPort !== 'number' && !((deviceInfo || devEUI) && 'rxInfo' in json)) return undefined;
+  const hasFrame = typeof fPort === 'number' && typeof json['data'] === 'string';
+  if (!hasFrame && !(deviceInfo || (devEUI && 'rxInfo' in json))) return undefined;
   return {
     json,
     frame: asText(json['data']) ?? '',
@@ -113,16 +114,19 @@ function readingsOf(result: unknown, file: string): Unpacked[] {
     .slice(0, WARNINGS_MAX)
     .map((text) => ({ field: '(codec)', reason: `warns: ${text.replace(/\.$/, '')}` }));
   const isList = Array.isArray(readings) && readings.every((each) => isObject(each) && 'data' in each);
+  const isReading =
+    typeof rest['data'] === 'object' ||
+    ('data' in rest && Object.keys(rest).every((key) => READING_KEYS.includes(key)));
   const entries: JsonObject[] = isList
-    ? readings
-    : 'data' in rest
+    ? [...readings, ...(isReading ? [rest] : [])]
+    : isReading
       ? [rest]
       : [{ data: isObject(result) ? { ...rest, readings } : result }];
   return entries.map(({ data, device, time, units }) => {
     if (data === null || (!isList && isObject(result) && !readings && Object.keys(rest).length === 0))
       throw failure(`${file || 'the payload'} gives no data${issues.map(({ reason }) => `, and ${reason}`).join('')}`);
     if (device != null && asText(device) === undefined) throw failure(`${file} returns a device that is not a name`);
-    const named = Object.entries(asObject(units)).map(([field, unit]) => [field, String(unit)] as const);
+    const named = leavesOf(asObject(units)).map(({ source, value }) => [source, String(value)] as const);
     return {
       data,
       device: asText(device),

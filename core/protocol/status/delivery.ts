@@ -92,6 +92,8 @@ export const deliveryStatusSchema = z.object({
   gaps: z.array(deliveryGapSchema),
   /** Rejected readings that a dead-letter replay stored. */
   replayed: count,
+  /** The readings that those letters gave beyond one each. A message may hold several, or none, as a duplicate does. */
+  replayedExtra: z.int().optional(),
   /** How many of the site's `suspect` readings have proved to be no retries, as far as this gateway knows. */
   clearedSuspects: count.optional(),
   /** By shard: the distinct sequence numbers that this gateway knows to be stored. */
@@ -99,7 +101,8 @@ export const deliveryStatusSchema = z.object({
 });
 export type DeliveryStatus = z.infer<typeof deliveryStatusSchema>;
 
-export interface MeshDelivery extends Omit<DeliveryStatus, 'replayed' | 'clearedSuspects' | 'distinct'> {
+export interface MeshDelivery
+  extends Omit<DeliveryStatus, 'replayed' | 'replayedExtra' | 'clearedSuspects' | 'distinct'> {
   counts: DeliveryCounts;
   /** Whether a journal is lost or unreachable and not `recovered`, so that more may have been received than `counts` says. */
   unknown: boolean;
@@ -130,7 +133,9 @@ export function meshDelivery(statuses: readonly { delivery?: DeliveryStatus | un
   for (const view of views) {
     const replayed = Math.min(view.replayed, counts.rejected);
     counts.rejected -= replayed;
-    counts.stored += replayed;
+    const extra = Math.max(-replayed, view.replayedExtra ?? 0);
+    counts.stored += replayed + extra;
+    counts.received += extra;
   }
   const unknown = origins.some(({ state, recovered }) => state !== 'up' && !recovered);
   return {

@@ -9,10 +9,12 @@ import {
   draftRule,
   type Explanation,
   filterOf,
+  fromStored,
   type InputRule,
   type InputsConfig,
   sampleOf,
   sampleText,
+  toStored,
   UNREAD_LIMITS,
   type UnreadList,
   type UnreadTopic,
@@ -75,13 +77,14 @@ export class SiteInputs {
     const { config, clock, fieldsOf, explain } = this.#options;
     const filter = filterOf(request.rule.topic);
     const sampled = filter.replace(/[^/]*\+[^/]*/g, '+');
-    const site = await this.#gather({ user, sampled, pattern: request.rule.topic, withSources: true });
+    let site = await this.#gather({ user, sampled, withSources: true });
     const isSampled = ({ topic }: UnreadTopic): boolean => filterMatches(sampled, topic);
     const isWhole = (each: UnreadTopic): boolean => bytesOf(each).length < UNREAD_LIMITS.sampleBytesMax;
     const others = rulesOf(site).filter(({ topic }) => filterOf(topic) !== filter);
-    const former = rulesOf(site).find((each) => !others.includes(each));
+    const former = rulesOf(site).find(({ topic }) => filterOf(topic) === filter);
     const { codec, proto, format } = { ...former, ...request.rule };
     const isBinary = Boolean(codec ?? proto) || BINARY_FORMATS.includes(format as string);
+    if (isBinary) site = { ...(await this.#gather({ user, sampled, pattern: request.rule.topic })), rules: site.rules };
     const isFrame = isBinary && request.sampleBase64 !== undefined;
     let seen = isBinary ? [...site.seen, ...site.recent].sort((a, b) => b.lastMs - a.lastMs) : site.seen;
     let messages = seen.filter((each) => isSampled(each) && (each.count === 0 || isWhole(each)));
@@ -96,8 +99,7 @@ export class SiteInputs {
     // A site that has such a rule was upgraded before, so a node that is offline need not prevent a correction.
     const isFirst = needsUpgrade(rule) && !rulesOf(site).some(needsUpgrade);
     const older = isFirst ? [...site.older, ...(await this.#options.olderGateways())].join(', ') : '';
-    if (older) Reflect.deleteProperty(rule, 'yields');
-    if (older && needsUpgrade(rule))
+    if (older)
       throw new LatticeError('USAGE', `Every node needs release 0.7.0 for this rule. Upgrade or start ${older}.`);
     if (others.length >= ADDED_RULES_MAX)
       throw new LatticeError('USAGE', `There are ${ADDED_RULES_MAX} rules. One with {device} can replace several.`);
@@ -122,7 +124,7 @@ export class SiteInputs {
     }
     if (rule.pick && checked.length > 0 && checked.every(({ result }) => !result.devices.some(({ fields }) => fields)))
       throw new LatticeError('USAGE', `The latest message has none of the fields ${rule.pick.join(', ')}.`);
-    const change = { filter, added: { rule, addedMs: Math.round(clock.wallMs()), by: user.username } };
+    const change = { filter, added: { ...toStored(rule), addedMs: Math.round(clock.wallMs()), by: user.username } };
     const { unreachable } = await audited(shown, () => this.#ask({ user, change }));
     return { ...result, unreachable };
   }
@@ -173,7 +175,7 @@ export class SiteInputs {
 }
 
 function rulesOf({ rules }: { rules: AddedRule[] }): InputRule[] {
-  return rules.map(({ rule }) => rule);
+  return rules.map(fromStored);
 }
 
 function bytesOf({ sample = '', sampleBase64 }: Pick<AddRequest, 'sample' | 'sampleBase64'>): Buffer {

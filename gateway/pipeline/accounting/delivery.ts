@@ -21,6 +21,7 @@ export const deliverySnapshotSchema = z.object({
   gaps: z.array(deliveryGapSchema),
   storeRejected: z.int(),
   replayed: z.int(),
+  replayedExtra: z.int().optional(),
   clearedSuspects: z.int().optional(),
 });
 type DeliverySnapshot = z.infer<typeof deliverySnapshotSchema>;
@@ -47,6 +48,7 @@ export class Delivery {
   /** Readings that the store rejected and that have not been replayed from the dead letters. */
   #storeRejected: number;
   #replayed: number;
+  #replayedExtra: number | undefined;
   #clearedSuspects: number | undefined;
 
   constructor(saved?: DeliverySnapshot) {
@@ -55,6 +57,7 @@ export class Delivery {
     this.#gaps = new Map(saved?.gaps.map((gap) => [gap.id, gap]));
     this.#storeRejected = saved?.storeRejected ?? 0;
     this.#replayed = saved?.replayed ?? 0;
+    this.#replayedExtra = saved?.replayedExtra;
     this.#clearedSuspects = saved?.clearedSuspects;
   }
 
@@ -101,7 +104,11 @@ export class Delivery {
   }
 
   /** Updates the counts once a replayed dead letter is stored. A letter that only some stores rejected was never counted as rejected. */
-  noteReplayed(rejectedBy: 'store' | 'gateway', letter: Pick<DeviceOutcome, 'site' | 'device' | 'code'>): void {
+  noteReplayed(
+    rejectedBy: 'store' | 'gateway',
+    letter: Pick<DeviceOutcome, 'site' | 'device' | 'code'>,
+    readings = 1,
+  ): void {
     const key = keyOf({ ...letter, outcome: 'rejected' });
     const listed = this.#devices.get(key);
     if (listed !== undefined && listed.count > 1) this.#devices.set(key, { ...listed, count: listed.count - 1 });
@@ -110,6 +117,7 @@ export class Delivery {
     if (rejectedBy === 'store' && this.#storeRejected === 0) return;
     if (rejectedBy === 'store') this.#storeRejected--;
     this.#replayed++;
+    if (readings !== 1) this.#replayedExtra = (this.#replayedExtra ?? 0) + readings - 1;
   }
 
   /** Records a delivery gap (lost readings), or adds `count` readings to an existing one with the same id. */
@@ -238,6 +246,7 @@ export class Delivery {
       devices: [...this.#devices.values()],
       gaps: this.gaps,
       replayed: this.#replayed,
+      replayedExtra: this.#replayedExtra,
       clearedSuspects: this.#clearedSuspects,
     };
   }

@@ -117,7 +117,7 @@ export class Intake extends Appender {
     const topic = parseShardTopic(deliveredTopic)?.topic ?? deliveredTopic;
     if (!topic.startsWith('mesh/')) return;
     const isLive = keptMs === undefined;
-    const refusals = await this.takeOne({
+    const { refusals } = await this.takeOne({
       topic,
       payload,
       receivedMs: Math.round(keptMs ?? this.#options.clock.wallMs()),
@@ -131,9 +131,10 @@ export class Intake extends Appender {
     await Promise.all(refusals.map(this.#options.onRefused));
   }
 
-  /** Ingests one message without retries, and resolves with the rejections for the caller to save. `nowMs` is used to validate `ts`. */
-  async takeOne(arrival: Arrival, nowMs = this.#nowMs()): Promise<Refusal[]> {
+  /** Ingests one message without retries, and resolves with its number of readings and the rejections for the caller to save. `nowMs` is used to validate `ts`. */
+  async takeOne(arrival: Arrival, nowMs = this.#nowMs()): Promise<{ readings: number; refusals: Refusal[] }> {
     const decoded = this.#decoder.decode(arrival, nowMs);
+    const readings = decoded.batch.count;
     if (!isEmpty(decoded)) {
       const { shard, count } = decoded.batch;
       const taken = this.appendOnce(decoded)
@@ -147,7 +148,7 @@ export class Intake extends Appender {
       this.#lastTaken = taken;
     }
     await this.#lastTaken;
-    return decoded.refusals;
+    return { readings, refusals: decoded.refusals };
   }
 
   /**

@@ -16,7 +16,6 @@ if (folder === undefined) throw new Error('Usage: npm run check:codecs -- FOLDER
 const TOPIC = 'application/a/device/0102030405060708/event/up';
 const read = (...path: string[]) => JSON.parse(readFileSync(join(...path), 'utf8'));
 const sandbox = new Sandbox(systemClock);
-const steps: number[] = [];
 
 function examplesOf(driver: string) {
   if (existsSync(join(driver, 'examples.json'))) return read(driver, 'examples.json');
@@ -48,7 +47,6 @@ function faultOf(source: string, name: string, examples): string | undefined {
     const fPort = Number(input.fPort ?? 1);
     const response = sandbox.run(program, { bytes: new Uint8Array(frame), fPort, timeMs, topic: TOPIC, text: '' });
     if (response.json === undefined) return `fails: ${response.error}`;
-    steps.push(response.steps ?? 0);
     const result = JSON.parse(response.json);
     const dataOf = (each) => (each?.errors?.length ? { errors: each.errors } : (each?.data ?? each));
     if (!matches(dataOf(result), dataOf(output)) && !matches(dataOf(result?.data), dataOf(output)))
@@ -77,8 +75,4 @@ for (const path of globSync('vendors/*/drivers/*/driver.yaml', { cwd: folder }).
   if (fault === undefined) matching++;
   else console.log(`${join(path, '..')} ${fault}`);
 }
-steps.sort((one, other) => one - other);
-const over = steps.filter((each) => each > 20_000).length;
-console.log(
-  `${matching} of ${total} drivers match. Of ${steps.length} calls, ${over} took over 20,000 steps, and the longest ${steps.at(-1)}.`,
-);
+console.log(`${matching} of ${total} drivers match.`);

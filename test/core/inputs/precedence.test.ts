@@ -21,6 +21,8 @@ describe('a rule with wildcards', () => {
     const decode = decoder({ rules: [draft({ topic: '{device}/{metric}', format: 'value' })] });
     expect(summary(decode('boiler/flow', '61', hub))).toEqual([['boiler', { flow: 61 }]]);
     expect(summary(decode('boiler/status', 'heating', hub))).toEqual([['boiler', { status: 'heating' }]]);
+    const deeper = decoder({ rules: [draft({ topic: '{device}/{group}/{metric}' })] });
+    expect(summary(deeper('boiler/status/switch:0', '21.5'))).toEqual([['boiler', { 'status.switch:0': 21.5 }]]);
     decode('mote/sensor/temperature/state', '4', hub);
     expect(summary(decode('mote/status', 'offline', hub))).toEqual([['mote', 'offline']]);
   });

@@ -13,12 +13,17 @@ const having = (...rules: object[]): FeedResult => ({
   rules: rules.map((rule) => ({ rule, addedMs: 1, by: 'olga' })),
 });
 
+let sent;
+
 function add(rule: { topic: string }, brokers: Record<string, FeedResult>, olderGateways: string[] = []) {
   const origins = Object.keys(brokers).map((id) => ({ id, isReachable: true }));
   const inputs = new SiteInputs({
     config: inputsSchema.parse({}),
     feed: {
-      request: async (request) => ('origin' in request ? brokers[request.origin]! : { type: 'origins', origins }),
+      async request(request) {
+        if (request.type === 'state' && request.inputs?.change) sent = request.inputs.change.added;
+        return 'origin' in request ? brokers[request.origin]! : { type: 'origins', origins };
+      },
     },
     clock: systemClock,
     unreadAtGateways: async () => [],
@@ -36,9 +41,10 @@ test('refuses a rule that would stall a node of 0.6.0, until every node confirms
   await expect(add(CBOR, { b1: having(CBOR), b2: OFFLINE })).resolves.toMatchObject({ unreachable: ['b2'] });
 });
 
-test('gives a site with an older node only the keys that it knows', async () => {
-  const { rule } = await add({ topic: '{device}/{metric}' }, { b1: UPGRADED, b2: RELEASED });
-  expect(Object.keys(rule).sort()).toEqual(['device', 'format', 'offset', 'rename', 'scale', 'topic', 'units']);
+test('lets a rule yield while a node is older or offline, with only the keys that an older one knows', async () => {
+  await add({ topic: '{device}/{metric}' }, { b1: UPGRADED, b2: RELEASED, b3: OFFLINE });
+  expect(sent.yields).toBe(true);
+  expect(Object.keys(sent.rule).sort()).toEqual(['device', 'format', 'offset', 'rename', 'scale', 'topic', 'units']);
 });
 
 test("limits the total size of a site's codecs", async () => {

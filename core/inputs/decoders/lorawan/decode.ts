@@ -10,7 +10,7 @@ import {
   type Unpacked,
 } from '../../decoder.ts';
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
-import { Measurements, mapField } from './measurements.ts';
+import { measure, readingsOf, withoutSentinel } from './measurements.ts';
 import { isRepeated } from './repeats.ts';
 
 /* Decodes the uplinks of LoRaWAN network servers, with the fields from the server's codec or from a rule's. */
@@ -77,16 +77,11 @@ function uplinkReport(
   { decoded, normalized, raw, receptions, frameCount, session }: Uplink,
 ): Report[] {
   const uplinkMs = parseTimestamp(report.time, 'UTC') ?? message.receivedMs;
-  const measurements = new Measurements(uplinkMs);
   const unpacked = message.unpack?.();
   const isUplink = ({ device = report.device, time = report.time }: Unpacked): boolean =>
-    device === report.device && time === report.time;
-  for (const { data } of unpacked?.filter(isUplink) ?? [{ data: decoded ?? {} }])
-    measurements.addDecoded(withDatalog(data, report.meta?.model));
-  measurements.applyStatedUnits();
+    device === report.device && (time === report.time || parseTimestamp(time, 'UTC') === uplinkMs);
+  const measurements = measure(unpacked?.filter(isUplink) ?? [{ data: decoded ?? {} }], uplinkMs, report.meta?.model);
   if (unpacked === undefined) measurements.addNormalized(normalized);
-  for (const { units } of unpacked?.filter(isUplink) ?? [])
-    for (const field of measurements.at()) field.unit = units.get(field.source) ?? field.unit;
   // Leaves out a codec's result, which may depend on the receive time, and so differ for a retransmission.
   const content = [asText(session), asText(raw), ...(unpacked ? [] : measurements.byTime.values())];
   if (isRepeated(message, uplinkMs, asText(frameCount), content)) return [{ device: report.device, isRepeat: true }];
@@ -107,17 +102,16 @@ function uplinkReport(
   if (isUndecoded)
     issues.push({
       field: 'payload',
-      reason: 'is not decoded: add a codec with `lattice input add`, or in the network server',
+      reason: `is not decoded: add a codec for ${message.topic} with \`lattice input add\`, or in the network server`,
     });
   issues.push(...(unpacked?.flatMap((each) => each.issues) ?? []));
-  const others = (unpacked ?? []).flatMap((each) => {
-    const { device = report.device, time, data, units } = each;
-    const fields = leavesOf(isObject(data) ? data : { value: data }).map((field) => ({
-      ...mapField(field),
-      unit: units.get(field.source),
-    }));
-    return isUplink(each) ? [] : reportOf({ device, time }, fields.map(identified));
-  });
+  const others = (unpacked ?? [])
+    .filter((each) => !isUplink(each))
+    .flatMap((each) =>
+      readingsOf(each, uplinkMs).flatMap(({ time, fields }) =>
+        reportOf({ device: each.device ?? report.device, time }, fields.map(identified)),
+      ),
+    );
   // Sort live readings before history entries, because a device's live state takes its values from the last live reading.
   const rank = (timeMs: number): number => Number(history.has(timeMs));
   const reports = [...byTime]
@@ -129,24 +123,7 @@ function uplinkReport(
   return [...others, ...reports];
 }
 
-/** Dragino's devices send 0x7FFF, which their codecs turn into 327.67 °C, for a probe that is unplugged. */
-function withoutSentinel(field: Field): Field {
-  const isUnplugged = (field.value === 327.67 || field.value === '327.67') && /temp|^DATALOG\./i.test(field.source);
-  return isUnplugged ? { ...field, value: null } : field;
-}
-
 /** Sets `id` on a field whose name another field may also want. The id pins its stored name, since uplinks differ in their fields. */
 function identified(field: Field): Field {
   return field.name === undefined && metricOf(field.source) === undefined ? field : { ...field, id: field.source };
-}
-
-/** Dragino's codecs write a log as text, `[21.5,22.1,40,2026-01-01 10:00:00],[…],`, in columns that depend on the model. */
-function withDatalog(decoded: unknown, model = ''): unknown {
-  const { DATALOG: log, Node_type: type } = asObject(decoded);
-  if (typeof log !== 'string' || !log.startsWith('[')) return decoded;
-  const names = /lht65/i.test(asText(type) ?? model) ? [undefined, 'TempC_SHT', 'Hum_SHT'] : [];
-  const rows = Array.from(log.matchAll(/\[([^[\]]*)\]/g), ([, row = '']) =>
-    row.split(',').map((cell, at) => [/^\d{4}-.*:/.test(cell) ? 'time' : (names[at] ?? `DATALOG.${at}`), cell]),
-  );
-  return { ...asObject(decoded), DATALOG: rows.map((row) => Object.fromEntries(row)) };
 }

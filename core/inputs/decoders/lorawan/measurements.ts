@@ -7,7 +7,7 @@ import {
   spend,
   timeKeysOf,
 } from '../../../protocol/index.ts';
-import { asObject, asText, type JsonObject } from '../../decoder.ts';
+import { asObject, asText, type JsonObject, type Unpacked } from '../../decoder.ts';
 import { type Field, leavesOf, quantities, withStatedUnits } from '../../fields.ts';
 
 /** Keyed by lower-case name without the channel: each server's Cayenne LPP names, and those of common codecs. */
@@ -153,6 +153,41 @@ export class Measurements {
   }
 }
 
+/** Groups the fields of a codec's results for one device and time. */
+export function measure(results: readonly Partial<Unpacked>[], uplinkMs: number, model?: string): Measurements {
+  const measurements = new Measurements(uplinkMs);
+  for (const { data } of results) measurements.addDecoded(withDatalog(data, model));
+  measurements.applyStatedUnits();
+  for (const { units } of results.filter(({ units }) => units?.size))
+    for (const field of [...measurements.byTime.values()].flat()) field.unit = units?.get(field.source) ?? field.unit;
+  return measurements;
+}
+
+/** Splits one result of a codec into readings, the oldest first. */
+export function readingsOf(result: Unpacked, receivedMs: number): { time: unknown; fields: Field[] }[] {
+  const ownMs = parseTimestamp(result.time, 'UTC') ?? receivedMs;
+  return [...measure([result], ownMs).byTime]
+    .sort(([one], [other]) => one - other)
+    .map(([time, fields]) => ({ time: time === ownMs ? result.time : time, fields: fields.map(withoutSentinel) }));
+}
+
+/** Dragino's devices send 0x7FFF, which their codecs turn into 327.67 °C, for a probe that is unplugged. */
+export function withoutSentinel(field: Field): Field {
+  const isUnplugged = (field.value === 327.67 || field.value === '327.67') && /temp|^DATALOG\./i.test(field.source);
+  return isUnplugged ? { ...field, value: null } : field;
+}
+
+/** Dragino's codecs write a log as text, `[21.5,22.1,40,2026-01-01 10:00:00],[…],`, in columns that depend on the model. */
+function withDatalog(decoded: unknown, model = ''): unknown {
+  const { DATALOG: log, Node_type: type } = asObject(decoded);
+  if (typeof log !== 'string' || !log.startsWith('[')) return decoded;
+  const names = /lht65/i.test(asText(type) ?? model) ? [undefined, 'TempC_SHT', 'Hum_SHT'] : [];
+  const rows = Array.from(log.matchAll(/\[([^[\]]*)\]/g), ([, row = '']) =>
+    row.split(',').map((cell, at) => [/^\d{4}-.*:/.test(cell) ? 'time' : (names[at] ?? `DATALOG.${at}`), cell]),
+  );
+  return { ...asObject(decoded), DATALOG: rows.map((row) => Object.fromEntries(row)) };
+}
+
 /** Adds a normalized value. If a codec's field duplicates it, that field is renamed or given the normalized value instead. */
 function merge(fields: Field[], normalized: Field, path: string): void {
   for (const { source, value } of fields) spend(12 + (source.length + String(value).length) / 8, 'normalized values');
@@ -216,7 +251,7 @@ function typedFields(entry: JsonObject, typeKey: string, list: string): Field[] 
   return leaves.map((leaf) => (leaf.source === source ? { ...leaf, name, unit } : leaf));
 }
 
-export function mapField(field: Field): Field {
+function mapField(field: Field): Field {
   const [, quantity = field.source, channel] = /^(\w+)[._](\d{1,3})$/.exec(field.source) ?? [];
   const isLppLight = quantity === 'luminosity' && channel !== undefined;
   const name = isLppLight ? 'illuminance' : QUANTITIES.get(quantity.toLowerCase())?.[0];

@@ -38,6 +38,7 @@ describe('a codec', () => {
     `export default { decodeUplink: ${standard} };`,
     'const Decoder = (bytes, port) => ({ level: Buffer.from(bytes).readUInt8(1) + port });',
     "const { Buffer: B } = require('buffer'); const Decoder = (bytes, port) => ({ level: B.from(bytes)[1] + port });",
+    "const Decoder = (bytes, port) => ({ level: bytes[1] + Number(new TextDecoder().decode(Uint8Array.of(atob('MQ==').charCodeAt(0)))) });",
     'const Decoder = (bytes, port) => ({ level: BigInt(bytes[1] + port) });',
   ])('may be written as %s', (codec) => expect(valuesBy(codec)).toEqual({ level: 197 }));
 
@@ -59,6 +60,56 @@ describe('a codec', () => {
     expect(() => valuesBy(VENDOR, 'CcT/')).toThrow(/looks like base64/);
     expect(() => valuesBy(VENDOR, '09C4F', { encoding: 'hex' })).toThrow(/is not hex/);
     expect(valuesBy(body('return { data: { level: Number(input.text) } };'), '1234')).toEqual({ level: 1234 });
+  });
+
+  it('never drops or misreads JSON that only resembles an uplink', () => {
+    expect(() => valuesBy(VENDOR, { fPort: 2, payload: 'CcT/' })).toThrow(/JSON without a LoRaWAN frame/);
+    expect(valuesBy(body('return { data: JSON.parse(input.text) };'), { fPort: 2, level: 5 })).toEqual({
+      fPort: 2,
+      level: 5,
+    });
+    expect(valuesBy(VENDOR, { fPort: 2, data: '09c4ff00', data_encode: 'hexstring' })).toEqual({
+      temperature: 25,
+      port: 2,
+    });
+    expect(valuesBy(body('return { level: 21, data: "09c4x" };'))).toEqual({ level: 21, data: '09c4x' });
+  });
+
+  it("keeps its rule's options under a narrower rule, and the uplink whole if it returns the uplink's time", () => {
+    const codec = body('return { time: input.recvTime, data: { temperature: 50, probe_temp: 327.67 } };');
+    const rules = [
+      { topic: TTN, format: 'refine', offset: { temperature: 1 } },
+      { topic: 'v3/#', format: 'refine', codec, units: { temperature: '°F' } },
+    ] as const;
+    expect(summary(decoder({ rules: [...rules] })(TTN, ttn(FRAME)))).toEqual([
+      ['row-1', { temperature: 11, probe_temp: null, f_cnt: 7 }],
+    ]);
+  });
+
+  it('gives a bare frame the fields and times of the same frame in an uplink', () => {
+    const codec = body(`return { data: { TempC_SHT: 4, TempC_DS: 327.67, mode: 'off', depth: { value: 3, unit: 'cm' },
+      messages: [{ measurementId: 4098, measurementValue: 55 }], history: [{ timestamp: ${NOW_MS / 1_000 - 600}, humidity: 50 }] } };`);
+    const expected = { temperature: 4, TempC_DS: null, mode: 'off', depth: 3, humidity: 55 };
+    expect(summary(withCodec(codec)('lora/a', FRAME))).toEqual([
+      ['a', { humidity: 50 }],
+      ['a', expected],
+    ]);
+    const uplinks = decoder({ rules: [{ topic: TTN, format: 'refine', codec }] })(TTN, ttn(FRAME));
+    expect(summary(uplinks)).toEqual([
+      ['row-1', { ...expected, f_cnt: 7 }],
+      ['row-1', { humidity: 50 }],
+    ]);
+  });
+
+  it('loses no part of a result', () => {
+    const codec = body(`return { data: { in: { temperature: 50 } }, units: { in: { temperature: '°F' } },
+      readings: [{ device: 'b', time: new Date('x'), data: { level: 2 } }] };`);
+    const updates = withCodec(codec)('lora/a', FRAME);
+    expect(summary(updates)).toEqual([
+      ['b', { level: 2 }],
+      ['a', { 'in.temperature': 10 }],
+    ]);
+    expect(updates[0]?.reading?.issues).toMatchObject([{ field: 'time' }]);
   });
 
   it('takes the port from the topic, and the device from the message around a frame', () => {
@@ -202,6 +253,7 @@ describe('the sandbox', () => {
     );
     expect(sandbox.run(slow, input(1)).error).toBe('it runs for over 1000 ms');
     expect(sandbox.run(slow, input(0)).error).toContain('is paused');
+    expect(sandbox.run(slow, input(0), true).json).toBe('{"a":1}');
     expect(sandbox.run(program(VENDOR), input(1)).json).toBeDefined();
   });
 });
@@ -252,16 +304,17 @@ describe('CBOR', () => {
     const updates = decode('c/a', Buffer.from('a46174fa41aa666601f93e006164c48221196ab3627473c11a6955b6a8', 'hex'));
     expect(summary(updates)).toEqual([['a', { t: 21.3, 1: 1.5, d: 273.15 }]]);
     expect(updates[0]?.reading?.tsMs).toBe(1_767_225_000_000);
+    expect(summary(decode('c/a', encode({ d: 1234567.125 }, { float64: true })))).toEqual([['a', { d: 1234567.125 }]]);
   });
 
   it.each(['a2617401', 'a161740100', '9bffffffffffffffff', '81'.repeat(60_000)])('rejects damaged payload %#', (hex) =>
-    expect(() => decode('c/a', Buffer.from(hex, 'hex'))).toThrow(/not valid cbor/),
+    expect(() => decode('c/a', Buffer.from(hex, 'hex'))).toThrow(/cannot be read as cbor/),
   );
 });
 
 describe('Protobuf', () => {
   const proto = `syntax = "proto3"; package farm; import "google/protobuf/timestamp.proto"; import "nanopb.proto";
-    enum Mode { IDLE = 0; HEATING = 1; }
+    enum Mode { IDLE = 0; HEATING = 1; OFF = 2; }
     message Probe { float temperature = 1; }
     message Report { google.protobuf.Timestamp time = 1; float air_temperature = 2; optional sint32 rssi = 3; uint64 pulses = 4;
       Mode mode = 5; Probe soil = 6; string note = 7; oneof power { float volts = 8; bool mains = 9; } }`;
@@ -293,6 +346,18 @@ describe('Protobuf', () => {
     expect(summary(decode('p/a', Buffer.from('2007', 'hex')))).toEqual([
       ['a', { air_temperature: 0, pulses: 7, mode: 'IDLE' }],
     ]);
+    expect(summary(decode('p/a', Buffer.alloc(0)))).toEqual([['a', { air_temperature: 0, pulses: 0, mode: 'IDLE' }]]);
+    expect(summary(decode('p/a', Buffer.from('2802', 'hex')))[0]?.[1]).toMatchObject({ mode: 'OFF' });
+    const maps = decoder({
+      rules: [
+        {
+          topic: 'p/{device}',
+          format: 'protobuf',
+          proto: 'syntax = "proto3"; message M { map<uint64, int32> m = 1; }',
+        },
+      ],
+    });
+    expect(summary(maps('p/a', Buffer.from('0a0408071005', 'hex')))).toEqual([['a', { 'm.7': 5 }]]);
     const older = decoder({
       rules: [
         {
@@ -311,7 +376,7 @@ describe('Protobuf', () => {
     Buffer.from('10e8072007', 'hex'),
     Buffer.from('f80101', 'hex'),
   ])('rejects a damaged payload, or one of another type: %#', (payload) =>
-    expect(() => decode('p/a', payload)).toThrow(/not valid protobuf/),
+    expect(() => decode('p/a', payload)).toThrow(/cannot be read as protobuf/),
   );
 });
 
@@ -324,9 +389,15 @@ describe('a new rule', () => {
       fieldsOf: () => [],
     });
 
-  it.each([TTN, 'v3/#', 'v3/+/devices/row-{n}/up', 'application/+/device/+/event/up', 'application/7/#'])(
-    'refines the decoder of %s',
-    (topic) => expect(draft({ topic, codec: VENDOR })).toMatchObject({ topic, format: 'refine', codec: VENDOR }),
+  it.each([
+    TTN,
+    'v3/#',
+    'v3/+/devices/row-{n}/up',
+    'application/+/device/+/event/up',
+    'application/7/#',
+    'application/+/device/a84041{n}/event/up',
+  ])('refines the decoder of %s', (topic) =>
+    expect(draft({ topic, codec: VENDOR })).toMatchObject({ topic, format: 'refine', codec: VENDOR }),
   );
 
   it.each([
