@@ -11,6 +11,7 @@ export class Counters {
   delivered = 0;
   refused = 0;
   dropped = 0;
+  replayed = 0;
   /** Abandoned sessions that made room for new ones, and the messages that were dropped with them. */
   readonly evicted = { sessions: 0, messages: 0 };
   /**

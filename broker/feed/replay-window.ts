@@ -5,6 +5,8 @@ const WINDOW_MS = 30_000;
 /** Retained messages arrive in one burst, which a pause of this length ends. */
 const PAUSE_MS = 1_000;
 const TOPICS_MAX = 100_000;
+/** New packet ids run ahead of the connection's first by at most this, plus one per millisecond. */
+const IDS_AHEAD = 4_096;
 
 type Retained = { topic: string; payload: Buffer; qos: number; messageId?: number | undefined };
 
@@ -14,7 +16,8 @@ type Retained = { topic: string; payload: Buffer; qos: number; messageId?: numbe
  * or the topic's first one ever if it is part of the initial burst.
  *
  * Mosquitto also queues a copy of each at every attempt to connect. It numbers packets as it queues them, so those copies are repeats whose
- * ids precede that of the connection's first packet. The queue may arrive after the replay.
+ * ids are older than that of the connection's first packet. The queue may arrive after the replay. QoS 0 copies have no id, so every
+ * QoS 0 repeat in the burst counts as one.
  */
 export class ReplayWindow {
   firstPacketId: number | undefined;
@@ -49,11 +52,17 @@ export class ReplayWindow {
   take({ topic, payload, qos, messageId = Number.NaN }: Retained, before: Buffer | undefined, nowMs: number) {
     const isInBurst = this.#writing > 0 || nowMs <= this.#burstUntilMs;
     if (!isInBurst && nowMs > this.#untilMs) return void this.#seen.clear();
-    // Packet ids wrap around at 16 bits.
-    const isQueued = (((this.firstPacketId ?? Number.NaN) - messageId) << 16) >> 16 > 0;
+    // Packet ids wrap around at 16 bits, also during an outage, so an old one can have any value.
+    const idsAhead = (messageId - (this.firstPacketId ?? Number.NaN)) & 0xffff;
+    const isQueued = idsAhead > IDS_AHEAD + Math.min(WINDOW_MS, nowMs - (this.#untilMs - WINDOW_MS));
     const seen = this.#seen.get(topic) ?? { last: before && crc32(before), queued: before && crc32(before) };
-    if ((seen.isSettled && !isQueued) || this.#seen.size >= TOPICS_MAX) return undefined;
+    if (this.#seen.size >= TOPICS_MAX) return undefined;
     const [checksum, previous] = [crc32(payload), isQueued ? seen.queued : seen.last];
+    if (seen.isSettled && !isQueued) {
+      seen.last = checksum;
+      const isCopy = qos === 0 && isInBurst && checksum === previous && this.firstPacketId !== undefined;
+      return { isInBurst: false, replay: isCopy ? 'same' : undefined };
+    }
     const is = checksum === previous || checksum === seen.last ? 'same' : previous === undefined ? 'first' : 'changed';
     if (is !== 'same') seen.last = checksum;
     if (isQueued) seen.queued = checksum;

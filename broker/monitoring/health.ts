@@ -62,6 +62,7 @@ export function healthMeter(sources: HealthSources, reports: () => Partial<Broke
       evictedMessagesTotal: counters.evicted.messages,
       ...(counters.unwritten.unwatched > 0 && { unwatchedTotal: counters.unwritten.unwatched }),
       ...(counters.unwritten.undated > 0 && { undatedTotal: counters.unwritten.undated }),
+      ...(counters.replayed > 0 && { replayedTotal: counters.replayed }),
       retained: store.state.retained.size,
       retainedBytes: store.state.retained.bytes,
       retainedBytesMax: limits.retainedBytesMax,

@@ -15,7 +15,7 @@ export interface Unpacked {
   issues: FieldIssue[];
 }
 
-export interface RoutedMessage extends Pick<InputMessage, 'slice' | 'arrivedMs'> {
+export interface RoutedMessage extends Pick<InputMessage, 'slice' | 'arrivedMs' | 'isUndated'> {
   topic: string;
   /** `key`, `path` and `captures` are the named groups of the matching topic pattern; see descriptor.ts. */
   key: string;

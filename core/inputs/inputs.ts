@@ -101,6 +101,7 @@ function createDecoder(
         payload,
         receivedMs,
         arrivedMs: message.arrivedMs,
+        isUndated: message.isUndated,
         declaredFor,
         slice: message.slice,
         unpack: codecRule && (() => unpack(codecRule, routed)),

@@ -87,6 +87,9 @@ describeWithPeers('a bridge with Mosquitto', ['mosquitto'], () => {
     await publish('tele/dead/SENSOR', sensor(1));
     await publish('tele/live/SENSOR', sensor(2));
     await publish('tele/dated/SENSOR', sensor(3, { Epoch: hourAgoS }));
+    // Tasmota's local time of an hour ago looks like the present in another zone.
+    const Time = new Date(hourAgoS * 1_000).toLocaleString('sv').replace(' ', 'T');
+    await publish('tele/local/SENSOR', sensor(3, { Time }));
     await publish(
       'homeassistant/sensor/shed/air/config',
       JSON.stringify({ stat_t: 'shed/sensor/temperature/state', unit_of_meas: '°F' }),
@@ -97,6 +100,7 @@ describeWithPeers('a bridge with Mosquitto', ['mosquitto'], () => {
     expect(await stored(node, 'dead')).toEqual([]);
     expect(await stored(node, 'dated')).toEqual([3]);
     expect(await deviceNamed(node, 'dated')).toMatchObject({ lastSeenMs: hourAgoS * 1_000 });
+    expect(await deviceNamed(node, 'local')).toMatchObject({ lastSeenMs: hourAgoS * 1_000 });
 
     await publish('garden/snapshot', PICTURE, false);
     await publish('garden/valve', 'open', false);
@@ -106,7 +110,7 @@ describeWithPeers('a bridge with Mosquitto', ['mosquitto'], () => {
     await eventually(async () => expect(await stored(node, 'shed')).toEqual([5]));
     expect(await node.cli('input list')).toMatch('garden/pump');
     await eventually(async () => expect(await status(node)).toMatch(/"garden\/snapshot" was dropped.*packetBytesMax/));
-    expect(await status(node)).toMatch(/Unread.*garden\/valve/);
+    expect(await status(node)).toMatch(/old retained messages as new readings: \d+.*Unread.*garden\/valve/s);
     const { lastSeenMs } = await deviceNamed(node, 'dead');
 
     await mosquitto.stop();

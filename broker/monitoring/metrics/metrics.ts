@@ -27,6 +27,7 @@ const BROKER: Row<BrokerHealth>[] = [
     (each) => each.sessionsEvictedTotal ?? 0,
   ],
   ['evicted_messages_total', 'Messages dropped with those sessions', (each) => each.evictedMessagesTotal ?? 0],
+  ['replayed_total', 'Retained messages from bridges that were treated as old', (each) => each.replayedTotal ?? 0],
   ['queued', 'Messages queued for offline or slow sessions', ({ queued }) => queued],
   ['feed_backlog', 'Messages that no gateway has fetched yet', ({ intake }) => intake?.backlogMessages ?? 0],
   ['feed_backlog_age_ms', 'Age of the oldest of those messages', ({ intake }) => intake?.backlogAgeMs ?? 0],

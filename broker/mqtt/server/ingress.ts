@@ -304,7 +304,7 @@ export class Ingress {
   /** Keeps a replayed retained message from counting as a new reading: gateways do not get it again, or get it marked as undated. */
   #screenBridged(record: PublishRecord, replays: ReplayWindow | undefined, messageId?: number): void {
     const { topic, payload, qos, retain, receipt, properties } = record;
-    const { store, clock } = this.#options;
+    const { store, clock, counters } = this.#options;
     const isLast = receipt !== undefined && store.state.feed.noteBridged(topic, payload);
     if (!retain || replays === undefined) return;
     const [kept] = store.state.retained.matching(topic);
@@ -313,6 +313,7 @@ export class Ingress {
     const { isInBurst, replay } = replays.take({ topic, payload, qos, messageId }, before, clock.monotonicMs()) ?? {};
     if (isInBurst) replays.prolong(clock, (written) => queueMicrotask(() => store.after(written)));
     if (!replay || receipt === undefined || DESCRIPTION.test(topic)) return;
+    counters.replayed += 1;
     if (replay === 'same') receipt.shard = NO_SHARD;
     else record.properties = appended(properties, UNDATED.encode('1'));
   }

@@ -105,6 +105,8 @@ export interface InputMessage {
    * devices, such as discovery messages, take effect in this order of arrival.
    */
   arrivedMs?: number | undefined;
+  /** Set for another broker's old retained message. Only its readings that have a timestamp are stored. */
+  isUndated?: boolean | undefined;
   /** The publishing account; empty for the broker itself. */
   account: string;
   /** A dry run: decoders use earlier declarations, but keep no state from this message. */

@@ -123,6 +123,8 @@ export const brokerHealthSchema = z.object({
    */
   unwatchedTotal: count.optional(),
   undatedTotal: count.optional(),
+  /** Retained messages from bridges that were treated as old since startup. Omitted if 0. */
+  replayedTotal: count.optional(),
   subscriptions: count,
   retained: count,
   /** Retained-message storage; older brokers omit these fields. `retainedRefusedTotal` counts rejections at a limit since startup. */

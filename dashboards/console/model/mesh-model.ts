@@ -366,7 +366,8 @@ function brokerRow(broker: Broker, now: Instant): BrokerRow {
             publishedPerS: fresh ? broker.publishedPerS : null,
             isDraining: health.isDraining,
             journalFault: health.journalFault ?? null,
-            problems: (health.problems ?? []).map(({ reason }) => reason),
+            problems: (health.problems ?? []).flatMap((problem) => (isDeviceProblem(problem) ? [] : problem.reason)),
+            deviceProblems: health.problems?.filter(isDeviceProblem).map(({ reason }) => reason),
           },
     links: (health?.links ?? []).map((link) => ({
       peer: link.peer,

@@ -93,6 +93,9 @@ export function stateInWords(parts: Parts): Pick<Overview, 'tone' | 'words' | 'p
       return count ? [{ tone, subject: 'sites', text: `${counted(count, 'site')} ${words}` }] : [];
     }),
     ...warn.map((text) => ({ tone: 'warn', subject: 'cluster', text }) as const),
+    ...parts.brokers
+      .flatMap(({ state, health }) => (state === 'up' && health?.deviceProblems) || [])
+      .map((text) => ({ tone: 'warn', subject: 'devices', text }) as const),
     // Several gateways may report the same problem.
     ...new Map(
       parts.gateways.flatMap(({ state, status }) =>

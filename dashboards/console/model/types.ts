@@ -47,6 +47,7 @@ export interface BrokerRow {
     /** An error code while its journal refuses writes. */
     journalFault: string | null;
     problems: string[];
+    deviceProblems?: string[] | undefined;
   } | null;
   links: LinkRow[];
 }

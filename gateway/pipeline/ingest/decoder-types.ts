@@ -25,8 +25,6 @@ export type Source = Pick<DeviceUpdate, 'site' | 'device'>;
 export interface Arrival extends RuledMessage {
   /** When the message reached its first broker, which may be long before it came over a bridge. Default: `receivedMs`. */
   firstMs?: number | undefined;
-  /** Set for another broker's old retained message. Only its readings that have a timestamp are stored. */
-  isUndated?: boolean;
   /** The shard of the broker's feed on which the message arrived. */
   shard?: number;
   /** The broker whose feed brought it. */

@@ -184,9 +184,12 @@ export class GeneralDecoder {
       const arrival = at === 0 ? message : { ...message, tieBreak: message.tieBreak + at * READING_STRIDE };
       if (update.input !== undefined && update.site === this.#decoding.site)
         update.device = this.#options.names?.distinct(update.device) ?? update.device;
-      if (message.isUndated && (update.reading?.tsMs === undefined || update.reading.isTimeRelative))
-        update.reading = undefined;
-      else if (message.isUndated && update.reading) update.reading.timing = 'history';
+      if (message.isUndated && update.reading) {
+        // A decoder or codec may have filled in the receive time.
+        const { tsMs = message.receivedMs, isTimeRelative } = update.reading;
+        if (tsMs === message.receivedMs || isTimeRelative) update.reading = undefined;
+        else update.reading.timing = 'history';
+      }
       const tsMs = update.reading?.tsMs ?? message.firstMs ?? message.receivedMs;
       const isOlder = update.reading?.tsMs !== undefined && tsMs < (newestMs?.get(update.device) ?? 0);
       if (!isOlder && update.reading !== undefined) newestMs?.set(update.device, tsMs);

@@ -77,7 +77,7 @@ export function decodeTasmota(message: RoutedMessage): Report[] {
   const outer = parseObject(payload);
   const json = asObject(outer['StatusSNS'] ?? outer['StatusSTS'] ?? outer['Info1'] ?? outer);
   if (path === 'INFO1') return [{ device, ...metaOf({ model: json['Module'], software: json['Version'] }) }];
-  const time = json['Epoch'] ?? resolveLocalTime(json['Time'], receivedMs);
+  const time = json['Epoch'] ?? (message.isUndated ? json['Time'] : resolveLocalTime(json['Time'], receivedMs));
   if (path === 'STATE' || path === 'STATUS11') return stateReport(message, { device, time }, json);
   const zigbee = zigbeeNodes(json);
   const units: Record<string, string> = {};
