@@ -66,6 +66,9 @@ function stopsShort(points: readonly Point[], at: number, rest: number): boolean
   const [from, to] = [points[at - 1] as Point, points[at] as Point];
   if (rest < from.value / 1_000) return false;
   const beside = Math.max(from.value - (points[at - 2] ?? from).value, (points[at + 1] ?? to).value - to.value);
+  // A register counts on as before, however often it overflows.
+  const isGap = to.timeMs - from.timeMs > 2 * (from.timeMs - (points[at - 2] ?? from).timeMs);
+  if (!isGap && Math.abs(rest + to.value - beside) < Math.abs(to.value - beside)) return false;
   let start = at - 1;
   while (points[start - 1]?.run === from.run && isInWindow(points, at, start - 1)) start--;
   const { timeMs, value } = points[start] as Point;

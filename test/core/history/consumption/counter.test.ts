@@ -155,6 +155,11 @@ describe("a counter's consumption", () => {
     expect((await amounts(readings)).slice(0, 3)).toEqual([9, 9, 9]);
   });
 
+  it('counts a register that overflows about once a day', async () => {
+    const readings = hourly(Array.from({ length: 120 }, (_, hour) => (hour * 2_700) % 65_536));
+    expect((await amounts(readings)).reduce((sum, each) => sum + each)).toBe(119 * 2_700);
+  });
+
   it('counts the night in which an unread register overflowed', async () => {
     const readings = hourly(Array.from({ length: 120 }, (_, hour) => (8_990 + hour * 10) % 10_000));
     const byDay = readings
