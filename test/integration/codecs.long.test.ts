@@ -118,7 +118,7 @@ test('counts what a replay stores, if a letter is a duplicate or has several rea
 });
 
 test("leaves zigbee2mqtt's devices to it under a rule for every topic of two levels", async () => {
-  await node.cli('input add {device}/{metric} --format value');
+  await node.cli('input add {device}/{metric} --format value --sample 4');
   await publish('zigbee2mqtt/freezer', ['{"level":3}']);
   await publish('boiler/level', ['4']);
   await settled(async () =>

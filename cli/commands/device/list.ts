@@ -131,7 +131,7 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
 async function assumedUnitNotes(options: ListOptions, device: string): Promise<string[]> {
   const views = await callSite(options, METRIC_SETTINGS.list, { query: { device } }).catch(() => []);
   const assumed = views.filter(({ isUnitAssumed }) => isUnitAssumed).map(({ metric, unit }) => `${metric} in ${unit}`);
-  const step = `To correct or confirm one: lattice metric set ${device} METRIC --sent-in UNIT`;
+  const step = pasteableText(`To correct or confirm one: lattice metric set ${device} METRIC --sent-in UNIT`);
   return assumed.length > 0 ? [`${oneLine(`Units guessed from the name: ${assumed.join(', ')}.`, 500)}\n${step}`] : [];
 }
 

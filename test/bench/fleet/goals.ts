@@ -59,7 +59,7 @@ export function goalsOf(results: Results, busyPerS: number): OwnFigure[] {
   }
   for (const [load, { serve, lean, ...others }] of Object.entries(results)) {
     if (serve === undefined) continue;
-    const missing = [serve, others['tls'], others['tasmota'], others['metrics']].reduce(
+    const missing = [serve, others['tls'], others['tasmota'], others['metrics'], others['codec']].reduce(
       (sum, cost) => sum + (cost?.missing ?? 0),
       0,
     );

@@ -42,6 +42,8 @@ it.each(
   ),
 )('%s only looks like a unit', (name) => expect(unitInName(name)).toBeUndefined());
 
+it('finds a unit that is glued to a name', () => expect(unitInName('batterymV')).toBe('mV'));
+
 it.each(['5G', '2.4G', '1.2.3', '1.0b', '1.10B', '2.4g-ap', '3d', '1080p'])('leaves the code %s as text', (text) => {
   expect(read(text)?.metrics).toEqual({ 'a.x': text });
 });

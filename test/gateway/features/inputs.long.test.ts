@@ -13,7 +13,7 @@ const having = (...rules: object[]): FeedResult => ({
   rules: rules.map((rule) => ({ rule, addedMs: 1, by: 'olga' })),
 });
 
-let sent;
+let sent = { yields: false, rule: {} };
 
 function add(rule: { topic: string }, brokers: Record<string, FeedResult>, olderGateways: string[] = []) {
   const origins = Object.keys(brokers).map((id) => ({ id, isReachable: true }));

@@ -88,16 +88,16 @@ describe('a codec', () => {
 
   it('gives a bare frame the fields and times of the same frame in an uplink', () => {
     const codec = body(`return { data: { TempC_SHT: 4, TempC_DS: 327.67, mode: 'off', depth: { value: 3, unit: 'cm' },
-      messages: [{ measurementId: 4098, measurementValue: 55 }], history: [{ timestamp: ${NOW_MS / 1_000 - 600}, humidity: 50 }] } };`);
+      messages: [{ measurementId: 4098, measurementValue: 55 }], history: [{ timestamp: ${NOW_MS / 1_000 - 600}, co2: 500 }] } };`);
     const expected = { temperature: 4, TempC_DS: null, mode: 'off', depth: 3, humidity: 55 };
     expect(summary(withCodec(codec)('lora/a', FRAME))).toEqual([
-      ['a', { humidity: 50 }],
+      ['a', { co2: 500 }],
       ['a', expected],
     ]);
     const uplinks = decoder({ rules: [{ topic: TTN, format: 'refine', codec }] })(TTN, ttn(FRAME));
     expect(summary(uplinks)).toEqual([
       ['row-1', { ...expected, f_cnt: 7 }],
-      ['row-1', { humidity: 50 }],
+      ['row-1', { co2: 500 }],
     ]);
   });
 
