@@ -4,7 +4,9 @@ export function urlOf(
   { params = {}, query = {} }: { params?: object; query?: unknown } = {},
 ): string {
   const search = new URLSearchParams(
-    Object.entries(query as object).filter(([, value]) => value !== undefined),
+    Object.entries(query as object).flatMap(([key, value]) =>
+      [value].flat().flatMap((each) => (each === undefined ? [] : [[key, each]])),
+    ),
   ).toString();
   return path.replace(/:(\w+)/g, (_, name) => encodeURIComponent(Reflect.get(params, name))) + (search && `?${search}`);
 }

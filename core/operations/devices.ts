@@ -106,6 +106,12 @@ export const DEVICES = {
       response: z.array(objectOf<DeviceSnapshot & { tsMs?: number }>()),
     },
   ),
+  matching: operation('GET /device-names', 'The names of the devices that a selector matches, sorted.', {
+    scope: 'filter',
+    console: true,
+    query: z.object({ where: protocol.whereQuerySchema }),
+    response: z.object({ site: z.string(), devices: z.array(z.string()) }),
+  }),
   get: operation('GET /devices/:site/:device', 'Get one device.', {
     ...QUICK_READ,
     scope: 'device',
@@ -177,13 +183,17 @@ export const DEVICES = {
     }),
     response: objectOf<LogPage>(),
   }),
-  label: operation('POST /devices/:site/:device/label', "Set a device's label, location or silence limit.", {
-    ...change,
-    audit: 'device.set',
-    query: z.object({ isNew: z.literal('true').optional().describe('The device need not exist yet.') }),
-    body: protocol.deviceSettingsSchema.describe('An empty text removes a label or location.'),
-    response: protocol.deviceSettingsSchema.loose(),
-  }),
+  label: operation(
+    'POST /devices/:site/:device/label',
+    "Set a device's label, location, attributes or silence limit.",
+    {
+      ...change,
+      audit: 'device.set',
+      query: z.object({ isNew: z.literal('true').optional().describe('The device need not exist yet.') }),
+      body: protocol.deviceSettingsSchema.describe('An empty text removes a label, location or attribute.'),
+      response: protocol.deviceSettingsSchema.loose(),
+    },
+  ),
   labels: operation('GET /device-labels', 'Labels and locations of all devices.', {
     ...QUICK_READ,
     scope: 'filter',

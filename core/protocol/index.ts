@@ -43,6 +43,9 @@ export {
   deviceReplySchema,
 } from './devices/device-command.ts';
 export {
+  ATTRIBUTES_MAX,
+  attributeKeySchema,
+  attributesSchema,
   type DeviceLabel,
   type DeviceLabels,
   type DeviceSettings,
@@ -50,6 +53,8 @@ export {
   deviceLabelsSchema,
   deviceSettingsSchema,
   lineOfText,
+  whereQuerySchema,
+  whereSchema,
 } from './devices/device-labels.ts';
 export { deviceKey, deviceName } from './devices/device-names.ts';
 export { issuesWithRanges, physicalRange, rolesOf } from './devices/field-kinds.ts';
@@ -82,6 +87,7 @@ export {
   type NumberKind,
   statedKindOf,
 } from './devices/number-kinds.ts';
+export { type Attributes, type DeviceFacts, factOf, matchesWhere, parseTerm, splitTerms } from './devices/selector.ts';
 export { type ClockEra, clockEraSchema, nextEraTag, previousEraTag } from './feed/clock-era.ts';
 export {
   decodeFeedRequest,

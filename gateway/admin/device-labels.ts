@@ -1,4 +1,6 @@
+import { LatticeError } from '../../core/errors/index.ts';
 import {
+  ATTRIBUTES_MAX,
   type DeviceLabel,
   type DeviceLabels,
   type DeviceSettings,
@@ -22,14 +24,32 @@ export const LABELS: Declaration<DeviceSettings> = {
   schema: deviceSettingsSchema,
   refs: (label) => [label],
   isKeyedByDevice: true,
-  merged: (moved, own) => ({ ...moved, ...own }),
+  merged: (moved, own) => withChange(moved, own, Number.POSITIVE_INFINITY),
   moveAct: 'device.set',
-  moveDetails: (label, device) => ({ device, ...shown(label) }),
+  moveDetails: (label, device) => ({ device, ...shown(label), ...attributesOf(label) }),
   isSaved: true,
   auditsUnchanged: true,
 };
 
 const shown = ({ label, location }: DeviceLabel = {}) => ({ ...(label && { label }), ...(location && { location }) });
+
+const attributesOf = ({ attributes }: DeviceSettings = {}) => attributes && { attributes };
+
+const withoutEmpty = <T extends object>(all: T): T =>
+  Object.fromEntries(Object.entries(all).filter(([, value]) => value)) as T;
+
+/** Merges a change into a device's settings. An empty text or null clears its field. Throws USAGE for too many attributes. */
+export function withChange(
+  known: DeviceSettings = {},
+  change: DeviceSettings = {},
+  max = ATTRIBUTES_MAX,
+): DeviceSettings {
+  const attributes = withoutEmpty({ ...known.attributes, ...change.attributes });
+  const count = Object.keys(attributes).length;
+  if (count > max && count > Object.keys(known.attributes ?? {}).length)
+    throw new LatticeError('USAGE', `A device may have ${max} attributes.`);
+  return withoutEmpty({ ...known, ...change, attributes: count > 0 ? attributes : undefined });
+}
 
 export const labelIn = (value?: string): DeviceLabel => shown(recordIn(LABELS, value));
 
@@ -48,7 +68,7 @@ export type WritesOfMove = (change: {
   to: string | undefined;
 }) => Operation[];
 
-/** Merges a change into a device's settings. An empty text or null clears its field. */
+/** The audit entry has the resulting label and location, and the attributes that the change names. */
 export async function changeLabel(
   deps: CollectionDeps,
   device: string,
@@ -57,12 +77,13 @@ export async function changeLabel(
   writesOfMove: WritesOfMove = () => [],
 ) {
   const saved = await new Collection(LABELS, deps).change(device, undefined, (known, draft) => {
-    const after = Object.fromEntries(Object.entries({ ...known, ...change }).filter(([, value]) => value));
+    const after = withChange(known, change);
     const limit = change.silentAfterMs !== undefined && { silentAfterMs: change.silentAfterMs ?? 'auto' };
-    draft.act = { act, details: { ...details, device, ...shown(after), ...limit } };
+    draft.act = { act, details: { ...details, device, ...shown(after), ...limit, ...attributesOf(change) } };
     const [from, to] = [known?.location, shown(after).location];
     if (from !== to) draft.writes.push(...writesOfMove({ device, from, to }));
     return Object.keys(after).length > 0 ? after : undefined;
   });
-  return { ...shown(saved), silentAfterMs: (saved as DeviceSettings | undefined)?.silentAfterMs };
+  const { silentAfterMs, attributes } = (saved ?? {}) as DeviceSettings;
+  return { ...shown(saved), silentAfterMs, attributes };
 }

@@ -1,14 +1,17 @@
-import type { DeviceLabel } from '../../core/protocol/index.ts';
+import type { Attributes, DeviceLabel } from '../../core/protocol/index.ts';
 import { type FollowDeps, type Followed, follow } from '../cluster/coordination/index.ts';
 import { recordIn } from '../collections/index.ts';
 import { LABELS, LABELS_PREFIX, labelIn } from './device-labels.ts';
 
-/** The devices' labels, locations and silence limits, mirrored from the KV store once `load` has been called. */
+/** The devices' labels, locations, attributes and silence limits, mirrored from the KV store once `load` has been called. */
 export class LabelMirror {
   isLoaded = false;
+  /** Whether the labels are current, or at least restored from the saved copy. Also true on a gateway without a KV store. */
+  isKnown = false;
   readonly #deps: () => FollowDeps | undefined;
   readonly #labels = new Map<string, DeviceLabel>();
   readonly #limitsMs = new Map<string, number>();
+  readonly #attributes = new Map<string, Attributes>();
   readonly #listeners: ((device: string, isMoved: boolean, from?: string) => void)[] = [];
   readonly #stopped = new AbortController();
   #loading: Promise<void> | undefined;
@@ -20,6 +23,7 @@ export class LabelMirror {
 
   readonly labelOf = (device: string): DeviceLabel | undefined => this.#labels.get(device);
   readonly locationOf = (device: string): string | undefined => this.#labels.get(device)?.location;
+  readonly attributesOf = (device: string): Attributes | undefined => this.#attributes.get(device);
   /** The silence limit that the owner has set. */
   readonly silentAfterMsOf = (device: string): number | undefined => this.#limitsMs.get(device);
 
@@ -48,11 +52,15 @@ export class LabelMirror {
 
   async #run(onAttempt: () => void): Promise<void> {
     const deps = this.#deps();
+    this.isKnown = deps === undefined;
     if (deps === undefined) return onAttempt();
     const apply = ({ records, changed }: Followed): void => {
+      this.isKnown = true;
       for (const key of changed) {
         const [device, stored] = [key.slice(LABELS_PREFIX.length), records.get(key)];
-        const limitMs = recordIn(LABELS, stored?.value)?.silentAfterMs;
+        const { silentAfterMs: limitMs, attributes } = recordIn(LABELS, stored?.value) ?? {};
+        if (attributes) this.#attributes.set(device, attributes);
+        else this.#attributes.delete(device);
         if (limitMs) this.#limitsMs.set(device, limitMs);
         else this.#limitsMs.delete(device);
         this.#set(device, stored && labelIn(stored.value));

@@ -1,9 +1,9 @@
-import type { AccountDirectory } from '../../core/auth/index.ts';
+import type { AccountDirectory, Sees } from '../../core/auth/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../core/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import type { SilenceLimit } from '../../core/liveness/index.ts';
 import { isRetired } from '../../core/operations/devices.ts';
-import { isProbe } from '../../core/protocol/index.ts';
+import { type DeviceFacts, isProbe, matchesWhere } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import { DeviceLimits } from '../devices/live-state/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
@@ -107,7 +107,32 @@ export function deviceDirectory(
     }
     return found.join(' ');
   };
+  const factsOf = (device: string): DeviceFacts => {
+    const meta = fleet.state?.devices.meta(ownSite, device) ?? registry.find(ownSite, device)?.meta;
+    const model = meta?.model === 'unknown' ? undefined : meta?.model;
+    const [location, attributes] = [labels.locationOf(device), labels.attributesOf(device)];
+    return { location, attributes, area: meta?.area, model, firmware: meta?.software };
+  };
+  function* everyName(): Generator<string> {
+    const reported = new Set(eachName());
+    yield* reported;
+    for (const own of accounts.records.keys())
+      if (!reported.has(nameOf(own)) && hasLogin(nameOf(own))) yield nameOf(own);
+  }
   return {
+    factsOf,
+    async matching(where, sees) {
+      await labels.load();
+      // Without its labels, a gateway would take every device for one that lacks a location and attributes.
+      if (!labels.isKnown && where?.length)
+        throw new LatticeError(
+          'SETTINGS_NOT_LOADED',
+          "The gateway is waiting for the devices' locations and attributes.",
+        );
+      const isWanted = (name: string): boolean =>
+        !isProbe(name) && sees?.(name) !== false && (!where?.length || matchesWhere(where, name, factsOf(name)));
+      return [...everyName()].filter(isWanted).sort();
+    },
     entry: (device) => entryIn(ownSite, device),
     entries: () => ofAllSites().filter(({ site }) => site === ownSite),
     names: () => [...eachName()],
@@ -143,6 +168,10 @@ export function deviceDirectory(
 }
 
 export interface DeviceDirectory {
+  /** What a selector can know of a device of this site. Call `labels.load` first. */
+  factsOf: (device: string) => DeviceFacts;
+  /** The sorted names of this site's devices that match, including those that have a login but have never reported. */
+  matching: (where: readonly string[] | undefined, sees?: Sees) => Promise<string[]>;
   entry: (device: string) => DeviceEntry | undefined;
   /** This site's devices, most recently seen first. */
   entries: () => DeviceEntry[];

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { BUILT_IN_KEYS, parseTerm } from './selector.ts';
 
 export const lineOfText = (lengthMax: number) =>
   z
@@ -12,9 +13,29 @@ const text = lineOfText(100);
 export const deviceLabelSchema = z.strictObject({ label: text.optional(), location: text.optional() });
 export type DeviceLabel = z.infer<typeof deviceLabelSchema>;
 
+export const ATTRIBUTES_MAX = 32;
+/** The selector's own keys, and the other columns of a device list. */
+const RESERVED_KEYS = [...BUILT_IN_KEYS, 'device', 'kind', 'label', 'site', 'state', 'battery'];
+export const attributeKeySchema = z
+  .string()
+  .regex(/^\p{L}[\p{L}\p{N}_]{0,31}$/u, 'must start with a letter, and have at most 32 letters, digits and underscores')
+  .refine((key) => key === key.normalize().toLowerCase(), 'must be in lower case')
+  .refine((key) => !RESERVED_KEYS.includes(key), 'is reserved');
+/** In an update, an absent attribute is kept and an empty one is removed. A number is kept as text. */
+export const attributesSchema = z.record(attributeKeySchema, z.union([text, z.number().transform(String).pipe(text)]));
+
+const term = lineOfText(200).refine(parseTerm, 'must be KEY=VALUE or KEY!=VALUE, such as type=freezer');
+export const whereSchema = z
+  .array(term)
+  .max(50)
+  .describe('Terms such as `type=freezer`, `location=Store 01` or `firmware!=1.2.*`. See docs/fleets.md.');
+/** For a query, in which `where` may be given once or several times. */
+export const whereQuerySchema = z.preprocess((given) => [given].flat(), whereSchema).optional();
+
 const SILENCE_RANGE = 'must be from 10 seconds to 30 days';
-/** A label with the owner's silence limit. `GET /device-labels` omits the limit, because older clients reject unknown fields there. */
+/** A label with attributes and a silence limit. `GET /device-labels` omits those, because older clients reject unknown fields there. */
 export const deviceSettingsSchema = deviceLabelSchema.extend({
+  attributes: attributesSchema.optional(),
   silentAfterMs: z
     .int(SILENCE_RANGE)
     .min(10_000, SILENCE_RANGE)

@@ -60,6 +60,10 @@ function start(parts: Site): Running {
         const { total, batteries } = await listBatteries(devices.entries(), sees);
         return { total, batteries: batteries.map((each) => ({ ...each, ...devices.labels.labelOf(each.device) })) };
       });
+      router(app)(DEVICES.matching, async ({ query, sees }) => ({
+        site,
+        devices: await devices.matching(query.where, sees),
+      }));
       router(app)(DEVICES.otherSites, ({ sees }) => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX)));
       router(app)(DEVICES.name, ({ params: { site, device }, sees }) => ({
         ownName: devices.ownName(device, site),
