@@ -71,7 +71,7 @@ Examples:
     .description("show a device's account and latest values")
     .option('--site <name>', 'a site whose readings arrive over a bridge (default: this site)')
     .details('\nExample:\n  $ lattice device show kitchen')
-    .run(async (options, name) => (await import('./list.ts')).deviceShow(name, options));
+    .run(async (options, name) => (await import('./show.ts')).deviceShow(name, options));
   const set = meshOptions(device.command('set <name>'))
     .description("set a device's label, location and silence limit, how it is polled, or a Pi's sensors and inputs")
     .details(`

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { unwatchedNotes } from '../../../../cli/commands/device/list.ts';
+import { unwatchedNotes } from '../../../../cli/commands/device/show.ts';
 import { historyStore, point, START_MS } from '../../../gateway/edits/history-store.ts';
 import { PASSWORD, USERNAME } from '../../../store/servers.ts';
 
