@@ -92,17 +92,28 @@ export const RECORDS = {
     label,
     /** The rule's sort position. If two rules set the same limit on a metric, the monthly report names the one with the higher rank. */
     rank: z.int(),
-    selector: z.object({ devices: texts, exclude: texts, locations: texts }),
-    /** The rule's comparisons that are each enough to make it fire. */
-    checks: z.array(z.object({ inputs: z.array(input), operator: z.enum(['<', '<=', '>', '>=']), limit: z.number() })),
+    /** With `where` terms, the text of `selectorText`. A hub of release 0.6.0 refuses that, rather than overlook the terms. */
+    selector: z.union([z.object({ devices: texts, exclude: texts, locations: texts }), z.string()]),
+    /** The rule's comparisons that are each enough to make it fire; or its condition, if that reads attributes. */
+    checks: z.union([
+      z.array(z.object({ inputs: z.array(input), operator: z.enum(['<', '<=', '>', '>=']), limit: z.number() })),
+      text,
+    ]),
   }),
-  /** The name and location that a device had in a period. */
-  place: z.object({ ...period, device: text, name: label, location: label }),
+  /** The name and location that a device had in a period, and those of its attributes that rules or silences read. */
+  place: z.object({
+    ...period,
+    device: text,
+    name: label,
+    location: label,
+    attributes: z.record(text, text).optional(),
+  }),
   silence: z.object({
     ...period,
     rule: text,
     device: text,
     location: label,
+    where: texts.optional(),
     between: label,
     days: texts.max(7).optional(),
     reason: label,

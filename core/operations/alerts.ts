@@ -32,6 +32,7 @@ const previewRequest = rules.alertRuleRequestSchema.pick({
   devices: true,
   exclude: true,
   locations: true,
+  where: true,
 });
 export type AlertPreviewRequest = z.output<typeof previewRequest>;
 

@@ -24,6 +24,9 @@ export interface Wording {
 export const stateIndex = (value: string): number =>
   [/^(?:0|false|off)$/i, /^(?:1|true|on)$/i].findIndex((pattern) => pattern.test(value));
 
+/** A limit that is a device's attribute, such as `@max`. */
+export const OWN_LIMIT = /^@(\p{L}[\p{L}\p{N}_]*)$/u;
+
 export const unquoted = (text: string): string => text.replaceAll('"', '');
 
 export const amountIn = ({ field, symbol }: DisplayUnit['difference'], stored: number): string =>
@@ -41,7 +44,8 @@ export function conditionText(
     // In a condition with `and` or `or`, a subject such as `a-b` is arithmetic rather than a metric's name, so it counts as a formula.
     if (subject === undefined || value === '' || (all.length > 1 && /[-/%]/.test(subject))) return undefined;
     const { label, unit, words } = wordingOf(unquoted(subject));
-    const word = words?.[stateIndex(value)] ?? (Number.isFinite(+value) ? amountIn(unit, +value) : undefined);
+    const own = /[<>]/.test(operator) && OWN_LIMIT.test(value) ? `its own ${value.slice(1)}` : undefined;
+    const word = words?.[stateIndex(value)] ?? (Number.isFinite(+value) ? amountIn(unit, +value) : own);
     if (word === undefined && /[<>@]/.test(operator + value)) return undefined;
     const relation = RELATIONS[operator as keyof typeof RELATIONS];
     return `${label} ${withVerb(relation).trimEnd()} ${word ?? unquoted(value)}`;

@@ -1,6 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/errors/index.ts';
 import {
   ATTRIBUTES_MAX,
+  type DeviceFacts,
   type DeviceLabel,
   type DeviceLabels,
   type DeviceSettings,
@@ -35,6 +37,8 @@ const shown = ({ label, location }: DeviceLabel = {}) => ({ ...(label && { label
 
 const attributesOf = ({ attributes }: DeviceSettings = {}) => attributes && { attributes };
 
+const factsIn = ({ location, attributes }: DeviceSettings = {}): DeviceFacts => ({ location, attributes });
+
 const withoutEmpty = <T extends object>(all: T): T =>
   Object.fromEntries(Object.entries(all).filter(([, value]) => value)) as T;
 
@@ -62,11 +66,7 @@ export async function readLabels(deps: CollectionDeps, knownRevision?: number): 
 }
 
 /** Returns further writes to commit together with a change of location. */
-export type WritesOfMove = (change: {
-  device: string;
-  from: string | undefined;
-  to: string | undefined;
-}) => Operation[];
+export type WritesOfMove = (change: { device: string; before: DeviceFacts; after: DeviceFacts }) => Operation[];
 
 /** The audit entry has the resulting label and location, and the attributes that the change names. */
 export async function changeLabel(
@@ -80,8 +80,8 @@ export async function changeLabel(
     const after = withChange(known, change);
     const limit = change.silentAfterMs !== undefined && { silentAfterMs: change.silentAfterMs ?? 'auto' };
     draft.act = { act, details: { ...details, device, ...shown(after), ...limit, ...attributesOf(change) } };
-    const [from, to] = [known?.location, shown(after).location];
-    if (from !== to) draft.writes.push(...writesOfMove({ device, from, to }));
+    const [from, to] = [factsIn(known), factsIn(after)];
+    if (!isDeepStrictEqual(from, to)) draft.writes.push(...writesOfMove({ device, before: from, after: to }));
     return Object.keys(after).length > 0 ? after : undefined;
   });
   const { silentAfterMs, attributes } = (saved ?? {}) as DeviceSettings;

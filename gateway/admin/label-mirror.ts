@@ -1,7 +1,9 @@
-import type { Attributes, DeviceLabel } from '../../core/protocol/index.ts';
+import type { Attributes, DeviceFacts, DeviceLabel } from '../../core/protocol/index.ts';
 import { type FollowDeps, type Followed, follow } from '../cluster/coordination/index.ts';
 import { recordIn } from '../collections/index.ts';
 import { LABELS, LABELS_PREFIX, labelIn } from './device-labels.ts';
+
+type Placement = Pick<DeviceFacts, 'location' | 'attributes'>;
 
 /** The devices' labels, locations, attributes and silence limits, mirrored from the KV store once `load` has been called. */
 export class LabelMirror {
@@ -12,7 +14,7 @@ export class LabelMirror {
   readonly #labels = new Map<string, DeviceLabel>();
   readonly #limitsMs = new Map<string, number>();
   readonly #attributes = new Map<string, Attributes>();
-  readonly #listeners: ((device: string, isMoved: boolean, from?: string) => void)[] = [];
+  readonly #listeners: ((device: string, before: Placement) => void)[] = [];
   readonly #stopped = new AbortController();
   #loading: Promise<void> | undefined;
 
@@ -33,10 +35,10 @@ export class LabelMirror {
 
   /** Calls the listener for each device whose location changes. */
   onMoved(listener: (device: string, from?: string) => void): void {
-    this.#listeners.push((device, isMoved, from) => isMoved && listener(device, from));
+    this.#listeners.push((device, { location }) => location !== this.locationOf(device) && listener(device, location));
   }
 
-  onChange(listener: (device: string) => void): void {
+  onChange(listener: (device: string, before: Placement) => void): void {
     this.#listeners.push(listener);
   }
 
@@ -59,11 +61,12 @@ export class LabelMirror {
       for (const key of changed) {
         const [device, stored] = [key.slice(LABELS_PREFIX.length), records.get(key)];
         const { silentAfterMs: limitMs, attributes } = recordIn(LABELS, stored?.value) ?? {};
+        const before = { location: this.locationOf(device), attributes: this.attributesOf(device) };
         if (attributes) this.#attributes.set(device, attributes);
         else this.#attributes.delete(device);
         if (limitMs) this.#limitsMs.set(device, limitMs);
         else this.#limitsMs.delete(device);
-        this.#set(device, stored && labelIn(stored.value));
+        this.#set(device, stored && labelIn(stored.value), before);
       }
     };
     await follow(deps, { prefix: LABELS_PREFIX }, this.#stopped.signal, {
@@ -79,10 +82,9 @@ export class LabelMirror {
     onAttempt();
   }
 
-  #set(device: string, label: DeviceLabel | undefined): void {
-    const from = this.locationOf(device);
+  #set(device: string, label: DeviceLabel | undefined, before: Placement): void {
     if (label === undefined) this.#labels.delete(device);
     else this.#labels.set(device, label);
-    for (const listener of this.#listeners) listener(device, label?.location !== from, from);
+    for (const listener of this.#listeners) listener(device, before);
   }
 }

@@ -11,6 +11,8 @@ export type Ref = { [Kind in 'site' | 'device' | 'metric' | 'location' | 'contac
    * `part`: in a record that holds a list, a label for the item that has this reference.
    */
   exclude?: string[] | undefined;
+  /** Selector terms that the device must match too. */
+  where?: readonly string[] | undefined;
   anyOf?: string | undefined;
   part?: string | undefined;
 };

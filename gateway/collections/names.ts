@@ -11,8 +11,8 @@ const deviceIn = (id: string): string => id.split('/')[0] as string;
 export function refsOf<T>({ refs, isKeyedByDevice }: Declaration<T>, record: T, id: string): Ref[] {
   const own = isKeyedByDevice ? deviceIn(id) : undefined;
   return (refs?.(record, id) ?? [{}])
-    .map(({ site, device = own, metric, location, contact, exclude, anyOf, part }) => {
-      return { site, device, metric, location, contact, exclude, anyOf, part };
+    .map(({ site, device = own, metric, location, contact, exclude, where, anyOf, part }) => {
+      return { site, device, metric, location, contact, exclude, where, anyOf, part };
     })
     .filter((ref) => Object.values(ref).some(Boolean));
 }

@@ -26,6 +26,7 @@ interface SettingOptions extends Options, DestinationOptions {
   device?: string[];
   exclude?: string[];
   location?: string[];
+  where?: string[];
   hysteresis?: number | 'default';
   severity?: AlertRuleRequest['severity'];
   contact?: string[];
@@ -50,8 +51,11 @@ function policyOf({
 
 export async function addRule(options: SettingOptions & { when: string; replace: boolean }): Promise<number> {
   const { name, when, for: forMs, device = ['*'], exclude, location: locations, hysteresis, replace } = options;
-  if (device.length === 0 || locations?.length === 0)
-    throw new LatticeError('ALERT_RULE_INVALID', '--device and --location need a value.');
+  if (device.length === 0 || locations?.length === 0 || options.where?.length === 0)
+    throw new LatticeError(
+      'ALERT_RULE_INVALID',
+      options.where?.length === 0 ? '--where needs a value.' : '--device and --location need a value.',
+    );
   const request: AlertRuleRequest = {
     name,
     when,
@@ -61,6 +65,7 @@ export async function addRule(options: SettingOptions & { when: string; replace:
     ...(device.length === 1 ? { device: options.device?.[0] } : { devices: device }),
     exclude,
     locations,
+    where: options.where,
     hysteresis: hysteresis === 'default' ? undefined : hysteresis,
     replace,
     ...policyOf(options),
@@ -92,6 +97,7 @@ export async function editRule(options: SettingOptions & { removeDestination?: s
     devices,
     exclude,
     locations,
+    where: options.where,
     hysteresis,
     removeDestinations,
     ...policyOf(options),
@@ -129,13 +135,13 @@ export async function acknowledge(options: RuleOptions & { comment?: string; for
 export async function silenceRule(
   options: RuleOptions & AlertSilenceRequest & { for: number; end?: true },
 ): Promise<number> {
-  const { between, days, device, location, reason, end } = options;
+  const { between, days, device, location, where, reason, end } = options;
   const forMs = between === undefined ? options.for : undefined;
   const rule = await (end
-    ? callSite(options, ALERTS.unsilence, { ...ofRule(options), query: { between, device, location } })
+    ? callSite(options, ALERTS.unsilence, { ...ofRule(options), query: { between, device, location, where } })
     : callSite(options, ALERTS.silence, {
         ...ofRule(options),
-        body: { forMs, between, days, device, location, reason },
+        body: { forMs, between, days, device, location, where, reason },
       }));
   return printResult(options.json, rule, silenceText);
 }

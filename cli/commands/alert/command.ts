@@ -4,6 +4,7 @@ import { ALERT_SEVERITIES } from '../../../core/protocol/alerts/alert-selection.
 import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { daysOf } from '../../arguments/weekdays.ts';
+import { whereOption } from '../../arguments/where.ts';
 import { addContactCommands } from './contact-command.ts';
 import { destinationOptions } from './destination-options.ts';
 import { addHeartbeatCommands } from './heartbeat-command.ts';
@@ -30,6 +31,14 @@ function escalationsOf(text: string, before: object[] = []): object[] {
   return [...before, { afterMs: durationOf(after), contact }];
 }
 
+/** Lets an empty value give an empty list. */
+function clearable(option: Option): Option {
+  const { parseArg } = option;
+  return option.argParser((text, before: string[] = []) =>
+    text === '' ? before : (parseArg?.(text, before) ?? before),
+  );
+}
+
 function ruleOptions(command: Command): Command {
   return command
     .option('--until <condition>', "recover only when this holds, as in 'temperature < 27'; in place of --hysteresis")
@@ -45,6 +54,7 @@ function ruleOptions(command: Command): Command {
     )
     .option('--exclude <pattern>', 'except these; repeatable', patterns)
     .option('--location <name>', 'only devices in this location (see `lattice device set`); repeatable', gather)
+    .addOption(clearable(whereOption()))
     .option(
       '--hysteresis <amount>',
       'how far back past the threshold a value must go to recover (default: depends on the metric)',
@@ -81,6 +91,7 @@ const ADD_HELP = `
 Conditions:
   'any temperature < 2' any field of a quantity (humidity, co2, battery, …) crosses a threshold: >, >=, <, <=, ==, !=
   'soil.moisture < 20'  the same for one metric
+  'temperature > @max'  each device's own limit, from its attribute max (see \`lattice device set\`)
   'A and (B or not C)'  combined comparisons, which may use formulas: 'temperature > temperature@outside + 5'
   'battery low'         a battery's percentage, flag, level or voltage is low
   silent                a device sends no readings
@@ -98,6 +109,7 @@ Firing and recovery each notify once, unless --repeat is given. Every rule also 
 
 Examples:
   $ lattice alert add freezer --when 'any temperature > -15' --for 5m --device 'freezer-*' --webhook https://ntfy.sh/my-topic
+  $ lattice alert add warm --when 'any temperature > @max' --for 10m --where type=freezer
   $ lattice alert add mould --when 'any humidity > 85 and any temperature > 15' --location Greenhouse --exclude 'test-*'
   $ lattice alert add hot --when 'any temperature > 30' --until 'any temperature < 27' --location Greenhouse
   $ lattice alert add quiet --when silent --for 30m --webhook https://hooks.slack.com/services/T0/B0/XXXX
@@ -150,6 +162,7 @@ Examples:
     .addOption(new Option('--for <duration>', 'how long').argParser(durationOf).default(3_600_000, '1h'))
     .option('--device <pattern>', 'only these devices or nodes (default: all)')
     .option('--location <name>', 'only the devices that are in this location at the time')
+    .addOption(whereOption())
     .option('--reason <text>', 'shown with the silence')
     .addOption(
       new Option('--end', 'end the one-time silences, or those of --between').conflicts(['for', 'days', 'reason']),

@@ -66,17 +66,32 @@ export function listText({ rules, active, deliveries, away }: AlertsView): strin
   ]);
   const activeRows = active
     .slice(0, ACTIVE_SHOWN_MAX)
-    .map(({ rule, device, metric, state, isSilenced, isMissing, isFlapping, sinceMs, value, currentValue, ack }) => [
-      ...[
+    .map(
+      ({
         rule,
-        `${device} ${metric ?? ''}`.trim(),
-        `${state}${isFlapping ? ` (${isMissing ? 'keeps dropping out' : 'flapping'})` : ''}${isSilenced ? ' (silenced)' : ''}`,
+        device,
+        metric,
+        state,
+        isSilenced,
+        isMissing,
+        isFlapping,
+        sinceMs,
+        value,
+        currentValue,
+        ownWhen,
+        ack,
+      }) => [
+        ...[
+          rule,
+          `${device} ${metric ?? ''}`.trim(),
+          `${state}${isFlapping ? ` (${isMissing ? 'keeps dropping out' : 'flapping'})` : ''}${isSilenced ? ' (silenced)' : ''}`,
+        ],
+        ...[time(sinceMs), isMissing ? 'missing' : `${currentValue ?? value ?? ''}${ownWhen ? ` (${ownWhen})` : ''}`],
+        ack
+          ? `${time(ack.atMs)} ${ack.by ?? ''}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}${ack.untilMs ? ` (until ${time(ack.untilMs)})` : ''}`
+          : '',
       ],
-      ...[time(sinceMs), isMissing ? 'missing' : String(currentValue ?? value ?? '')],
-      ack
-        ? `${time(ack.atMs)} ${ack.by ?? ''}${ack.comment ? `: ${oneLine(ack.comment, 200)}` : ''}${ack.untilMs ? ` (until ${time(ack.untilMs)})` : ''}`
-        : '',
-    ]);
+    );
   return [
     table(['RULE', 'WHEN', 'FOR', 'DEVICES', 'STATE', 'NOTIFIES', 'SEVERITY'], ruleRows),
     ...rules.flatMap((rule) => [

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { DAY_MS } from '../../time/units.ts';
 import { serviceOf, WEBHOOK_FORMATS } from '../../webhooks/index.ts';
-import { deviceLabelSchema } from '../devices/device-labels.ts';
+import { deviceLabelSchema, whereQuerySchema, whereSchema } from '../devices/device-labels.ts';
 import { ALERT_SEVERITIES, WEEKDAYS } from './alert-selection.ts';
 import { certificatesSchema, contactAddressSchema } from './contact-services.ts';
 import { heartbeatSchema } from './heartbeat.ts';
@@ -145,6 +145,7 @@ export const alertRuleRequestSchema = z.strictObject({
   exclude: z.array(patternSchema).max(50).optional(),
   /** Only devices in one of these locations, ignoring case. */
   locations: z.array(locationSchema).max(20).optional(),
+  where: whereSchema.optional(),
   /** How far back past the threshold the value must go to recover. The default depends on the metric. */
   hysteresis: z.number().min(0).optional(),
   ...policy,
@@ -212,6 +213,7 @@ export const alertSilenceRequestSchema = z.strictObject({
   location: locationSchema
     .optional()
     .describe('Only the devices that are in this location at the time, ignoring case.'),
+  where: whereSchema.optional(),
   reason: z.string().max(200).optional(),
 });
 export type AlertSilenceRequest = z.input<typeof alertSilenceRequestSchema>;
@@ -221,12 +223,16 @@ export const alertUnsilenceSchema = z.object({
   between: windowSchema.optional(),
   device: patternSchema.optional(),
   location: locationSchema.optional(),
+  where: whereQuerySchema,
 });
 export type AlertUnsilence = z.output<typeof alertUnsilenceSchema>;
 
 const alertSilenceSchema = z.object({
-  device: z.string().describe('A pattern. With `location`, it is followed by `,@` and the encoded location.'),
+  device: z
+    .string()
+    .describe('A pattern. With `location` or `where`, it is followed by a comma and their encoded form.'),
   location: z.string().optional(),
+  where: z.array(z.string()).optional(),
   /** Absent in silences created by 0.2.0. */
   sinceMs: z.number().optional(),
   untilMs: z.number(),
@@ -246,11 +252,12 @@ export const alertRuleSchema = z.object({
   when: z.string(),
   until: z.string().optional(),
   forMs: z.number(),
-  /** The rule's one pattern, or else the three lists below as one text. They are absent in responses from 0.2.0. */
+  /** The rule's one pattern, or else the lists below as one text. They are absent in responses from 0.2.0. */
   device: z.string(),
   devices: z.array(z.string()).optional(),
   exclude: z.array(z.string()).optional(),
   locations: z.array(z.string()).optional(),
+  where: z.array(z.string()).optional(),
   /** 0 if the comparisons have different defaults. */
   hysteresis: z.number(),
   hasDefaultHysteresis: z.boolean().optional(),
@@ -298,6 +305,7 @@ const activeAlertSchema = z.object({
   /** The value that triggered the alert. */
   value: z.number().optional(),
   currentValue: z.number().optional(),
+  ownWhen: z.string().optional().describe("The condition with this device's attributes filled in, if it reads any."),
   isSilenced: z.boolean(),
   severity: policy.severity,
   ack: alertAckSchema.optional(),

@@ -1,4 +1,6 @@
+import { type DeviceFacts, matchesWhere, parseTerm, type Selector } from '../devices/selector.ts';
 import { locationKey } from '../locations.ts';
+import { matchesPattern } from '../name-pattern.ts';
 import type { AlertRule, RecurringSilence } from './alert-rules.ts';
 
 export const ALERT_SEVERITIES = ['critical', 'warning', 'info'] as const;
@@ -9,76 +11,55 @@ export function recurrenceText({ between, days }: RecurringSilence): string {
   return `${between} every ${days?.map((day) => day.charAt(0).toUpperCase() + day.slice(1)).join(', ') ?? 'day'}`;
 }
 
-export interface Selector {
-  /** Name patterns, of which one must match. */
-  devices: string[];
-  exclude: string[];
-  /** If this list is not empty, the device must also be in one of these locations. Case is ignored. */
-  locations: string[];
-}
-
-/** An exact name in `devices` overrides an exclusion that has a wildcard. */
-export function selects({ devices, exclude, locations }: Selector, name: string, location?: string): boolean {
-  if (!devices.some((pattern) => matches(pattern, name))) return false;
-  if (devices.includes(name) ? exclude.includes(name) : exclude.some((pattern) => matches(pattern, name))) return false;
-  return locations.length === 0 || locations.some((each) => locationKey(each) === locationKey(location ?? ''));
-}
-
-/** `*` matches any characters. Linear, unlike a regular expression with many wildcards. */
-export function matches(pattern: string, name: string): boolean {
-  if (pattern === '*') return true;
-  if (!pattern.includes('*')) return pattern === name;
-  const [head = '', ...parts] = pattern.split('*');
-  const tail = parts.pop() ?? '';
-  if (!name.startsWith(head)) return false;
-  let at = head.length;
-  for (const part of parts) {
-    const found = name.indexOf(part, at);
-    if (found < 0) return false;
-    at = found + part.length;
-  }
-  return name.length - at >= tail.length && name.endsWith(tail);
-}
-
 /**
- * The devices that a silence covers. With a location, `device` is such as `fridge-*,@store%2007`. No name has a comma, so code that knows
- * nothing of `location` silences nothing with it rather than too much. Equal targets have the same `device`.
+ * The devices that a silence covers. With a location, `device` is such as `fridge-*,@store%2007`, and terms follow likewise. No name has a
+ * comma, so code that knows only `device` silences nothing with it rather than too much. Equal targets have the same `device`.
  */
 export interface SilenceTarget {
   device: string;
   location?: string | undefined;
+  where?: string[] | undefined;
 }
 
-export function silenceTarget(pattern = '*', location?: string): SilenceTarget {
-  if (location === undefined) return { device: pattern };
-  return { device: `${pattern},@${encodeURIComponent(locationKey(location))}`, location };
+export function silenceTarget(pattern = '*', location?: string, where: string[] = []): SilenceTarget {
+  const place = location === undefined ? [] : [`@${encodeURIComponent(locationKey(location))}`];
+  const terms = where.flatMap((text) => parseTerm(text) ?? []);
+  const keys = terms.map(
+    ({ key, isNegated, pattern }) => `=${encodeURIComponent(`${key}${isNegated ? '!' : ''}=${pattern}`)}`,
+  );
+  const device = [pattern, ...place, ...new Set(keys.sort())].join();
+  return { device, ...(location !== undefined && { location }), ...(where.length > 0 && { where }) };
 }
 
-export const patternOf = ({ device, location }: SilenceTarget): string =>
-  location === undefined ? device : device.replace(/,.*/, '');
+export const patternOf = ({ device, location, where }: SilenceTarget): string =>
+  (location ?? where) === undefined ? device : device.replace(/,.*/, '');
 
 /** Any location is in an undefined `wanted`. */
 export const isIn = (wanted: string | undefined, location = ''): boolean =>
   wanted === undefined || locationKey(wanted) === locationKey(location);
 
-export function isTargeted(target: SilenceTarget, device: string, location: string | undefined): boolean {
-  return matches(patternOf(target), device) && isIn(target.location, location);
+/** Without `facts`, a target with a location or terms covers nothing. */
+export function isTargeted(target: SilenceTarget, device: string, facts: DeviceFacts | undefined): boolean {
+  if (!matchesPattern(patternOf(target), device) || !isIn(target.location, facts?.location)) return false;
+  return target.where === undefined || (facts !== undefined && matchesWhere(target.where, device, facts));
 }
+
+const whereText = (where: readonly string[] = []): string => (where.length > 0 ? ` where ${where.join(', ')}` : '');
 
 /** Such as " for fridge-* in Store 07". Empty for all devices. */
 export function targetText(target: SilenceTarget, nameOf = (device: string) => device): string {
   const [pattern, { location }] = [patternOf(target), target];
-  return `${pattern === '*' ? '' : ` for ${nameOf(pattern)}`}${location === undefined ? '' : ` in ${location}`}`;
+  return `${pattern === '*' ? '' : ` for ${nameOf(pattern)}`}${location === undefined ? '' : ` in ${location}`}${whereText(target.where)}`;
 }
 
 /** The devices that a rule covers, such as "freezer-*, fridge in Barn except freezer-9". */
 export function selectionText(
-  rule: Pick<AlertRule, 'device' | 'devices' | 'exclude' | 'locations'>,
+  rule: Pick<AlertRule, 'device' | 'devices' | 'exclude' | 'locations'> & Pick<Selector, 'where'>,
   nameOf = (device: string) => device,
 ): string {
   const { device, devices = [device], exclude = [], locations = [] } = rule;
   const places = locations.length > 0 ? ` in ${locations.join(' or ')}` : '';
-  return `${devices.map(nameOf).join(', ')}${places}${exclude.length > 0 ? ` except ${exclude.map(nameOf).join(', ')}` : ''}`;
+  return `${devices.map(nameOf).join(', ')}${places}${whereText(rule.where)}${exclude.length > 0 ? ` except ${exclude.map(nameOf).join(', ')}` : ''}`;
 }
 
 /** The recipients of a rule with `notifiesScopes`. */

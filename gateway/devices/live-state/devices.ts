@@ -197,6 +197,13 @@ export class SharedDevices {
     });
   }
 
+  /** Calls the listener when any gateway changes the description of one of a site's devices. Returns a function that unsubscribes. */
+  onMeta(site: string, listener: (device: string) => void): () => void {
+    return this.#state.onChange(({ key, leaf }) => {
+      if (leaf === META_LEAF && key.startsWith(`${site}/`)) listener(key.slice(site.length + 1));
+    });
+  }
+
   /** The unit that the device states for a metric that is not in the built-in table. */
   statedUnit(site: string, device: string, metric: string): string | undefined {
     return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(UNIT_PREFIX + metric)?.value as string | undefined;

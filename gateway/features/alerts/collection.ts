@@ -14,6 +14,7 @@ import {
   selectionOf,
   selectorText,
   settingsOf,
+  storedUntil,
   storedWhen,
 } from './core/index.ts';
 import { movedSilence } from './core/silences.ts';
@@ -34,7 +35,7 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
   moveAct: ALERTS.edit.audit,
   moveDetails: (after, _, change) =>
     after && change?.kind === 'location'
-      ? { locations: ruleOf(after).selector.locations, keepsFrom: !!change.keepsFrom }
+      ? { locations: ruleOf(after).selector.locations, ...whereOf(after), keepsFrom: !!change.keepsFrom }
       : { ...(change?.replaced && { replaced: change.replaced }) },
   example: ({ device, metric, location, contact }) => ({
     ...settingsOf({ when: `${metric} > 5`, device, locations: [location] }),
@@ -71,10 +72,15 @@ export const HEARTBEAT: Declaration<HeartbeatSetting> = {
   auditsUnchanged: true,
 };
 
+function whereOf(record: RuleRecord): { where?: string[] } {
+  const { where } = ruleOf(record).selector;
+  return where ? { where: [...where] } : {};
+}
+
 /** Updates a rule and its silences after a device or location is renamed or merged. The rule keeps its id, so its alerts stay open. */
 function movedRule(record: RuleRecord, change: NameChange): RuleRecord {
   const { kind, from, to, site, isMerge } = change;
-  const { when, selector, condition } = ruleOf(record);
+  const { when, until, selector, condition } = ruleOf(record);
   if (site !== undefined || !isAboutDevices(condition)) return record;
   const device = selectorText(
     kind === 'location' ? movedLocations(selector, change) : movedSelector(selector, from, to, isMerge),
@@ -90,5 +96,9 @@ function movedRule(record: RuleRecord, change: NameChange): RuleRecord {
     silences: follow(record.silences),
   };
   if (kind === 'location') return rule;
-  return { ...rule, when: storedWhen(movedWhen(when, from, to)), until: rule.until && movedWhen(rule.until, from, to) };
+  return {
+    ...rule,
+    when: storedWhen(movedWhen(when, from, to)),
+    until: until && storedUntil(movedWhen(until, from, to)),
+  };
 }

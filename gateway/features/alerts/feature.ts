@@ -138,6 +138,8 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     entryOf: site.devices.entry,
     latest: site.latest,
     labels: site.devices.labels,
+    descriptions: { of: site.devices.factsOf, onChange: (listener) => state.devices.onMeta(config.site, listener) },
+    olderGateways: () => site.inspector.without('codecs'),
     names: site.fleet.names,
     limitsOf: (entry) => state.devices.limitsOf(entry),
     leastLimitMs: (device) => state.devices.leastLimitMs(config.site, device),

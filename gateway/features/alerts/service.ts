@@ -21,6 +21,7 @@ import {
   type AlertTestResult,
   isProbe,
   isSameText,
+  matchesPattern,
   storedName,
 } from '../../../core/protocol/index.ts';
 import { randomDigits } from '../../../core/random/index.ts';
@@ -39,12 +40,15 @@ import {
   type Alert,
   acknowledge,
   clarifiedWhen,
+  conditionFor,
+  isSelected,
   keyOf,
-  matches,
+  parseCondition,
   type Rule,
   type RuleRecord,
+  readsAttributes,
+  refuse,
   ruleOf,
-  selects,
   subjectOf,
   withFacts,
   withParts,
@@ -52,7 +56,7 @@ import {
 } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine/engine.ts';
 import { silenceNotice, tallyOf } from './evaluation/silence-notice.ts';
-import type { LocationChange } from './no-data/lost-coverage.ts';
+import type { FactChange } from './no-data/lost-coverage.ts';
 import { type PreviewOptions, preview } from './past/preview.ts';
 import type { Version } from './past/replay.ts';
 import { RuleLog } from './past/rule-log.ts';
@@ -82,6 +86,8 @@ type Sources = WarningSources & { count: number };
 
 export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
+  /** The gateways that may run release 0.6.0 or earlier. */
+  olderGateways?: () => Promise<string[]>;
 }
 
 /** The alert operations of the API. In each method, `by` is the user to record in the audit log, and `sees` that user's scope. */
@@ -126,7 +132,7 @@ export class AlertService {
   }
 
   /** The KV writes to commit with a device's new location; see `Engine.writesOfMove`. */
-  writesOfMove(change: LocationChange): Operation[] {
+  writesOfMove(change: FactChange): Operation[] {
     return this.engine.writesOfMove(change);
   }
 
@@ -214,6 +220,7 @@ export class AlertService {
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(request));
+    await this.#checkUpgraded(request);
     const until = request.until && this.#clarified(request.until);
     return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until }, by));
   }
@@ -223,12 +230,13 @@ export class AlertService {
     await labels.load();
     const names = () => Array.from(devices.lastSeen(site), ([name]) => name).filter((name) => !isProbe(name));
     const [when, until] = [this.#clarified(request.when), request.until && this.#clarified(request.until)];
-    const [{ locationOf }, toMs] = [this.engine.directory, Math.floor(clock.wallMs())];
-    return preview({ ...request, when, until }, { ...store, directory: { names, entry }, locationOf, toMs });
+    const [facts, toMs] = [this.engine.directory, Math.floor(clock.wallMs())];
+    return preview({ ...request, when, until }, { ...store, directory: { names, entry }, facts, toMs });
   }
 
   async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(change));
+    await this.#checkUpgraded(change);
     const clarified = { ...change };
     for (const key of ['when', 'until'] as const) {
       const text = change[key];
@@ -265,7 +273,14 @@ export class AlertService {
     const [own, { location }, { labels }] = [await this.#ownDevices(name, request, sees), request, this.#options];
     if (location !== undefined && labels.isLoaded && !labels.locations().some(([, each]) => isIn(location, each)))
       throw new LatticeError('ALERT_RULE_INVALID', `No device is in the location ${location}.`);
-    const devices = this.#scoped(sees)?.owns(name, silenceTarget(request.device, request.location)) ? undefined : own;
+    const target = silenceTarget(request.device, location, request.where);
+    const devices = this.#scoped(sees)?.owns(name, target) ? undefined : own;
+    if (target.where && !devices) {
+      await Promise.all([labels.load(), this.#checkUpgraded(request)]);
+      const names = Array.from(this.#options.devices.lastSeen(this.#options.site), ([each]) => each);
+      if (labels.isLoaded && !names.some((each) => isTargeted(target, each, this.engine.directory.factsOf(each))))
+        throw new LatticeError('ALERT_RULE_INVALID', `No device matches ${target.where.join(', ')}.`);
+    }
     const [{ site, clock }, { mirror, notifications, directory }] = [this.#options, this.engine];
     const device = (devices ?? [request.device ?? '*']).map((each) => deviceLabel(each, directory)).join(', ');
     const record = await this.#book.silence(name, request, by, devices, async (rule, { writes, entryOf }) => {
@@ -284,7 +299,7 @@ export class AlertService {
   async unsilence(name: string, by: string, which: AlertUnsilence = {}, sees?: Sees): Promise<AlertRule> {
     const [devices, scoped] = [await this.#ownDevices(name, which, sees), this.#scoped(sees)];
     const { silences = [], recurringSilences = [] } = this.engine.mirror.rules.get(name) ?? {};
-    for (const each of which.device === undefined ? [...silences, ...recurringSilences] : [])
+    for (const each of (which.device ?? which.where) === undefined ? [...silences, ...recurringSilences] : [])
       if (isIn(which.location, each.location) && scoped?.owns(name, each)) devices?.push(each.device);
     return this.#shown(await this.#book.unsilence(name, which, by, devices), sees);
   }
@@ -299,7 +314,7 @@ export class AlertService {
       const subject = { rule: name, ...subjectOf(key) };
       if (metric !== undefined && !isSameText(metric, subject.metric)) return false;
       if (firedAtMs !== undefined && firedAtMs !== Math.floor(alert.firedAtMs ?? 0)) return false;
-      return patterns.some((each) => matches(each, subject.device)) && scoped?.shows(subject) !== false;
+      return patterns.some((each) => matchesPattern(each, subject.device)) && scoped?.shows(subject) !== false;
     };
     const ack = { atMs: Math.floor(this.#options.clock.wallMs()), by, ...(comment && { comment }) };
     let result: AckResult = { when: '', devices: [] };
@@ -381,12 +396,17 @@ export class AlertService {
   }
 
   /** The devices of a rule that a scoped user means by a pattern and a location. Hidden rules and devices are treated like absent ones. */
-  async #ownDevices(name: string, { device, location }: AlertUnsilence, sees?: Sees): Promise<string[] | undefined> {
+  async #ownDevices(
+    name: string,
+    { device, location, where }: AlertUnsilence,
+    sees?: Sees,
+  ): Promise<string[] | undefined> {
     if (sees === undefined) return undefined;
     await this.#loaded();
+    const target = silenceTarget(device, location, where);
     const devices = this.#scoped(sees)
       ?.devicesOf(name)
-      .filter((each) => isTargeted(silenceTarget(device, location), each, this.engine.directory.locationOf(each)));
+      .filter((each) => isTargeted(target, each, this.engine.directory.factsOf(each)));
     if (devices?.length) return devices;
     throw new LatticeError('ALERT_RULE_UNKNOWN', 'No rule of this name watches such a device of yours.');
   }
@@ -415,6 +435,16 @@ export class AlertService {
     await Promise.all([engine.reporter.refresh(), this.#options.labels.load()]);
     const rule = engine.mirror.rules.get(record.name);
     return this.#checkedView(record, await this.#sources(rule));
+  }
+
+  /** Refuses the site's first use of terms or attributes while a gateway could not evaluate them. */
+  async #checkUpgraded(request: Pick<RuleChange, 'when' | 'until' | 'where'>): Promise<void> {
+    const conditions = [request.when, request.until].flatMap((text) => (text ? parseCondition(text) : []));
+    if (!request.where?.length && !conditions.some(readsAttributes)) return;
+    const rules = [...this.engine.mirror.rules.values()];
+    if (rules.some(({ selector, condition }) => selector.where || readsAttributes(condition))) return;
+    const older = (await this.#options.olderGateways?.())?.join(', ');
+    if (older) refuse(`Every node needs release 0.7.0 for --where and attributes. Upgrade or start ${older}.`);
   }
 
   #clarified(when: string): string {
@@ -467,18 +497,19 @@ export class AlertService {
   /** Collects the data for the rules' warnings. The same pass evaluates `started`, a new or edited rule, on each device's latest values. */
   async #sources(started?: Rule): Promise<Sources> {
     const { detector, devices, entryOf } = this.#options;
-    const {
-      directory: { locationOf },
-      mirror,
-      watcher,
-    } = this.engine;
-    const patterns = [...mirror.rules.values()].filter(({ device }) => device !== '*' && device.includes('*'));
+    const { directory, mirror, watcher } = this.engine;
+    const patterns = [...mirror.rules.values()].filter(
+      ({ device, condition }) => (device !== '*' && device.includes('*')) || readsAttributes(condition),
+    );
     const [kept, alike] = [new Map<string, DeviceEntry>(), new Map<string, number>()];
     let count = 0;
     for await (const slice of inSlices(devices.entries())) {
       for (const entry of slice.filter((each) => this.#hasReported(each))) {
         const { device, metrics, units, batteries } = entry;
-        const covered = patterns.map(({ selector }) => selects(selector, device, locationOf(device)));
+        const covered = patterns.map(
+          ({ selector, condition }) =>
+            isSelected(selector, device, directory) && (conditionFor(condition, device, directory) ? 1 : 2),
+        );
         const kind = JSON.stringify([
           covered,
           Object.keys(metrics).map((name) => name + typeof metrics[name]),
@@ -497,7 +528,8 @@ export class AlertService {
     return {
       count,
       devices: { keys: () => [...kept.keys()].sort(), get },
-      locationOf,
+      locationOf: directory.locationOf,
+      factsOf: directory.factsOf,
       detector: detector(),
       hasScopedContact: this.contacts.scoped().length > 0,
       sites: this.#options.sites,

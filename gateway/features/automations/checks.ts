@@ -21,6 +21,7 @@ export function checkRule(rule: Rule, timeZone: string): void {
     refuse('Give --when, --at, --between or --cron.');
   if (target === undefined && rule.onEnter.length + rule.onLeave.length === 0)
     refuse('Give --switch, --on-enter or --on-leave.');
+  if (threshold?.attributes) refuse('Only an alert rule can read an attribute. Write the limit as a number.');
   if (hasOwnInputs && devices.length === 0) refuse('Name the sensor with --device.');
   if (when === undefined && (devices.length > 0 || hysteresis !== undefined || rule.until !== undefined || forMs > 0))
     refuse('--device, --for, --until and --hysteresis need --when.');

@@ -405,7 +405,7 @@ export class AutomationService {
     const notes = threshold
       ? deviceWarnings(
           { name, when, device, selector: parseSelector(device), condition: { ...threshold, isSimple: false } },
-          { devices, locationOf: directory.locationOf, detector: undefined, reports: [] },
+          { devices, locationOf: directory.locationOf, factsOf: () => ({}), detector: undefined, reports: [] },
         )
       : [];
     if (threshold) notes.push(...hysteresisWarnings(threshold, rule.hysteresis));

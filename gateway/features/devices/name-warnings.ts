@@ -6,7 +6,7 @@ import { isAboutDevices, parseCondition } from '../alerts/core/index.ts';
 /** The request fields that mention devices, each with the pattern of the names in its text. */
 const FIELDS: [field: RegExp, names: RegExp][] = [
   [/^(devices?|exclude|first|switch)$/, /^([\w.*/-]{1,129})(?::|$)/g],
-  [/^(when|until|formula|values)$/, /@`?(\w(?:[\w.-]{0,62}\w)?)/g],
+  [/^(when|until|formula|values)$/, /(?<=[\p{L}\p{N}_`])@`?(\w(?:[\w.-]{0,62}\w)?)/gu],
   [/^on(Enter|Leave)$/, /^\s*(?:call|shadow)\s+([\w.-]{1,64})/g],
   [/^q$/, /\bdevice\s*!?=\s*['"]?([\w./-]{1,129})/g],
 ];

@@ -32,6 +32,8 @@ export type NoDataCause =
   | 'broker'
   | 'stalled'
   | 'moved'
+  | 'changed'
+  | 'unset'
   | 'replaced'
   | 'absent'
   | 'unmatched';
@@ -120,6 +122,8 @@ export interface Facts extends Omit<Cause, 'breaches'> {
   label?: string | undefined;
   /** The inputs of each breached comparison, or the value that ended the alert. */
   values?: Value[][] | undefined;
+  /** The condition with the device's attributes filled in. */
+  when?: string | undefined;
   /** Whether the text quotes the condition, and whether the limits in `values` already imply it. */
   quotes?: 'needed' | 'implied' | undefined;
   /** The sensor has failed since it sent these values. */
@@ -129,7 +133,7 @@ export interface Facts extends Omit<Cause, 'breaches'> {
   durationMs?: number | undefined;
   end?: End | undefined;
   noData?: NoDataCause | undefined;
-  /** Metrics that a new sensor lacks, or the devices of a collected message that keep dropping out. */
+  /** Metrics that a new sensor lacks, attributes that a rule needs, or the devices of a collected message that keep dropping out. */
   names?: string[] | undefined;
   /** The bridge that all the devices report through. */
   bridge?: string | undefined;

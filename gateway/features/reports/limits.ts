@@ -1,13 +1,14 @@
 import { clipped, type TimeRange } from '../../../core/history/index.ts';
 import type { Recorded } from '../../../core/hub/records.ts';
 import { isTargeted } from '../../../core/protocol/alerts/alert-selection.ts';
+import { type DeviceFacts, parseTerm } from '../../../core/protocol/index.ts';
 import { type Limit, type LogEntry, SIDES } from '../../../core/report/index.ts';
 import { minus, type Span, union } from '../../../core/time/index.ts';
 import type { DisplayUnit } from '../../../core/units/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Records } from '../../history/index.ts';
-import { selects } from '../alerts/core/index.ts';
-import { checksOn } from '../alerts/index.ts';
+import { conditionFor, parseCondition, parseSelector, type Selector, selects } from '../alerts/core/index.ts';
+import { checksOn, limitChecks } from '../alerts/index.ts';
 
 /**
  * Caps on the device locations, rule versions, alert limits and silences read for one monthly report, since the work grows with the product
@@ -35,11 +36,30 @@ function during<T extends Period>(periods: T[], other: Period): T[] {
     }));
 }
 
+/** How a version of a rule applied to a device with these facts. `isDoubtful` if that depends on a fact whose past is unknown. */
+function applied({ selector: given, checks }: Recorded<'rule'>, device: string, facts: DeviceFacts) {
+  try {
+    const selector: Selector = typeof given === 'string' ? parseSelector(given) : given;
+    const unlogged = ['model', 'firmware', ...(facts.location === undefined && facts.area ? ['location'] : [])];
+    const where = selector.where?.filter((term) => !unlogged.includes(parseTerm(term)?.key ?? ''));
+    const condition =
+      typeof checks === 'string' && conditionFor(parseCondition(checks), device, { factsOf: () => facts });
+    return {
+      isCovered: selects(selector, device, facts),
+      isDoubtful: where?.length !== selector.where?.length && selects({ ...selector, where }, device, facts),
+      checks: typeof checks !== 'string' ? checks : condition ? limitChecks({ when: checks, condition }) : [],
+    };
+  } catch {
+    // A site of a later release may send a hub rules that it cannot read.
+    return undefined;
+  }
+}
+
 /**
  * The rules as they applied to one device in a month. At a hub, `pasts` has a rule history for each period between a site's restores or
- * reinstallations.
+ * reinstallations. `meta` is what the device declares today.
  */
-export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
+export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange, meta?: DeviceEntry['meta']) {
   const unknown = minus([spanOf(month)], spansOf(pasts));
   const limited = <T>(all: T[], max: number): T[] => {
     if (all.length > max) unknown.push(spanOf(month));
@@ -57,10 +77,13 @@ export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
   places.sort((a, b) => a.fromMs - b.fromMs);
   const all = limited(places, READ_MAX.places).flatMap(({ past, ...place }) => {
     const device = place.name ?? place.device;
-    const silences = during(past.silences, place).filter((silence) => isTargeted(silence, device, place.location));
+    const facts = { ...place, area: meta?.area, model: meta?.model, firmware: meta?.software };
+    const silences = during(past.silences, place).filter((silence) => isTargeted(silence, device, facts));
     const shared = { device, silences: limited(silences, READ_MAX.silences) };
-    return during(past.rules, place).map((rule) => {
-      return { ...rule, ...shared, isCovered: selects(rule.selector, device, place.location) };
+    return during(past.rules, place).flatMap((rule) => {
+      const own = applied(rule, device, facts);
+      if (own === undefined) unknown.push(spanOf(rule));
+      return own ? { ...rule, ...shared, ...own } : [];
     });
   });
   const versions = limited(all, READ_MAX.versions).sort((a, b) => a.rank - b.rank);
@@ -100,7 +123,11 @@ export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange) {
       }).filter(({ atMs }) => atMs > metric.fromMs);
       const converted = during(found, { fromMs: 0, toMs: unitSetMs }).filter(({ isQuantity }) => isQuantity);
       if (converted.length > 0) changes.push({ atMs: unitSetMs, text: `${metric.label}: the unit was changed` });
-      const doubted = [...converted, ...found.filter(({ isUnproven }) => isUnproven)];
+      const unsure = during(versions, metric).filter(
+        ({ isDoubtful, checks, device }) =>
+          isDoubtful && checksOn(checks, { device, metric: metric.field, isCovered: true }, entry).length > 0,
+      );
+      const doubted = [...converted, ...unsure, ...found.filter(({ isUnproven }) => isUnproven)];
       return { limits, changes, unknown: union(unknown, spansOf(doubted)) };
     },
 

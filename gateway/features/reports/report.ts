@@ -59,7 +59,7 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
       month,
     );
     const records = view.records ?? (await ownRecords(site, range, sees));
-    const rules = rulesOf(records.pasts(range), range);
+    const rules = rulesOf(records.pasts(range), range, view.device(device)?.meta);
     // Describes an audited deletion of a metric that is not in this report. A user with restricted access is not shown the metric's name,
     // since one deletion can cover several devices, and the metric may belong to a hidden one.
     const otherMetric = request.metric
@@ -186,7 +186,7 @@ function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number,
 async function ownRecords(site: Site, range: TimeRange & { device: string }, sees?: Sees): Promise<Records> {
   const past = await site.features.get(alerts)?.service?.ofDevice(range, site.fleet.edits.edits, sees);
   const pasts = past ? [{ ...past, ...range }] : [];
-  const events = rulesOf(pasts, range).covered(past?.events ?? []);
+  const events = rulesOf(pasts, range, site.devices.entry(range.device)?.meta).covered(past?.events ?? []);
   const named = events
     .flatMap(({ notification: sent }) => (sent.devices.length > 0 ? sent : []))
     .sort((a, b) => a.atMs - b.atMs);

@@ -77,8 +77,10 @@ export async function findUses(site: Site, query: Output<typeof USES.find, 'quer
       devices: [ref.device ?? '*'],
       exclude: ref.exclude ?? [],
       locations: [ref.location ?? []].flat(),
+      where: ref.where,
     };
-    if (ref.site || ref.contact || !selects(selector, device, location)) return false;
+    const facts = { ...(ref.where && devices.factsOf(device)), location };
+    if (ref.site || ref.contact || !selects(selector, device, facts)) return false;
     const name = ref.metric ?? ref.anyOf;
     // A reference that names both the device and the metric matches even before the device has reported that metric.
     if (name === undefined || (ref.metric && ref.device === device)) return isField(name ?? '');

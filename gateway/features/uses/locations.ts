@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import { renameSchema, USES } from '../../../core/operations/uses.ts';
-import { locationKey } from '../../../core/protocol/index.ts';
+import { locationKey, matchesWhere, parseTerm } from '../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import { changeAccount, editDevices, LABELS } from '../../admin/index.ts';
@@ -56,7 +56,12 @@ export async function placesOf(site: Site, accounts: AccountDirectory): Promise<
   for (const { device, meta } of site.devices.entries())
     if (!records.get(device)?.location) at(meta?.area?.trim())?.declared.push(device);
   for (const each of await dependentsOf(site, accounts))
-    for (const { location } of each.refs) at(location)?.usedBy.add(each);
+    for (const { location, where = [] } of each.refs) {
+      at(location)?.usedBy.add(each);
+      const terms = where.filter((term) => parseTerm(term)?.key === 'location').map((term) => term.replace('!=', '='));
+      for (const place of terms.length > 0 ? places.values() : [])
+        if (matchesWhere(terms, '', { location: place.name })) place.usedBy.add(each);
+    }
   return places;
 }
 
@@ -116,7 +121,14 @@ export async function renameLocation(site: Site, rename: Rename, actor: Record<s
   if (dryRun) return result;
 
   const moveDependents = async (keepsFrom: boolean): Promise<void> => {
-    const change: NameChange = { kind: 'location', from, to, by: actor['by'] ?? '', keepsFrom };
+    const change: NameChange = {
+      kind: 'location',
+      from,
+      to,
+      by: actor['by'] ?? '',
+      keepsFrom,
+      ...(merge && { isMerge: true }),
+    };
     await collections.move(change, (declaration) => declaration !== LABELS);
     const directory = await readAccounts();
     for (const { username, role, scope, passwordHash } of directory.users.values()) {

@@ -1,7 +1,8 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { ALERT_CONDITIONS } from '../../../../core/protocol/index.ts';
+import { OWN_LIMIT } from '../../../../core/units/conditions.ts';
 import { type Comparison, comparable, isEquality, OPERATORS } from './comparison.ts';
-import { isBatteryLow, parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
+import { isBatteryLow, ownThreshold, parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
 
 export type Condition =
   | Threshold
@@ -17,7 +18,7 @@ interface Token {
 }
 
 const TOKEN = /"([^"]*)"|'([^']*)'|[<>=!]+|[^\s<>=!"']+|\S/g;
-const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
+export const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const PHRASES = [
   'silent',
   'node down',
@@ -31,7 +32,7 @@ const DISK_PERCENT = 90;
 
 const FORMULA_LIKE = /\b(?:and|or|not|any|battery +low)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
 const WITH_UNIT = /[<>=] ?-?[\d.]+ ?(?:°|% ?(?:$|\)|and\b|or\b)|[CF]\b)/;
-const WRAPPED = /^"([^"]*)" == "needs (?:a newer Lattice|Lattice 0\.[45])"$/;
+const WRAPPED = /^"([^"]*)" == "needs (?:a newer Lattice|Lattice 0\.[457])"$/;
 
 /** Parses a rule's condition, written or stored. Throws ALERT_RULE_INVALID, with a caret under the fault. */
 export function parseCondition(given: string): Condition {
@@ -58,9 +59,17 @@ export function parseCondition(given: string): Condition {
 export function storedWhen(when: string): string {
   const condition = parseCondition(when);
   if (condition.kind === 'site alert') return '"site alert" == "needs Lattice 0.5"';
+  const wrapped = (release: string): string => `"${writtenWhen(when).replaceAll('"', '\t')}" == "needs ${release}"`;
+  if (condition.kind === 'threshold' && condition.attributes) return wrapped('Lattice 0.7');
   const isNew = isUnknownTo030(condition);
   if (!isNew && (condition.kind !== 'threshold' || condition.isSimple)) return when;
-  return `"${writtenWhen(when).replaceAll('"', '\t')}" == "needs ${isNew ? 'Lattice 0.4' : 'a newer Lattice'}"`;
+  return wrapped(isNew ? 'Lattice 0.4' : 'a newer Lattice');
+}
+
+/** An `until` as the KV store has it: disguised likewise if release 0.6.0 could not parse it. */
+export function storedUntil(until: string): string {
+  const condition = parseCondition(until);
+  return condition.kind === 'threshold' && condition.attributes ? storedWhen(until) : until;
 }
 
 export function isUnknownTo030(condition: Condition): boolean {
@@ -124,6 +133,8 @@ function parseSimple(text: string): Condition {
     if (!operator.startsWith('>')) fail(second, 'Expected > or >=; the limit is the share of the disk in use.');
     return limit > 0 && limit < 100 ? { kind: 'disk', operator, limit } : fail(third, 'Expected 1% to 99%.');
   }
+  if (!third.isQuoted && !isEquality(operator) && OWN_LIMIT.test(third.text) && !OWN_LIMIT.test(first.text))
+    return ownThreshold(first.text, operator, third.text.slice(1));
   const digits = third.text.replace('−', '-');
   if (!third.isQuoted && NUMBER.test(digits) && Number.isFinite(Number(digits)))
     return simpleThreshold(first.text, operator, Number(digits));

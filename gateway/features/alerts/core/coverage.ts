@@ -2,7 +2,6 @@ import { isSameText } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isOptional } from '../../../devices/registry/quantity.ts';
 import type { Rule } from './rule.ts';
-import { selects } from './selector.ts';
 import { keyOf } from './subject.ts';
 import { readsField } from './verdict.ts';
 
@@ -26,12 +25,11 @@ export function namesIn(rule: Rule): string[] {
 
 /** The fields of a device that a rule reads. `isMonitored` says which ones the anomaly detector covers. */
 export function fieldsRead(
-  { condition, selector }: Rule,
+  { condition }: Rule,
   entry: DeviceEntry,
-  location: string | undefined,
+  isSelected: boolean,
   isMonitored: (field: string) => boolean,
 ): string[] {
-  const isSelected = selects(selector, entry.device, location);
   return Object.keys(entry.metrics).filter((field) => {
     if (condition.kind === 'anomaly')
       return isSelected && isSameText(field, condition.metric ?? field) && isMonitored(field);

@@ -23,7 +23,8 @@ function kindOf(node: ExpressionNode, references: Input[]): string {
     case 'literal':
       return '';
     case 'reference': {
-      const { metric } = references[node.index] as Input;
+      const { metric, attribute } = references[node.index] as Input;
+      if (attribute) return '';
       const name = quantityOf(metric)?.name;
       if (metricOf(name ?? metric)?.unit === METRICS.temperature.unit) return 'temperature';
       return name ?? metric.replace(/[_.-]?\d+$/, '');

@@ -18,15 +18,25 @@ export {
 export { acknowledge } from './acknowledge.ts';
 export { BATTERY_LOW, type Gauge, gaugeOf, isFlaggedGood, isLithiumIon, mayBeBars } from './battery.ts';
 export { comparable, type Level, levelOf } from './comparison.ts';
-export { type Condition, clarifiedWhen, isUnknownTo030, parseCondition, storedWhen, writtenWhen } from './condition.ts';
+export {
+  type Condition,
+  clarifiedWhen,
+  isUnknownTo030,
+  parseCondition,
+  storedUntil,
+  storedWhen,
+  writtenWhen,
+} from './condition.ts';
 export { isErrorValue, type Measured, measuredBy } from './error-values.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export { ALERTS_PER_RULE_MAX, type Alert, type Alerts, detect, type Observation } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';
+export { conditionFor, numberIn, readsAttributes, whenFor } from './own-limits.ts';
 export { ProbeHealth, type ProbeOptions, type ProbeState } from './probe-health.ts';
 export { breachesAfterEdit, fieldChanges, metricsLost, supplies } from './replacement.ts';
 export {
   CLOCK_STEP_MS,
+  dependsOnFacts,
   hysteresisOf,
   isAboutDevices,
   movedWhen,
@@ -39,9 +49,11 @@ export {
 } from './rule.ts';
 export { type DeviceRules, RuleIndex } from './rule-index.ts';
 export {
-  matches,
+  type FactSource,
+  isSelected,
   movedLocations,
   movedSelector,
+  namesOnly,
   parseSelector,
   type Selector,
   selectedRefs,

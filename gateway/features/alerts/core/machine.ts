@@ -49,6 +49,8 @@ interface NoData {
    * has since edited the selector, so a device that it omits was omitted on purpose and needs no alert.
    */
   selection?: number;
+  /** For the cause `moved`: the device kept its location, but stopped matching the rule's terms. */
+  isChanged?: true;
   /** For the cause `replaced`: the rule's metrics that the old sensor reported, and the new one does not. */
   metrics?: string[];
 }
@@ -222,7 +224,8 @@ export function detect(
   return { alerts, changes, untracked };
 }
 
-export const isEdited = ({ cause }: NoData): boolean => ['moved', 'replaced', 'absent', 'unmatched'].includes(cause);
+export const isEdited = ({ cause }: NoData): boolean =>
+  ['moved', 'replaced', 'unset', 'absent', 'unmatched'].includes(cause);
 
 /** False if the data is missing because of a user's edit, or a fault of Lattice itself. */
 export const isSensorsFault = (noData: NoData | undefined): boolean =>

@@ -1,7 +1,7 @@
+import { matchesPattern } from '../../../../core/protocol/index.ts';
 import { nodeDownFacts } from '../../../../core/protocol/wording/released-sentences.ts';
 import type { Cause } from '../../notifications/facts.ts';
 import type { Alert, Alerts, Observation } from './machine.ts';
-import { matches } from './selector.ts';
 
 type Reading = Pick<Observation, 'value' | 'detail' | 'cause'> & { level: Observation['level'] | undefined };
 
@@ -28,7 +28,7 @@ export function machineOf(machines: Machines | undefined, part: string): string 
  */
 export function withParts(pattern: string, machines: Machines = {}): string[] {
   const parts = Object.entries(machines).filter(
-    ([part, machine]) => matches(pattern, machine) && !matches(pattern, part),
+    ([part, machine]) => matchesPattern(pattern, machine) && !matchesPattern(pattern, part),
   );
   return [pattern, ...parts.map(([part]) => part)];
 }

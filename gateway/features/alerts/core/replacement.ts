@@ -6,7 +6,6 @@ import type { FieldChanges } from '../../../edits/index.ts';
 import { required } from './coverage.ts';
 import type { Observation } from './machine.ts';
 import { isAboutDevices, type Rule, selectionOf } from './rule.ts';
-import { selects } from './selector.ts';
 import { subjectOf } from './subject.ts';
 import { type Input, isBatteryLow } from './threshold.ts';
 import { readsField } from './verdict.ts';
@@ -52,7 +51,7 @@ function inputsFrom({ condition }: Rule, device: string, isSelected = true): Inp
 /** The rule's metrics that the old sensor had and its successor lacks. `isMonitored` says which fields the anomaly detector covers. */
 export function metricsLost(
   rule: Rule,
-  old: { device: string; location: string | undefined },
+  old: { device: string; isSelected: boolean },
   { lost, present, lostQuantities }: FieldChanges,
   isMonitored: (field: string) => boolean,
 ): string[] {
@@ -61,7 +60,7 @@ export function metricsLost(
     metric === ANY_METRIC
       ? fields.length > 0 && !present.some(isMonitored)
       : (isQuantity ? lostQuantities : fields).some((name) => isSameText(name, metric));
-  const inputs = inputsFrom(rule, old.device, selects(rule.selector, old.device, old.location));
+  const inputs = inputsFrom(rule, old.device, old.isSelected);
   return [...new Set(inputs.filter(isLost).map(({ metric }) => metric))];
 }
 

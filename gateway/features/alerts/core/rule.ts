@@ -1,8 +1,9 @@
 import { renameDevice } from '../../../../core/expression/index.ts';
-import { type AlertRule, type AlertRuleRequest, fnv1a } from '../../../../core/protocol/index.ts';
-import { type Condition, parseCondition, storedWhen, writtenWhen } from './condition.ts';
+import { type AlertRule, type AlertRuleRequest, type DeviceFacts, fnv1a } from '../../../../core/protocol/index.ts';
+import { type Condition, parseCondition, storedUntil, storedWhen, writtenWhen } from './condition.ts';
 import { FLAP_WINDOW_MS } from './flapping.ts';
 import { takesHysteresis } from './hysteresis.ts';
+import { readsAttributes } from './own-limits.ts';
 import { parseSelector, type Selector, selectorText } from './selector.ts';
 import { isAboutSites } from './silent-sites.ts';
 import { isBatteryLow, refuse, withAny } from './threshold.ts';
@@ -33,8 +34,8 @@ export interface Rule extends RuleRecord {
   flapWindowMs?: number;
   /** The site's time zone, for recurring silences. */
   timeZone?: (() => string | undefined) | undefined;
-  /** A device's location, for the silences of locations. Undefined while the locations are not loaded. */
-  locationOf?: (device: string) => string | undefined;
+  /** For silences by location or terms. Undefined while the labels are not loaded. */
+  factsOf?: (device: string) => DeviceFacts | undefined;
 }
 
 type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'device'>;
@@ -55,6 +56,7 @@ export const CLOCK_STEP_MS = 60_000;
 export function ruleOf(record: RuleRecord): Rule {
   const condition = conditionOf(record);
   const rule = { ...record, when: writtenWhen(record.when), condition, selector: parseSelector(record.device) };
+  if (record.until) rule.until = writtenWhen(record.until);
   const isBattery = condition.kind === 'threshold' && condition.inputs.some(isBatteryLow);
   if (hasLimit(condition) || isBattery) return { ...rule, flapWindowMs: FLAP_WINDOW_MS.threshold };
   return condition.kind === 'threshold' ? { ...rule, flapWindowMs: FLAP_WINDOW_MS.state } : rule;
@@ -79,7 +81,8 @@ export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settin
   if (devices.length === 0 && !named.includes(undefined)) devices.push(named[0] as string);
   if (named.some((name) => name !== undefined && !/^[\w.-]{1,64}$/.test(name))) refuse('A device name must follow @.');
   const device = selectorText({ ...given, devices });
-  const isKept = known?.when === storedWhen(when) && known.until === until && hysteresisOf(known) === given.hysteresis;
+  const stored = until && storedUntil(until);
+  const isKept = known?.when === storedWhen(when) && known.until === stored && hysteresisOf(known) === given.hysteresis;
   if (condition.kind === 'threshold' && !isKept) checkThreshold(condition, given.hysteresis);
   if (condition.kind !== 'threshold' && until !== undefined) refuse('--until applies only to a condition on metrics.');
   if (hysteresis > 0 && !hasLimit(condition)) refuse('Hysteresis applies only to >, >=, < and <=.');
@@ -88,12 +91,13 @@ export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settin
   if (given.locations?.length && isAboutSites(when)) refuse('Sites have no location.');
   if (given.locations?.length && !isAboutDevices(condition))
     refuse(`${condition.kind === 'automation fault' ? 'Automations' : 'Brokers and gateways'} have no location.`);
+  if (given.where?.length && !isAboutDevices(condition)) refuse('--where applies only to a rule about devices.');
   if (given.notifiesScopes && !isAboutDevices(condition) && !isAboutSites(when))
     refuse('Only a rule about devices or sites can notify the people responsible for them.');
   const hasDefaultHysteresis = given.hysteresis === undefined && (until !== undefined || hasLimit(condition));
   return {
     when: storedWhen(when),
-    ...(until && { until }),
+    ...(stored && { until: stored }),
     forMs,
     hysteresis,
     ...(hasDefaultHysteresis && { hasDefaultHysteresis }),
@@ -125,6 +129,10 @@ export function movedWhen(when: string, from: string, to: string): string {
 }
 
 export const selectionOf = ({ selection, device }: RuleRecord): number => selection ?? fnv1a(device);
+
+/** Whether it takes more than a device's name to tell if and how the rule watches it. */
+export const dependsOnFacts = ({ selector, condition }: Pick<Rule, 'selector' | 'condition'>): boolean =>
+  selector.locations.length > 0 || selector.where !== undefined || readsAttributes(condition);
 
 export function isAboutDevices({ kind }: Condition): boolean {
   return kind === 'threshold' || kind === 'anomaly' || kind === 'silent';

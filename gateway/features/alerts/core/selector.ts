@@ -1,54 +1,91 @@
-import { matches, type Selector, selects } from '../../../../core/protocol/alerts/alert-selection.ts';
-import { locationKey } from '../../../../core/protocol/index.ts';
+import { type Selector, selects } from '../../../../core/protocol/devices/selector.ts';
+import { type DeviceFacts, locationKey, matchesPattern, parseTerm } from '../../../../core/protocol/index.ts';
 import type { NameChange, Ref } from '../../../collections/index.ts';
 import type { Condition } from './condition.ts';
 
-export { matches, type Selector, selects };
+export { type Selector, selects };
+
+export interface FactSource {
+  locationOf(device: string): string | undefined;
+  factsOf(device: string): DeviceFacts;
+}
+
+/** Like `selects`, but looks up no more of the device than the selector needs. */
+export const isSelected = (selector: Selector, device: string, source: FactSource): boolean =>
+  selects(selector, device, selector.where ? source.factsOf(device) : { location: source.locationOf(device) });
+
+export const namesOnly = (selector: Selector): Selector => ({ ...selector, locations: [], where: undefined });
 
 /*
  * The devices that a rule covers, as one comma-separated text: patterns, `!exclusions` and percent-encoded `@locations`, such as
  * `freezer-*,fridge,!freezer-9,@Cold%20room`. No name has a comma, so a 0.2.0 gateway, which reads the text as one pattern, matches
- * nothing with it rather than too much.
+ * nothing with it rather than too much. With `=terms`, each pattern starts with `?`, so that release 0.6.0 matches nothing either.
  */
 
 export function selectorText(selector: { [Key in keyof Selector]?: readonly string[] | undefined }): string {
-  const { devices = [], exclude = [], locations = [] } = selector;
+  const { devices = [], exclude = [], locations = [], where = [] } = selector;
+  const patterns = (devices.length === 0 ? ['*'] : devices).map((each) => (where.length > 0 ? `?${each}` : each));
   const places = locations.map((location) => `@${encodeURIComponent(location)}`);
-  const terms = [...(devices.length === 0 ? ['*'] : devices), ...exclude.map((pattern) => `!${pattern}`), ...places];
+  const terms = [...patterns, ...exclude.map((pattern) => `!${pattern}`), ...places];
+  terms.push(...where.map((term) => `=${encodeURIComponent(term)}`));
   return [...new Set(terms)].join(',');
 }
 
 export function parseSelector(text: string): Selector {
   const terms = text.split(',');
   const marked = (mark: string): string[] => terms.flatMap((term) => (term.startsWith(mark) ? term.slice(1) : []));
-  const devices = terms.filter((term) => !/^[!@]/.test(term));
-  return { devices, exclude: marked('!'), locations: marked('@').map(decodeURIComponent) };
+  const devices = terms.filter((term) => !/^[!@=]/.test(term)).map((term) => term.replace(/^\?/, ''));
+  const where = marked('=').map(decodeURIComponent);
+  return {
+    devices,
+    exclude: marked('!'),
+    locations: marked('@').map(decodeURIComponent),
+    ...(where.length > 0 && { where }),
+  };
 }
 
 /** Updates a selector after the device `from` is renamed to `to`. In a merge, `to` stays selected if it was selected before. */
-export function movedSelector(selector: Selector, from: string, to: string, isMerge = false): Selector {
-  const byName = { ...selector, locations: [] };
+export function movedSelector(given: Selector, from: string, to: string, isMerge = false): Selector {
+  const selector = withMovedTerms(given, { kind: 'device', from, to, isMerge });
+  const byName = namesOnly(selector);
   const [wasCovered, isCovered] = [selects(byName, from), selects(byName, to)];
   const devices = selector.devices.map((pattern) => (pattern === from ? to : pattern));
   if (wasCovered && !isCovered)
     return { ...selector, devices: [...devices, to], exclude: selector.exclude.filter((pattern) => pattern !== to) };
-  const isExcluded = !wasCovered && selector.devices.some((pattern) => matches(pattern, from));
+  const isExcluded = !wasCovered && selector.devices.some((pattern) => matchesPattern(pattern, from));
   const exclude = isExcluded && isCovered && !isMerge ? [...selector.exclude, to] : selector.exclude;
   return { ...selector, devices, exclude };
 }
 
-export function movedLocations<T extends Selector>(selector: T, { from, to, keepsFrom }: NameChange): T {
+export function movedLocations<T extends Selector>(selector: T, change: NameChange): T {
+  const { from, to, keepsFrom } = change;
   const moved = (each: string) => (locationKey(each) !== locationKey(from) ? each : keepsFrom ? [each, to] : to);
-  return { ...selector, locations: [...new Set(selector.locations.flatMap(moved))] };
+  return { ...withMovedTerms(selector, change), locations: [...new Set(selector.locations.flatMap(moved))] };
+}
+
+/** Makes the terms that matched a former name match the new one. A merge extends no `!=` term, since that would drop further devices. */
+export function withMovedTerms<T extends Pick<Selector, 'where'>>(selector: T, change: Omit<NameChange, 'by'>): T {
+  const key = change.kind === 'device' ? 'name' : 'location';
+  const [from = '', to = ''] = [change.from, change.to].map((name) => (key === 'name' ? name : locationKey(name)));
+  const where = selector.where?.flatMap((text) => {
+    const term = parseTerm(text);
+    if (term?.key !== key || !matchesPattern(term.pattern, from) || matchesPattern(term.pattern, to)) return text;
+    if (term.isNegated && change.isMerge) return text;
+    const added = `${key}${term.isNegated ? '!' : ''}=${change.to}`;
+    return term.pattern === from && !change.keepsFrom ? added : [text, added];
+  });
+  return where?.join() === selector.where?.join() ? selector : { ...selector, where: [...new Set(where)] };
 }
 
 /**
  * Each combination of device, location and metric that a condition reads. An input such as `any temperature` sets `anyOf`, not `metric`.
  */
-export function selectedRefs({ devices, exclude, locations }: Selector, condition: Condition): Ref[] {
+export function selectedRefs({ devices, exclude, locations, where }: Selector, condition: Condition): Ref[] {
   const places = locations.length > 0 ? locations : [undefined];
   const selected = (metric?: string, anyOf?: string): Ref[] =>
-    devices.flatMap((device) => places.map((location) => ({ device, exclude, location, metric, anyOf })));
+    devices.flatMap((device) =>
+      places.map((location) => ({ device, exclude, location, metric, anyOf, ...(where && { where }) })),
+    );
   if (condition.kind !== 'threshold') return selected(condition.kind === 'anomaly' ? condition.metric : undefined);
   const refs = condition.inputs.flatMap(({ device, metric: name, isQuantity }) => {
     const [metric, anyOf] = isQuantity ? [undefined, name] : [name];

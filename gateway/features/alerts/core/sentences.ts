@@ -27,7 +27,7 @@ export interface Words {
 }
 
 export type Subject = Omit<AlertNotification, 'summary'>;
-type Context = Subject & Omit<Facts, 'label' | 'device'> & Parts;
+type Context = Subject & Omit<Facts, 'label' | 'device' | 'when'> & Parts;
 interface Parts {
   words: Words;
   /** The subject's title, such as "Cold room (Cellar)" or "3 devices". */
@@ -51,6 +51,8 @@ const CAUSES: Record<NoDataCause, string> = {
   broker: 'Lattice cannot receive readings',
   stalled: 'Lattice is not processing readings',
   moved: 'the location has changed. Correct the location or the rule; acknowledging accepts the move',
+  changed: 'the device has stopped matching the rule. Correct the device or the rule; acknowledging accepts the change',
+  unset: 'an attribute that the rule needs is missing or not a number',
   replaced: `the new sensor does not report a value that the rule needs. ${AFTER_REPLACEMENT}`,
   absent: 'no device of that name reports the values that the rule needs',
   unmatched: '',
@@ -106,6 +108,8 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
       'The rule has a device to watch again',
     ),
   uncovered: ({ who, noData = 'moved', names = [], pick }) => {
+    if (noData === 'unset')
+      return `${who} ${pick(`is not watched by this rule: its attribute ${names.join(' or ')} is missing or not a number`, 'is now watched')}`;
     const why = names[0] ? `the new sensor does not report ${names.join(', ')}. ${AFTER_REPLACEMENT}` : CAUSES[noData];
     return `${who} ${pick(`is no longer watched by this rule: ${why}`, 'is watched again')}`;
   },
@@ -150,7 +154,8 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
     pick(`A store is unreachable from ${text}`, 'The stores are reachable again'),
   group: ({ who, list, words }) => `${words.condition('holds')} on ${who}${list}`,
   'group silent': ({ who, list }) => `${who} are silent${list}`,
-  'group no data': ({ who, list, noData }) => `No data from ${who}${list}${causeText(noData)}`,
+  'group no data': ({ who, list, noData }) =>
+    `${noData === 'unset' || noData === 'changed' ? `The rule does not watch ${who}` : `No data from ${who}`}${list}${causeText(noData)}`,
   'group probes failed': ({ who, list }) => `A probe has failed or is stuck on ${who}${list}`,
   'group probes stopped': ({ who, list, words }) =>
     `A metric of ${words.condition('holds')} has stopped arriving from ${who}${list}`,
@@ -187,6 +192,7 @@ export function sentenceOf(sent: Subject, facts: Facts, given: Words): string | 
     ...sent,
     ...facts,
     device,
+    when: sent.when,
     words,
     who: facts.isGroup ? `${count} ${facts.noun ?? 'device'}${count === 1 ? '' : 's'}` : words.title(device),
     list: list && `: ${list}`,

@@ -7,22 +7,24 @@ import {
   silenceTarget,
   WEEKDAYS,
 } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { matchesPattern } from '../../../../core/protocol/index.ts';
 import { utcOffsetMs } from '../../../../core/protocol/payload/timestamps.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
 import type { NameChange } from '../../../collections/index.ts';
 import { CLOCK_STEP_MS, type Rule } from './rule.ts';
-import { matches } from './selector.ts';
+import { withMovedTerms } from './selector.ts';
 import { subjectOf } from './subject.ts';
 
 const DAY_MINUTES = 1_440;
 const EPOCH_WEEKDAY = WEEKDAYS.indexOf('thu');
 
-export type Silences = Pick<Rule, 'silences' | 'recurringSilences' | 'timeZone' | 'locationOf'>;
+export type Silences = Pick<Rule, 'silences' | 'recurringSilences' | 'timeZone' | 'factsOf'>;
 
 /** `key`: a device, or the key of an alert. */
 export function isSilenced(rule: Silences, key: string, nowMs: number): boolean {
   const { device } = subjectOf(key);
-  const covers = (each: SilenceTarget): boolean => isTargeted(each, device, each.location && rule.locationOf?.(device));
+  const covers = (each: SilenceTarget): boolean =>
+    isTargeted(each, device, each.location || each.where ? rule.factsOf?.(device) : undefined);
   return (
     rule.silences.some((each) => isInForce(each, nowMs) && covers(each)) ||
     (rule.recurringSilences?.some((each) => covers(each) && recursAt(each, nowMs, rule.timeZone?.())) ?? false)
@@ -44,17 +46,21 @@ export function isInForce({ sinceMs = 0, untilMs }: AlertSilence, nowMs: number)
  * sensor or a spare does not mute the alarm afterwards.
  */
 export function movedSilence<T extends SilenceTarget & { between?: string | undefined }>(
-  silence: T,
+  given: T,
   change: Omit<NameChange, 'by'>,
 ): T[] {
-  const [{ kind, from, to, replaced, keepsFrom }, device] = [change, patternOf(silence)];
+  const [{ kind, from, to, replaced, keepsFrom }, device] = [change, patternOf(given)];
+  if (replaced !== undefined && given.between === undefined) return [given];
+  // Extending a `!=` term only narrows a silence, so a merge may do that too.
+  const { where } = withMovedTerms(given, { ...change, isMerge: false });
+  const silence = where === given.where ? given : { ...given, ...silenceTarget(device, given.location, where) };
   if (kind === 'location') {
     if (!isIn(from, silence.location)) return [silence];
-    return [...(keepsFrom && !isIn(from, to) ? [silence] : []), { ...silence, ...silenceTarget(device, to) }];
+    return [...(keepsFrom && !isIn(from, to) ? [silence] : []), { ...silence, ...silenceTarget(device, to, where) }];
   }
-  const follows = replaced === to ? device === from : matches(device, from) && !matches(device, to);
-  if (!follows || (replaced !== undefined && silence.between === undefined)) return [silence];
-  return [...(device === from ? [] : [silence]), { ...silence, ...silenceTarget(to, silence.location) }];
+  const follows = replaced === to ? device === from : matchesPattern(device, from) && !matchesPattern(device, to);
+  if (!follows) return [silence];
+  return [...(device === from ? [] : [silence]), { ...silence, ...silenceTarget(to, silence.location, where) }];
 }
 
 /** A window across midnight belongs to the day on which it starts. While the time zone is unknown, nothing is silenced. */

@@ -10,8 +10,9 @@ import { type Level, levelOf } from './comparison.ts';
 import { refersTo } from './coverage.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { byMachine, type Machines } from './machines.ts';
+import { conditionFor } from './own-limits.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
-import { selects } from './selector.ts';
+import { type FactSource, isSelected, selects } from './selector.ts';
 import { isSilenced } from './silences.ts';
 import { silentSites } from './silent-sites.ts';
 import { type SiteAlertsView, siteAlerts } from './site-alerts.ts';
@@ -89,9 +90,8 @@ export function automationFaults(problems: GatewayStatus['problems'] = []): NonN
 }
 
 export interface SiteView extends SiteAlertsView {
-  directory: {
+  directory: FactSource & {
     isLoaded: boolean;
-    locationOf(device: string): string | undefined;
     entryOf(device: string): DeviceEntry | undefined;
   };
   gateways: readonly string[];
@@ -190,8 +190,8 @@ export function siteLevels(
   return [...observations, ...silentLevels(rule, alerts, site, nowMs, isSettled)];
 }
 
-function covers({ selector }: Rule, { directory }: SiteView, device: string): boolean {
-  return selects(selector, device, directory.locationOf(device));
+function covers({ selector, condition }: Rule, { directory }: SiteView, device: string): boolean {
+  return isSelected(selector, device, directory) && conditionFor(condition, device, directory) !== undefined;
 }
 
 /** Finds silent and recovered devices. A breach briefly waits for devices that are nearly due, so an outage fires as one group. */

@@ -4,8 +4,10 @@ import { endOf, type Facts, type Notification, SEE_BREACHES } from '../../notifi
 import { silentSinceMs } from './flapping.ts';
 import type { Alert } from './machine.ts';
 import { causeOf } from './machines.ts';
+import { conditionFor, readsAttributes, whenFor } from './own-limits.ts';
 import { ANY_METRIC } from './replacement.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
+import type { FactSource } from './selector.ts';
 import { LISTED_MAX, type Subject, sentenceOf, storedWords } from './sentences.ts';
 import { isAboutSites } from './silent-sites.ts';
 import { subjectOf } from './subject.ts';
@@ -19,7 +21,7 @@ const DEVICES_MAX = 20;
 
 type Described = Pick<Rule, 'name' | 'when' | 'condition'>;
 
-export interface Names {
+export interface Names extends Partial<Pick<FactSource, 'factsOf'>> {
   labelOf(device: string): DeviceLabel | undefined;
   entryOf(device: string): FieldTexts;
   /** The bridge or receiver that publishes a device's readings, if any. */
@@ -30,7 +32,7 @@ export interface Names {
 export function withFacts(sent: Subject, facts: Facts, names?: Pick<Names, 'labelOf'>): Notification {
   const labelOf = (device: string): DeviceLabel | undefined =>
     device === sent.device && sent.label !== undefined ? sent : names?.labelOf(device);
-  return { ...sent, summary: sentenceOf(sent, facts, storedWords(sent.when, labelOf)) ?? '', facts };
+  return { ...sent, summary: sentenceOf(sent, facts, storedWords(facts.when ?? sent.when, labelOf)) ?? '', facts };
 }
 
 /** Pass `reason` if the alert ended without a recovery, as when its rule was removed; it replaces the recovery text. */
@@ -82,6 +84,7 @@ export function notificationOf(
   const facts: Facts = {
     ...(isGroup ? groupFacts(condition, transition, names) : singleFacts(condition, transition, key, alert, names)),
     ...about,
+    when: isGroup ? undefined : whenFor(rule, device, names),
     bridge: isOutage ? bridgeOf(devices, names) : undefined,
     flap: isMissing ? dropoutOf(transition) : flapping && (flapping.isOver ? 'settled' : 'begun'),
     waitedMs: followUp?.afterMs,
@@ -139,14 +142,20 @@ function singleFacts(
   if (noData && !noData.isPartial) {
     const { cause, metrics = [] } = noData;
     if (cause === 'unmatched') return { kind: 'unmatched' };
+    if (cause === 'unset')
+      return { kind: 'uncovered', noData: cause, names: readsAttributes(condition) ? condition.attributes : [] };
     if (cause === 'moved' || cause === 'replaced')
-      return { kind: 'uncovered', noData: cause, names: metrics.filter((each) => each !== ANY_METRIC) };
+      return {
+        kind: 'uncovered',
+        noData: noData.isChanged ? 'changed' : cause,
+        names: metrics.filter((each) => each !== ANY_METRIC),
+      };
     const durationMs = cause === 'absent' ? undefined : Math.max(0, atMs - silentSinceMs(alert));
     return { kind: 'no data', noData: cause, durationMs };
   }
   switch (condition.kind) {
     case 'threshold':
-      return thresholdFacts(condition, state, key, alert, names);
+      return thresholdFacts(conditionFor(condition, device, names) ?? condition, state, key, alert, names);
     case 'silent':
       return { kind: 'silent', durationMs: atMs - sinceMs };
     case 'site silent':
@@ -208,7 +217,7 @@ function groupFacts(condition: Rule['condition'], transition: Transition, names:
     return { kind: 'site alerts', members: listed, unlisted: members.length - listed.length, remaining };
   }
   if (state === 'resolved') return { kind: 'group over', remaining, isDropout: alert.flap?.isDropout };
-  const [cause, ...others] = new Set(members.map(([, { noData }]) => noData?.cause));
+  const [cause, ...others] = new Set(members.map(([, { noData }]) => (noData?.isChanged ? 'changed' : noData?.cause)));
   if (cause !== undefined && !members.every(([, { noData }]) => noData?.isPartial))
     return { kind: 'group no data', noData: others.length === 0 ? cause : undefined };
   if (!subjectOf(key).isMissing) return { kind: condition.kind.endsWith('silent') ? 'group silent' : 'group' };

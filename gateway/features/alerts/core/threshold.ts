@@ -5,6 +5,7 @@ import {
   parseExpression,
   type Reference,
 } from '../../../../core/expression/index.ts';
+import { attributeKeySchema, locationKey } from '../../../../core/protocol/index.ts';
 import { isQuantity, quantityOf } from '../../../devices/registry/quantity.ts';
 import { BATTERY_LOW } from './battery.ts';
 import { comparable, isEquality, OPERATORS, type Operator } from './comparison.ts';
@@ -14,6 +15,8 @@ import { comparable, isEquality, OPERATORS, type Operator } from './comparison.t
 /** With `isQuantity`, `metric` names a quantity, and stands for each of the device's fields that measures it. */
 export interface Input extends Reference {
   isQuantity?: true;
+  /** Set for `@max`, which is no input: it stands for a number that `conditionFor` fills in. */
+  attribute?: string;
 }
 
 export interface Check {
@@ -23,6 +26,8 @@ export interface Check {
   inputs: Input[];
   /** Set if the check compares its one input with a constant. */
   limit: number | string | undefined;
+  /** The limit comes from the device's attributes. */
+  isOwn?: true;
   /** The default hysteresis. */
   hysteresis: number;
   /** Every field of the quantity must pass, as in `not any temperature < 2`. */
@@ -37,6 +42,8 @@ export interface Threshold {
   checks: Check[];
   /** The inputs that the condition reads, including the inputs of `until`. */
   inputs: Input[];
+  /** The keys of the attributes that it or its `until` reads, if any. */
+  attributes?: string[] | undefined;
   /** A separate condition that must hold for a breach to end. It is an alternative to hysteresis. */
   until?: Threshold;
   /** The input that each reference node in the expression stands for, by the node's index. */
@@ -55,7 +62,11 @@ const MIRRORED = { '>': '<', '>=': '<=', '<': '>', '<=': '>=', '==': '==', '!=':
 const GLUE = '\u01c0';
 const ANY = /"[^"]*"|'[^']*'|`[^`]*`|(?<![\w.@-])(any|battery(?= +low\b)) +(?=\p{L})/giu;
 
-const literal = (value: number | string): ExpressionNode => ({ type: 'literal', value });
+/** A letter that replaces the `@` of an attribute likewise. After a name, `@` introduces a device instead. */
+const AT = '\u01c1';
+export const ATTRIBUTE = /"[^"]*"|'[^']*'|`[^`]*`|(?<![\p{L}\p{N}_`])@(\p{L}[\p{L}\p{N}_]*)/gu;
+
+export const literal = (value: number | string): ExpressionNode => ({ type: 'literal', value });
 
 export function simpleThreshold(metric: string, operator: Operator, limit: number | string): Threshold {
   const inputs = [{ metric }];
@@ -63,6 +74,29 @@ export function simpleThreshold(metric: string, operator: Operator, limit: numbe
   const left = { type: 'reference', index: 0 } as const;
   const test = { operator, left, right: literal(limit), inputs, limit, hysteresis, isForAll: false };
   return { kind: 'threshold', test, checks: [test], inputs, references: inputs, isSimple: true, isPerField: false };
+}
+
+/** A plain `METRIC OPERATOR @ATTRIBUTE`. */
+export function ownThreshold(metric: string, operator: Operator, key: string): Threshold {
+  const references = [{ metric }, inputOf({ metric: AT + key })];
+  const [left, right] = [0, 1].map((index) => ({ type: 'reference', index })) as [ExpressionNode, ExpressionNode];
+  const test = checkOf({ type: 'binary', operator, left, right }, false, references);
+  const attributes = attributesIn(references);
+  return {
+    kind: 'threshold',
+    test,
+    checks: [test],
+    inputs: test.inputs,
+    references,
+    attributes,
+    isSimple: true,
+    isPerField: false,
+  };
+}
+
+function attributesIn(references: Input[]): string[] | undefined {
+  const keys = new Set(references.flatMap(({ attribute }) => attribute ?? []));
+  return keys.size > 0 ? [...keys] : undefined;
 }
 
 /** Parses a condition in the formula syntax. Throws ALERT_RULE_INVALID. */
@@ -88,21 +122,40 @@ export function parseThreshold(text: string): Threshold {
   const inputs = [...new Set(checks.flatMap((check) => check.inputs))];
   const isOwnQuantity = inputs.length === 1 && inputs[0]?.isQuantity === true && inputs[0].device === undefined;
   const isPerField = isOwnQuantity && !hasAnd && !checks.some((each) => each.isForAll);
-  return { kind: 'threshold', test, checks, inputs, references, isSimple: false, isPerField };
+  return {
+    kind: 'threshold',
+    test,
+    checks,
+    inputs,
+    references,
+    attributes: attributesIn(references),
+    isSimple: false,
+    isPerField,
+  };
 }
 
 /** Applies a function of the formula module to a condition, which may contain `any`. Throws ALERT_RULE_INVALID. */
 export function withAny<T extends Expression | string>(text: string, apply: (formula: string) => T): T {
   try {
-    const formula = text.replace(ANY, (match, any?: string) => any?.padEnd(match.length, GLUE) ?? match);
+    const formula = text
+      .replace(ANY, (match, any?: string) => any?.padEnd(match.length, GLUE) ?? match)
+      .replace(ATTRIBUTE, (match, key?: string) => (key ? AT + key : match));
     const result = apply(formula.replaceAll('−', '-'));
-    return (typeof result === 'string' ? result.replaceAll(GLUE, ' ') : result) as T;
+    return (typeof result === 'string' ? written(result) : result) as T;
   } catch (error) {
-    return refuse(messageOf(error).replaceAll(GLUE, ' '));
+    return refuse(written(messageOf(error)));
   }
 }
 
+const written = (formula: string): string => formula.replaceAll(GLUE, ' ').replaceAll(AT, '@');
+
 function inputOf(reference: Reference): Input {
+  if (reference.metric.startsWith(AT)) {
+    const attribute = locationKey(reference.metric.slice(1));
+    if (reference.device !== undefined || !attributeKeySchema.safeParse(attribute).success)
+      refuse(`${written(reference.metric)} must name an attribute of the device itself, such as @max.`);
+    return { metric: `@${attribute}`, attribute };
+  }
   if (/^(?:silent|anomaly)$/i.test(reference.metric)) refuse(`\`${reference.metric}\` needs a rule of its own.`);
   if (!reference.metric.includes(GLUE)) return reference;
   const metric = (reference.metric.split(GLUE).at(-1) as string).toLowerCase();
@@ -118,18 +171,22 @@ function checkOf(node: ExpressionNode, isNegated: boolean, references: Input[]):
     refuse('Each side of `and` and `or` needs a comparison, as in `temperature < 2 or temperature > 8`.');
   let [left, right] = written !== undefined && node.type === 'binary' ? [node.left, node.right] : [node, literal(0)];
   let operator: Operator = isNegated ? NEGATED[written ?? '!='] : (written ?? '!=');
-  if (left.type === 'literal') [left, right, operator] = [right, left, MIRRORED[operator]];
+  const inputsIn = (...nodes: ExpressionNode[]): Input[] =>
+    [...new Set(nodes.flatMap(indexesIn))].map((index) => references[index] as Input);
+  const isOwn = (side: ExpressionNode): boolean =>
+    inputsIn(side).length > 0 && inputsIn(side).every(({ attribute }) => attribute);
+  if (left.type === 'literal' || isOwn(left)) [left, right, operator] = [right, left, MIRRORED[operator]];
   else if (isEquality(operator) && right.type === 'reference' && references[right.index]?.device === undefined) {
     // A word after `==` is text, as in the simple syntax.
     const { metric, isQuantity } = references[right.index] as Input;
-    if (!isQuantity) right = literal(metric);
+    if (!isQuantity && !isOwn(right)) right = literal(metric);
   }
   if (right.type === 'literal' && typeof right.value === 'string') {
     if (!isEquality(operator) || left.type === 'literal')
       refuse('Only == and != compare text. Write a metric name with spaces in backquotes: `air temp` > 5.');
     right = literal(comparable(right.value) ?? right.value.toLowerCase());
   }
-  const inputs = [...new Set([left, right].flatMap(indexesIn))].map((index) => references[index] as Input);
+  const inputs = inputsIn(left, right).filter(({ attribute }) => !attribute);
   const [first] = inputs;
   if (first === undefined) return refuse('A comparison needs a metric.');
   if (inputs.filter((input) => input.isQuantity).length > 1) refuse('A comparison can have one `any`.');
@@ -141,7 +198,8 @@ function checkOf(node: ExpressionNode, isNegated: boolean, references: Input[]):
   }
   const limit = left.type === 'reference' && right.type === 'literal' ? right.value : undefined;
   const hysteresis = left.type === 'reference' ? defaultHysteresis(first.metric, operator) : 0;
-  return { operator, left, right, inputs, limit, hysteresis, isForAll: isNegated && inputs.some((i) => i.isQuantity) };
+  const isForAll = isNegated && inputs.some(({ isQuantity }) => isQuantity);
+  return { operator, left, right, inputs, limit, hysteresis, isForAll, ...(isOwn(right) && { isOwn: true }) };
 }
 
 export function defaultHysteresis(metric: string, operator: Operator): number {

@@ -11,7 +11,10 @@ export function withUntil(when: Threshold, text: string | undefined): Threshold 
   if (until.kind !== 'threshold') return refuse('--until compares metrics, as in temperature < 27.');
   const added = until.inputs.filter((input) => !when.inputs.some((each) => isSameInput(each, input)));
   const isPerField = when.isPerField && added.length === 0 && !until.checks.some(({ isForAll }) => isForAll);
-  return { ...when, until, inputs: [...when.inputs, ...added], isPerField };
+  const attributes = until.attributes
+    ? [...new Set([...(when.attributes ?? []), ...until.attributes])]
+    : when.attributes;
+  return { ...when, until, attributes, inputs: [...when.inputs, ...added], isPerField };
 }
 
 /** Checks the `until` and the hysteresis of a new or edited rule. Throws ALERT_RULE_INVALID. */

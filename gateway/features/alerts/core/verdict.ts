@@ -114,8 +114,11 @@ function walk(
   alarming: Level = 'breach',
 ): Verdict {
   const compare = (check: Check, samples: Sample[]): Verdict => {
-    const inputOf = (index: number): number | string | undefined =>
-      comparable((samples[check.inputs.indexOf(references[index] as Input)] as Sample).value);
+    const inputOf = (index: number): number | string | undefined => {
+      // An attribute that was not filled in has no sample, and so is unknown.
+      const sample = samples[check.inputs.indexOf(references[index] as Input)];
+      return sample && comparable(sample.value);
+    };
     const [value, limit] = [evaluate(check.left, inputOf), evaluate(check.right, inputOf)];
     const stale = check.inputs.filter((_, at) => samples[at]?.isStale);
     const level = value === undefined || limit === undefined ? undefined : judge(check, value, limit, stale.length > 0);

@@ -4,6 +4,7 @@ import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isInVolts, own } from '../../../devices/registry/quantity.ts';
 import type { Breach, Value } from '../../notifications/facts.ts';
 import { countsBars } from './battery.ts';
+import { levelOf } from './comparison.ts';
 import { type Check, type Input, isBatteryLow } from './threshold.ts';
 import type { Sample, Verdict } from './verdict.ts';
 
@@ -46,8 +47,10 @@ export function valuesOf(check: Check, samples: Sample[], entryOf: EntryOf): Val
     if (reported !== undefined) return { ...field, value: reported, isBatteryLow: !check.isForAll };
     const hasLimit =
       limit !== undefined && operator !== '==' && (typeof value === 'number' || typeof limit === 'string');
+    // The device's own limit may have changed since this value was taken.
+    const isOutdated = check.isOwn && limit !== undefined && levelOf({ operator, limit }, 0, value) !== 'breach';
     const quantity = input.isQuantity && input.metric;
-    return { ...field, value, quantity, limit: hasLimit ? [operator, limit] : undefined };
+    return { ...field, value, quantity, limit: hasLimit && !isOutdated ? [operator, limit] : undefined };
   });
 }
 

@@ -2,7 +2,15 @@ import { oneLine } from '../../../../core/command/output.ts';
 import type { FleetState } from '../../../devices/live-state/index.ts';
 import { fitting } from '../../notifications/index.ts';
 import { fieldsRead } from '../core/coverage.ts';
-import { type Alert, isBatteryLow, type Notification, quantityOf, type Rule, type subjectOf } from '../core/index.ts';
+import {
+  type Alert,
+  isBatteryLow,
+  isSelected,
+  type Notification,
+  quantityOf,
+  type Rule,
+  type subjectOf,
+} from '../core/index.ts';
 import { type Directory, placeOf } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { deviceLabel } from '../views/plain-words.ts';
@@ -55,9 +63,12 @@ export function listOf(
   const known = rules.flatMap((name) => mirror.rules.get(name) ?? []);
   const present = Map.groupBy(options.devices.lastSeen(site), ([device]) => placeOf(device, directory));
   const isWatched = (device: string): boolean => {
-    const [entry, location] = [directory.entryOf(device), directory.locationOf(device)];
+    const entry = directory.entryOf(device);
     return known.some(
-      (rule) => entry && fieldsRead(rule, entry, location, () => true)[0] && reader.sees(rule.name, device),
+      (rule) =>
+        entry &&
+        fieldsRead(rule, entry, isSelected(rule.selector, device, directory), () => true)[0] &&
+        reader.sees(rule.name, device),
     );
   };
   const isOver = sent.state !== 'firing' && !sent.isUnwatched;

@@ -19,6 +19,7 @@ import type { WatcherOptions } from '../evaluation/watcher.ts';
 import type { NoDataOptions } from '../no-data/no-data.ts';
 import type { Stall } from '../outages/stall.ts';
 import type { EventArchive } from '../past/archive.ts';
+import type { Descriptions } from '../state/declared-facts.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import type { Fallback, FallbackOptions } from './fallback.ts';
@@ -47,6 +48,7 @@ export interface EngineInputs
   devices: Pick<FleetState['devices'], 'lastSeen'> & { entries(): Iterable<DeviceEntry | undefined> };
   entryOf: Directory['entryOf'];
   labels: LabelMirror;
+  descriptions?: Descriptions;
   names: DeviceNames;
   bridgeOf: NonNullable<Directory['bridgeOf']>;
   /** How far the devices' last-seen times may be behind. */

@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import type { AlertsStatus, GatewayStatus } from '../../../../core/protocol/index.ts';
+import type { AlertsStatus, DeviceFacts, GatewayStatus } from '../../../../core/protocol/index.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { randomDigits } from '../../../../core/random/index.ts';
 import { delay } from '../../../../core/time/index.ts';
@@ -14,10 +15,11 @@ import { AlertSource } from '../delivery/source.ts';
 import { InboxWriter, inboxWrite } from '../evaluation/inbox-writer.ts';
 import { Overflow } from '../evaluation/overflow.ts';
 import { Watcher } from '../evaluation/watcher.ts';
-import { breachesOfMerge, breachesOfMove, type LocationChange } from '../no-data/lost-coverage.ts';
+import { breachesOfMerge, breachesOfMove, type FactChange } from '../no-data/lost-coverage.ts';
 import { Excursions } from '../outages/excursions.ts';
 import { Stall } from '../outages/stall.ts';
 import { backlogOf } from '../past/archive.ts';
+import { DeclaredFacts } from '../state/declared-facts.ts';
 import type { Directory } from '../state/directory.ts';
 import { Mirror } from '../state/mirror.ts';
 import { labelledName, RENAME_MS } from '../state/moves.ts';
@@ -65,8 +67,15 @@ export class Engine {
     const [loops, stall, reports] = [new Loops(options), new Stall(clock), new Reports(agreement.transport, clock)];
     const [wake, nowMs] = [() => loops.wake(), () => clock.wallMs()];
     const locationOf = (device: string): string | undefined => labels.locationOf(labelledName(device, options));
-    const mirror = new Mirror({ ...options, group: agreement.coordinator, locationOf });
-    const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf };
+    const declared = new DeclaredFacts(options.descriptions, (device, before) => this.#onChanged(device, before));
+    loops.onStop(() => declared.stop());
+    const factsOf = (device: string): DeviceFacts => ({
+      ...declared.of(device),
+      location: locationOf(device),
+      attributes: labels.attributesOf(device) ?? labels.attributesOf(labelledName(device, options)),
+    });
+    const mirror = new Mirror({ ...options, group: agreement.coordinator, factsOf });
+    const directory = { entryOf, bridgeOf: options.bridgeOf, labelOf: labels.labelOf, locationOf, factsOf };
     const base = { ...options, settleMs: () => options.seenLagMs, mirror, directory, loops, stall, reports };
     const fallback = new Fallback({
       ...base,
@@ -126,7 +135,10 @@ export class Engine {
     });
     this.reporter = new Reporter({ ...parts, announcer, watcher: this.watcher, heartbeat: this.heartbeat });
     this.rounds = new Rounds({ ...parts, committer, overflow, isReporting: () => this.reporter.isReporting });
-    labels.onMoved((device, from) => this.#onMoved(device, from));
+    labels.onChange((device, before) => {
+      const now = { location: labels.locationOf(device), attributes: labels.attributesOf(device) };
+      if (!isDeepStrictEqual(before, now)) this.#onChanged(device, before, now);
+    });
   }
 
   get signal(): AbortSignal {
@@ -179,10 +191,10 @@ export class Engine {
   }
 
   /**
-   * The KV writes that raise alerts for the rules that stop covering a device when its location changes. Commit them together with the new
-   * location, so that a crash cannot lose the alerts.
+   * The KV writes that raise alerts for the rules that stop covering a device when its labels change. Commit them together with the new
+   * labels, so that a crash cannot lose the alerts.
    */
-  writesOfMove(change: LocationChange): Operation[] {
+  writesOfMove(change: FactChange): Operation[] {
     const atMs = this.#parts.clock.wallMs();
     return breachesOfMove(this.#parts, change, atMs)
       .slice(0, MOVE_WRITES_MAX)
@@ -264,16 +276,21 @@ export class Engine {
     ];
   }
 
-  #onMoved(device: string, from: string | undefined): void {
+  /** `before` and `after` have the facts that may have changed. */
+  #onChanged(device: string, before: DeviceFacts, after: DeviceFacts = {}): void {
     const { labels, names, clock, writer } = this.#parts;
-    this.watcher.moved(device);
-    // A change of location soon after a rename is part of it.
-    if (!labels.isLoaded || names.moveSince(device, clock.wallMs() - RENAME_MS) !== undefined) return;
-    const isRenamed = from === undefined && names.moveOnto(device, clock.wallMs() - RENAME_MS) !== undefined;
-    for (const event of this.isActing && !isRenamed ? alarmsAfterMove(this.#parts, device, from, clock.wallMs()) : [])
+    const nowMs = clock.wallMs();
+    this.watcher.changed(device);
+    // A change soon after a rename is part of it.
+    if (!labels.isLoaded || names.moveSince(device, nowMs - RENAME_MS) !== undefined) return;
+    const isRenamed = before.location === undefined && names.moveOnto(device, nowMs - RENAME_MS) !== undefined;
+    const isMoved = before.location !== after.location && this.isActing && !isRenamed;
+    for (const event of isMoved ? alarmsAfterMove(this.#parts, device, before.location, nowMs) : [])
       this.announce(event);
-    const change = { device, from, to: labels.locationOf(device) };
-    for (const [rule, breach] of breachesOfMove(this.#parts, change, clock.wallMs())) writer.add(rule, breach);
+    // A device that gets its first description, or its labels under a new name, has left nothing.
+    if (!Object.values(before).some(Boolean) && (isRenamed || !('location' in before))) return;
+    for (const [rule, breach] of breachesOfMove(this.#parts, { device, before, after }, nowMs))
+      writer.add(rule, breach);
   }
 
   #onMirrored(): void {

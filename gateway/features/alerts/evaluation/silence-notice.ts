@@ -1,5 +1,10 @@
 import { duration, oneLine } from '../../../../core/command/output.ts';
-import { contactsOf, recurrenceText } from '../../../../core/protocol/alerts/alert-selection.ts';
+import {
+  contactsOf,
+  recurrenceText,
+  silenceTarget,
+  targetText,
+} from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertSilenceRequest } from '../../../../core/protocol/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import { contactTarget, type NewEvent, problemEvent } from '../../notifications/index.ts';
@@ -19,7 +24,7 @@ export function tallyOf({ staffSilences: before }: RuleRecord, forMs: number, at
  */
 export function silenceNotice(
   rule: RuleRecord,
-  { forMs = 0, between, days, device = '*', location, reason }: AlertSilenceRequest,
+  { forMs = 0, between, days, device = '*', location, where: terms, reason }: AlertSilenceRequest,
   { site, contact, by, atMs }: { site: string; contact: string | undefined; by: string; atMs: number },
 ): NewEvent | undefined {
   const contacts = contact === undefined ? contactsOf(rule) : [contact];
@@ -28,7 +33,7 @@ export function silenceNotice(
     between === undefined && forMs < DAY_MS ? ' With earlier silences by staff, that makes a day or more.' : '';
   const time = between ? `at ${recurrenceText({ between, days, device, by })}` : `for ${duration(forMs)}`;
   const [where, why] = [device === '*' ? '' : ` on ${oneLine(device, 200)}`, reason ? `: ${oneLine(reason, 200)}` : ''];
-  const place = location === undefined ? '' : ` in ${location}`;
+  const place = targetText(silenceTarget('*', location, terms));
   const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where}${place} ${time}${why}.${again} You can end this under Alerts.`;
   const event = problemEvent('', { site, state: 'firing', severity: 'warning', summary, sinceMs: atMs, atMs }, [
     JSON.stringify([rule.id, by, forMs, between, days, device + place, reason]),

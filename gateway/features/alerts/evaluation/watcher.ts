@@ -23,22 +23,25 @@ import { crossesLimit, isFarBreach } from '../core/flapping.ts';
 import {
   alertVerdictOf,
   breachesOf,
+  conditionFor,
+  dependsOnFacts,
   doubtedSamplesIn,
   ENDS,
   hysteresisOf,
   type Input,
   isBatteryLow,
   isOptional,
+  isSelected,
   keyOf,
   type Latest,
   type Observation,
   own,
   type Rule,
   RuleIndex,
+  readsAttributes,
   readsField,
   type Sample,
   samplesIn,
-  selects,
   storedWords,
   type Threshold,
   type Verdict,
@@ -86,7 +89,8 @@ export interface WatcherOptions
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
   mirror: Mirror;
   writer: InboxWriter;
-  directory: Pick<Directory, 'entryOf' | 'locationOf'>;
+  directory: Pick<Directory, 'entryOf' | 'locationOf' | 'factsOf'>;
+  labels: { isKnown: boolean; isLoaded: boolean };
   /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
   hasOldPeer: () => boolean;
   /** Whether the leader runs 0.5.0 or earlier. */
@@ -163,7 +167,10 @@ export class Watcher {
 
   #rules(): RulesState {
     if (this.#options.mirror.revision === 0) return 'unread';
-    return this.#options.isAlone() ? 'unconfirmed' : this.#currentIndex().isEmpty ? 'none' : 'current';
+    if (this.#options.isAlone()) return 'unconfirmed';
+    const index = this.#currentIndex();
+    // Until the labels have arrived, `type!=freezer` would match the freezers too.
+    return index.isEmpty ? 'none' : index.hasTerms && !this.#options.labels.isKnown ? 'unread' : 'current';
   }
 
   #track({ batch, index, device, isReceived, isOld, atMs, takenMs }: Reading): Interest {
@@ -190,27 +197,32 @@ export class Watcher {
   }
 
   /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
-  seed(rule: Rule, entry: DeviceEntry, why?: 'moved' | 'review'): void {
-    const { mirror, directory, hasOldPeer } = this.#options;
+  seed(rule: Rule, entry: DeviceEntry, why?: 'moved' | 'changed' | 'review'): void {
+    const { mirror, directory, hasOldPeer, limitsOf } = this.#options;
     const { condition, selector } = rule;
     const { device, lastSeenMs = 0 } = entry;
     const ageMs = (why === 'review' ? rule.createdAtMs : this.#nowMs) - lastSeenMs;
-    if (condition.kind !== 'threshold' || ageMs >= LATEST_AGE_MS_MAX || this.lagging.has(device)) return;
-    if (!selects(selector, device, directory.locationOf(device))) return;
+    const isReview = why === 'review' || why === 'changed';
+    // A slow sensor's last reading is held against a changed limit for as long as the sensor does not count as silent.
+    const ageMsMax = Math.max(LATEST_AGE_MS_MAX, why === 'changed' ? (limitsOf(entry).whole.limitMs ?? Infinity) : 0);
+    if (condition.kind !== 'threshold' || ageMs >= ageMsMax || this.lagging.has(device)) return;
+    if (!isSelected(selector, device, directory)) return;
+    // Only the gateway that gets the device's readings knows that these values still hold.
+    const isCurrent =
+      why === 'changed' && (this.#devices.get(device)?.shard ?? -1) >= 0 && !this.waiting.heldOf(device);
     const check = (key: string, latest: Latest): void => {
       const known = mirror.alertsOf(rule).get(key);
       // Skips a device that already has an alert, unless it has moved back into the rule's location and that alert has ended.
       // A review also corrects an alert, if the values are at least as recent.
-      const mayChange =
-        why === 'review' ? (known?.lastMs ?? 0) < lastSeenMs + 1 : why === 'moved' && known?.phase === 'over';
-      if (known !== undefined && !mayChange) return;
-      const atMs = Math.max(lastSeenMs, (known?.lastMs ?? 0) + 0.001);
-      this.#check(rule, device, key, latest, { atMs, ...(why === 'review' && { isLate: true }) });
+      const mayChange = isReview ? (known?.lastMs ?? 0) < lastSeenMs + 1 : why === 'moved' && known?.phase === 'over';
+      if (known !== undefined && !mayChange && !isCurrent) return;
+      const atMs = Math.max(lastSeenMs, isCurrent ? this.#nowMs : 0, (known?.lastMs ?? 0) + 0.001);
+      this.#check(rule, device, key, latest, { atMs, ...(isReview && { isLate: true }) });
     };
     const isOverdue = ({ metric }: Sample, input: Input): boolean =>
       input.device === undefined && this.#options.limitsOf(entry).isOverdue(metric);
     const stored: Latest = (input) =>
-      why === 'review'
+      isReview
         ? this.#stored(input.device ?? device, input).map((each) =>
             isOverdue(each, input) ? { ...each, isStale: true } : each,
           )
@@ -221,14 +233,19 @@ export class Watcher {
         check(keyOf({ device, metric: sample.metric }), () => [sample]);
   }
 
-  /** Call when a device's location has changed. */
-  moved(device: string): void {
-    const { mirror, directory } = this.#options;
+  /** Call when a device's location, attributes, model or firmware have changed. */
+  changed(device: string): void {
+    const { mirror, directory, labels } = this.#options;
     const watched = this.#devices.get(device);
     if (watched !== undefined) watched.index = undefined;
-    const rules = [...mirror.rules.values()].filter(({ selector }) => selector.locations.length > 0);
+    this.#entries.delete(device);
+    const rules = [...mirror.rules.values()].filter(dependsOnFacts);
     const entry = rules.length === 0 ? undefined : directory.entryOf(device);
-    if (entry !== undefined) for (const rule of rules) this.seed(rule, entry, 'moved');
+    if (entry === undefined) return;
+    for (const rule of rules) {
+      const isChanged = labels.isLoaded && (rule.selector.where || readsAttributes(rule.condition));
+      this.seed(rule, entry, isChanged ? 'changed' : 'moved');
+    }
   }
 
   /** Forgets a device's deleted values, and ends the alerts that they caused. `entry` has the values that remain. */
@@ -252,7 +269,11 @@ export class Watcher {
         // Re-evaluates only if the device's stored values are as recent as the alert. Values replicated from another gateway may lag.
         if (condition.kind === 'threshold' && alert.lastMs <= Math.max(lastSeenMs, watched.observedMs) + 1) {
           const isRead = (name: string): boolean => condition.inputs.some((input) => readsField(input, name, entry));
-          const { level } = alertVerdictOf(condition, hysteresisOf(rule), latest);
+          const { level } = alertVerdictOf(
+            conditionFor(condition, device, this.#options.directory) ?? condition,
+            hysteresisOf(rule),
+            latest,
+          );
           // If the reading that triggered the alert was deleted, the alert ends unless the remaining values breach the threshold. Otherwise
           // the values must also be past the hysteresis band (`clear`).
           isOver = Object.keys(left.metrics).filter(isRead).some(wasCause) ? level !== 'breach' : level === 'clear';
@@ -408,7 +429,7 @@ export class Watcher {
   /** Whether the rule no longer covers a device, or the device has sent a reading since `sinceMs` that was not checked here. */
   isOver({ selector, condition }: Rule, device: string, sinceMs: number): boolean {
     const { directory } = this.#options;
-    if (!selects(selector, device, directory.locationOf(device))) return true;
+    if (!isSelected(selector, device, directory) || !conditionFor(condition, device, directory)) return true;
     if (condition.kind !== 'silent' && (this.#devices.get(device)?.shard ?? -1) >= 0) return false;
     return (directory.entryOf(device)?.lastSeenMs ?? Number.POSITIVE_INFINITY) > sinceMs + 1;
   }
@@ -475,9 +496,8 @@ export class Watcher {
   }
 
   #endMissing(watched: Watched, { missingKey }: Field, moment: Moment): void {
-    const location = this.#options.directory.locationOf(watched.device);
     for (const rule of this.#openRules(missingKey))
-      if (selects(rule.selector, watched.device, location) || refersTo(rule, watched.device))
+      if (isSelected(rule.selector, watched.device, this.#options.directory) || refersTo(rule, watched.device))
         this.#report(rule, watched, { device: missingKey, level: 'clear', ...moment });
   }
 
@@ -497,7 +517,7 @@ export class Watcher {
     for (const watched of this.#devices.values()) {
       const { device, shard } = watched;
       if (shard < 0 || isProbe(device) || this.waiting.heldOf(device)) continue;
-      if (selects(rule.selector, device, this.#options.directory.locationOf(device)))
+      if (isSelected(rule.selector, device, this.#options.directory))
         this.#check(rule, device, device, (input) => this.#latest(watched, input), { atMs: this.#nowMs });
     }
   }
@@ -539,7 +559,8 @@ export class Watcher {
   }
 
   #check(rule: Rule, subject: string, key: string, latest: Latest, moment: Moment): void {
-    const condition = rule.condition as Threshold;
+    const condition = conditionFor(rule.condition as Threshold, subject, this.#options.directory);
+    if (condition === undefined) return;
     // A metric that the device lacks must not keep `a or b` from recovering.
     const { level, causes } = alertVerdictOf(
       condition,
@@ -606,10 +627,7 @@ export class Watcher {
     if (known === undefined && this.#devices.size >= CACHED_DEVICES_MAX) this.#devices.clear();
     const { directory } = this.#options;
     const watched = known ?? new Watched(device, this.#watchedOptions);
-    watched.setRules(
-      index,
-      isProbe(device) ? { thresholds: [], anomalies: [] } : index.of(device, directory.locationOf(device)),
-    );
+    watched.setRules(index, isProbe(device) ? { thresholds: [], anomalies: [] } : index.of(device, directory));
     this.#devices.set(device, watched);
     return watched;
   }

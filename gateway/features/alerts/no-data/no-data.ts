@@ -13,18 +13,20 @@ import {
   type Alert,
   type Alerts,
   BATTERY_LOW,
+  conditionFor,
   ENDS,
   isAboutDevices,
   isBatteryLow,
+  isSelected,
   keyOf,
   NO_DEVICE,
   type NoDataCause,
+  namesOnly,
   type Observation,
-  parseSelector,
   type Rule,
+  readsAttributes,
   type SiteView,
   selectionOf,
-  selects,
   sendsOnChange,
   subjectOf,
   supplies,
@@ -196,6 +198,18 @@ export class NoData {
       }
     }
 
+    const [unset, withOwnLimits] = [
+      new Map<string, Silent[]>(),
+      rules.filter((rule) => readsAttributes(rule.condition)),
+    ];
+    for await (const slice of inSlices(withOwnLimits.length > 0 && site.directory.isLoaded ? site.seenMs.keys() : []))
+      for (const name of slice)
+        for (const rule of withOwnLimits) {
+          const device = this.#isUnset(rule, name) && !mirror.away.has(name) ? deviceOf(name) : undefined;
+          const found = device && this.#silence(rule, device);
+          if (found && this.#belongs(rule, found)) getOrCreate(unset, rule.id, () => []).push(found);
+        }
+
     const [coverage, witnesses] = [new Map<string, Coverage>(), new Map<string, string>()];
     const coverageOf = async (rule: Rule): Promise<Coverage> => {
       const guests: Silent[] = [];
@@ -205,7 +219,7 @@ export class NoData {
         guests.length = 0;
         for await (const slice of inSlices(names)) {
           for (const name of slice) {
-            const isWanted = hasOwnInput ? selects(selector, name, directory.locationOf(name)) : refersTo(rule, name);
+            const isWanted = hasOwnInput ? isSelected(selector, name, directory) : refersTo(rule, name);
             const device = isWanted ? deviceOf(name) : undefined;
             const found = device && this.#silence(rule, device);
             if (!found) continue;
@@ -283,12 +297,19 @@ export class NoData {
           noData: { cause: 'absent' },
         });
       }
+      const hasRoom = ({ isClaimed }: Silent): boolean =>
+        (mirror.states.get(rule.name)?.active ?? 0) + observations.length <
+        openMax[isClaimed ? 'claimed' : 'unclaimed'];
+      for (const found of unset.get(rule.id) ?? []) {
+        const key = keyOf({ device: found.device.entry.device, isMissing: true });
+        if (!isOpen(alerts.get(key)) && hasRoom(found))
+          observations.push({ device: key, level: 'breach', atMs: nowMs, noData: { cause: 'unset' } });
+      }
       const isNew = !witnesses.has(rule.id) && (isYoung || isCatchAll(rule));
       if (coverage.get(rule.id) === 'none' && reported.size === 0 && !isNew)
         observations.push({ device: NO_DEVICE, level: 'breach', atMs: nowMs, noData: { cause: 'unmatched' } });
       for (const { key, gap, found } of candidatesOf(rule, alerts).filter((each) => each.isDue || isWithOthers(each))) {
-        const used = (mirror.states.get(rule.name)?.active ?? 0) + observations.length;
-        if (!alerts.get(key)?.end && used >= openMax[found.isClaimed ? 'claimed' : 'unclaimed']) continue;
+        if ((!alerts.get(key)?.end && !hasRoom(found)) || this.#isUnset(rule, found.device.entry.device)) continue;
         const cause = causeOf(found.device, site);
         const skipped = recipients.alreadyTold(rule, found.device.entry.device, cause, gap.limitMs, {
           ...subjectOf(key),
@@ -383,10 +404,11 @@ export class NoData {
     }
     if (noData === undefined || device === undefined) return undefined;
     const found = this.#silence(rule, device);
+    if (noData.cause === 'unset') return !found ? dropped : this.#isUnset(rule, name) ? undefined : { level: 'clear' };
     if (noData.cause === 'moved') {
       if (found !== undefined) return { level: 'clear' };
       // After a rule edit or a replacement, the device may have none of the rule's metrics, so moving it back would not help.
-      if (this.#read({ ...rule, selector: parseSelector('*') }, device.entry).length === 0) return dropped;
+      if (this.#read(rule, device.entry, true).length === 0) return dropped;
       return noData.selection !== selectionOf(rule) || (ack && scan.coverage !== 'none') ? dropped : undefined;
     }
     if (found === undefined || required(device.entry, found.fields).length === 0) return dropped;
@@ -415,18 +437,31 @@ export class NoData {
     return { level: 'breach', noData: { ...noData, skipped, isPartial } };
   }
 
-  /** Whether a device that the rule names has none of the metrics that the rule reads, regardless of its location. */
+  /** Whether a device that the rule names has none of the metrics that the rule reads, regardless of its location and terms. */
   #isAbsent(rule: Rule, name: string): boolean {
     const entry = this.#options.directory.entryOf(name);
-    return entry === undefined || this.#read(rule, entry, rule.selector.locations[0]).length === 0;
+    return (
+      entry === undefined ||
+      this.#read(rule, entry, isSelected(namesOnly(rule.selector), name, this.#options.directory)).length === 0
+    );
+  }
+
+  /** Whether the rule selects a device that lacks a number in one of the attributes that it reads. */
+  #isUnset({ selector, condition }: Rule, name: string): boolean {
+    const { directory } = this.#options;
+    return conditionFor(condition, name, directory) === undefined && isSelected(selector, name, directory);
   }
 
   #covers(rule: Rule, name: string): boolean {
-    return selects(rule.selector, name, this.#options.directory.locationOf(name)) || refersTo(rule, name);
+    return isSelected(rule.selector, name, this.#options.directory) || refersTo(rule, name);
   }
 
-  #read(rule: Rule, entry: DeviceEntry, location = this.#options.directory.locationOf(entry.device)): string[] {
-    return fieldsRead(rule, entry, location, (field) => this.#options.detector()?.monitors(field) === true);
+  #read(
+    rule: Rule,
+    entry: DeviceEntry,
+    isCovered = isSelected(rule.selector, entry.device, this.#options.directory),
+  ): string[] {
+    return fieldsRead(rule, entry, isCovered, (field) => this.#options.detector()?.monitors(field) === true);
   }
 
   /** Returns the fields that the rule reads from the device, and how long the device may stay silent. Undefined if the rule reads none. */

@@ -2,7 +2,7 @@ import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import { decryptDestinations } from '../../notifications/index.ts';
-import { isAboutSites, isSilenced, keyOf, type NoDataCause, type Rule, selects } from '../core/index.ts';
+import { isAboutSites, isSelected, isSilenced, keyOf, type NoDataCause, type Rule } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 
@@ -51,10 +51,9 @@ export class Recipients {
             .map((metric) => alerts.get(keyOf({ device, metric, isMissing: true })))
             // A message about another metric has not said that the device is silent.
             .filter((each, at) => each?.noData?.isPartial === undefined || metrics[at] === about.metric)
-            .find((each) => each?.noData && !['moved', 'replaced'].includes(each.noData.cause));
+            .find((each) => each?.noData && !['moved', 'replaced', 'unset'].includes(each.noData.cause));
       const willFire = isSilent
-        ? other.forMs <= Math.max(SILENT_FOR_MS_MAX, limitMs) &&
-          selects(other.selector, device, directory.locationOf(device))
+        ? other.forMs <= Math.max(SILENT_FOR_MS_MAX, limitMs) && isSelected(other.selector, device, directory)
         : alert !== undefined;
       const tells = alert?.phase === 'firing' ? !alert.isMuted : willFire && !isSilenced(other, device, this.#nowMs);
       return tells ? this.#addressesOf(other).filter((_, at) => !((alert?.noData?.skipped ?? 0) & (1 << at))) : [];

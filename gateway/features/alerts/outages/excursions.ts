@@ -7,18 +7,20 @@ import { eventId, type NewEvent, targetsOf } from '../../notifications/index.ts'
 import {
   type Alert,
   alertVerdictOf,
+  conditionFor,
   doubtedSamplesIn,
   type Facts,
   hysteresisOf,
+  isSelected,
   isSilenced,
   isSilencedThroughout,
   type Rule,
-  selects,
   subjectOf,
   type Threshold,
   type Value,
   type Verdict,
   valuesOf,
+  whenFor,
   withFacts,
   writtenWhen,
 } from '../core/index.ts';
@@ -73,7 +75,7 @@ export interface ExcursionsOptions {
   site: string;
   timeZone: () => string | undefined;
   mirror: Mirror;
-  directory: Pick<Directory, 'entryOf' | 'locationOf' | 'labelOf'>;
+  directory: Pick<Directory, 'entryOf' | 'locationOf' | 'factsOf' | 'labelOf'>;
   announce: (event: NewEvent) => void;
   onBusy: () => void;
   nowMs: () => number;
@@ -172,7 +174,7 @@ export class Excursions {
     }
     const rules = [...mirror.rules.values()].filter(
       ({ condition, selector }) =>
-        condition.kind === 'threshold' && !isProbe(device) && selects(selector, device, directory.locationOf(device)),
+        condition.kind === 'threshold' && !isProbe(device) && isSelected(selector, device, directory),
     );
     const open = new Map<Rule, Excursion>();
     for (const rule of rules) {
@@ -193,9 +195,10 @@ export class Excursions {
     track.latest = { metrics: Object.assign(track.latest.metrics, metrics), atMs, lagMs };
     const values = { ...track.entry, metrics: track.latest.metrics };
     for (const rule of track.rules) {
-      if (atMs < rule.createdAtMs) continue;
+      const condition = conditionFor(rule.condition as Threshold, device, this.#options.directory);
+      if (atMs < rule.createdAtMs || condition === undefined) continue;
       // Inputs from other devices get no samples, since their values at that past time are unknown.
-      const verdict = alertVerdictOf(rule.condition as Threshold, hysteresisOf(rule), (input) =>
+      const verdict = alertVerdictOf(condition, hysteresisOf(rule), (input) =>
         input.device === undefined ? doubtedSamplesIn(values, input) : [],
       );
       const { level } = verdict;
@@ -258,6 +261,7 @@ export class Excursions {
     const [from, to] = [localTime(worst.fromMs, timeZone()), localTime(worst.toMs, timeZone())];
     const facts: Facts = {
       kind: 'excursion',
+      when: isGroup ? undefined : whenFor(rule, device, directory),
       device,
       label: peak?.values[0]?.label,
       values: peak && [peak.values],

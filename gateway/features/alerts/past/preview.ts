@@ -4,8 +4,11 @@ import { DAY_MS } from '../../../../core/time/units.ts';
 import {
   type Alerts,
   alertVerdictOf,
+  conditionFor,
   doubtedSamplesIn,
+  type FactSource,
   hysteresisOf,
+  isSelected,
   keyOf,
   type Latest,
   type Level,
@@ -14,9 +17,9 @@ import {
   type RuleRecord,
   refuse,
   ruleOf,
-  selects,
   settingsOf,
   step,
+  subjectOf,
   type Threshold,
 } from '../core/index.ts';
 import { REPLAY_MAX, type SampleOptions, storedSamples } from './samples.ts';
@@ -25,7 +28,7 @@ const WEEK_MS = 7 * DAY_MS;
 const SAMPLES_PER_TURN = 200;
 
 export interface PreviewOptions extends SampleOptions {
-  locationOf(device: string): string | undefined;
+  facts: FactSource;
   isCancelled(): boolean;
 }
 
@@ -37,8 +40,10 @@ type Observe = (key: string, level: Level, atMs: number) => void;
  */
 export async function preview(request: AlertPreviewRequest, options: PreviewOptions): Promise<AlertPreview> {
   const rule: Rule = { ...ruleOf(settingsOf(request) as RuleRecord), silences: [], createdAtMs: 0 };
-  const { directory, locationOf, toMs } = options;
-  const covered = new Set(directory.names().filter((device) => selects(rule.selector, device, locationOf(device))));
+  const { directory, facts, toMs } = options;
+  const isWatched = (device: string): boolean =>
+    isSelected(rule.selector, device, facts) && conditionFor(rule.condition, device, facts) !== undefined;
+  const covered = new Set(directory.names().filter(isWatched));
   const [states, levels] = [new Map<string, Alerts>(), new Map<string, Level>()];
   const [fired, days] = [new Set<string>(), new Set<number>()];
   let lastFiredMs: number | undefined;
@@ -81,7 +86,8 @@ async function observeValues(rule: Rule, covered: Set<string>, options: PreviewO
     // The values of one reading are evaluated together.
     if (next?.atMs === atMs && next.device === device) continue;
     const check = (key: string, latest: Latest): void => {
-      const { level } = alertVerdictOf(condition, hysteresisOf(rule), latest, isSimple ? undefined : 'clear');
+      const own = conditionFor(condition, subjectOf(key).device, options.facts) ?? condition;
+      const { level } = alertVerdictOf(own, hysteresisOf(rule), latest, isSimple ? undefined : 'clear');
       if (level !== undefined) observe(key, level, atMs);
     };
     for (const subject of inputs.some((input) => input.device === device) ? subjects : [device]) {

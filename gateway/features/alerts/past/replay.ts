@@ -1,5 +1,7 @@
+import { isDeepStrictEqual } from 'node:util';
 import { ALL_TIME, clipped } from '../../../../core/history/index.ts';
 import type { Past, Recorded } from '../../../../core/hub/records.ts';
+import { type Attributes, locationKey } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import type { Move } from '../../../edits/index.ts';
@@ -11,6 +13,7 @@ import {
   parseSelector,
   type Rule,
   type RuleRecord,
+  readsAttributes,
   ruleOf,
   type Selector,
   selectorText,
@@ -27,14 +30,26 @@ import { limitChecks } from '../views/metric-alerts.ts';
 type Texts = Record<'name' | 'when' | 'until' | 'label' | 'device' | 'location' | 'between' | 'reason' | 'by', string>;
 type Names = Record<'from' | 'to' | 'replaced', string>;
 export type Details = Partial<
-  Texts & Names & Selector & { days: string[]; untilMs: number; hysteresis: number; keepsFrom: boolean }
+  Texts &
+    Names &
+    Selector & { days: string[]; untilMs: number; hysteresis: number; keepsFrom: boolean; attributes: Attributes }
 >;
 export type Change = { atMs: number; act: string; details: Details };
-export type Version = Recorded<'rule'> & Pick<Rule, 'when' | 'until' | 'condition'>;
+export type Version = Omit<Recorded<'rule'>, 'selector'> & Pick<Rule, 'when' | 'until' | 'condition' | 'selector'>;
 type Terms = Pick<Version, 'when' | 'until' | 'label' | 'selector'>;
 
 const OPEN = ALL_TIME.toMs;
 const textOf = ({ when, selector }: Terms): string => `${when.replace(/\s/g, '')} ${selectorText(selector)}`;
+
+/** Every word that may be the key of an attribute which a rule or silence reads. A change of any other attribute is ignored. */
+function keysIn(
+  all: { when?: string | undefined; until?: string | undefined; where?: Selector['where'] }[],
+): Set<string> {
+  const texts = all.flatMap(({ when, until, where = [] }) => [when ?? '', until ?? '', ...where]);
+  return new Set(
+    texts.flatMap((text) => locationKey(text).match(/(?<=@)[\p{L}\p{N}_]+|[\p{L}\p{N}_]+(?=\s*!?=)/gu) ?? []),
+  );
+}
 
 /**
  * Replays the audit log's `changes` and the device renames and merges in `moves`. The result is checked against `present`, the rules as
@@ -49,9 +64,18 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
   const begun = () => ({ fromMs: atMs, toMs: OPEN, by });
   const placesOf = (name: string) => getOrCreate(places, name, () => [{ name, fromMs: ALL_TIME.fromMs, toMs: OPEN }]);
   const locationOf = (name: string) => places.get(name)?.at(-1)?.location;
-  function place(name: string, location: string | undefined): void {
+  const attributesOf = (name: string) => places.get(name)?.at(-1)?.attributes;
+  const keys = keysIn([
+    ...changes.map(({ details }) => details),
+    ...present.map((rule) => ({ ...rule, ...rule.selector })),
+  ]);
+  const relevant = (all: Attributes): Attributes | undefined => {
+    const kept = Object.entries(all).filter(([key, value]) => value && keys.has(key));
+    return kept.length > 0 ? Object.fromEntries(kept) : undefined;
+  };
+  function place(name: string, location: string | undefined, attributes: Attributes | undefined): void {
     end(placesOf(name).at(-1));
-    placesOf(name).push({ name, location, ...begun() });
+    placesOf(name).push({ name, location, ...(attributes && { attributes }), ...begun() });
   }
   function silence(added: Past['silences'][number]): void {
     for (const list of [silences, silenced]) list.push(added);
@@ -67,7 +91,7 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
     const [known, { when, until, label, selector }] = [rules.get(name), terms];
     if (known && textOf(known) === textOf(terms) && known.label === label && known.until === until) return;
     const { condition } = ruleOf({ when, until, device: '*' } as RuleRecord);
-    const [checks, rank] = [limitChecks({ when, condition }), versions.length];
+    const [checks, rank] = [readsAttributes(condition) ? when : limitChecks({ when, condition }), versions.length];
     end(known);
     versions.push({ name, when, until, label, selector, condition, checks, rank, ...begun() });
     rules.set(name, versions[rank]!);
@@ -86,6 +110,8 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
     const replaced = changes.find((each) => each.atMs > atMs - CLOCK_STEP_MS && isOfMove(each))?.details.replaced;
     follow(isMerge && !replaced ? [] : [...silenced], { kind: 'device', from, to, replaced });
     const location = isMerge ? (locationOf(to) ?? locationOf(from)) : (locationOf(from) ?? locationOf(to));
+    const [moved, own] = [attributesOf(from), attributesOf(to)];
+    const attributes = isMerge ? relevant({ ...moved, ...own }) : (moved ?? own);
     const [old, successor] = isMerge && untilMs === undefined ? [to, from] : [from, to];
     // In a merge, keeps the replacement sensor's earlier names and locations, so that the rules which covered it stay in the history. They
     // count from its first reading, or else from when the audit log first names it.
@@ -93,7 +119,7 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
     const fromMs = successor === from ? firstMs : Math.min(...mentions.map((each) => each.fromMs));
     const added = placesOf(successor).map((each) => clipped(each, { fromMs, toMs: atMs }));
     places.set(to, [...added.filter((each) => isMerge && each.fromMs < each.toMs), ...placesOf(old)]);
-    place(to, location);
+    place(to, location, attributes);
     places.set(from, [{ name: from, ...begun() }]);
   }
 
@@ -102,7 +128,12 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
     const own = silenced.filter(({ rule }) => rule === name);
     const [known, devices] = [rules.get(name), details.devices ?? (device === undefined ? undefined : [device])];
     if (!act.startsWith('alert.')) {
-      for (const each of devices ?? []) if (locationOf(each) !== location) place(each, location);
+      for (const each of devices ?? []) {
+        // The entry of a rename has all the attributes, and any other only the changed ones.
+        const attributes = relevant({ ...(from === '' && attributesOf(each)), ...details.attributes });
+        if (locationOf(each) !== location || !isDeepStrictEqual(attributes, attributesOf(each)))
+          place(each, location, attributes);
+      }
     } else if (act === 'alert.add') setRule(name, { when: '', ...details, selector: parseSelector(device ?? '*') });
     else if (known === undefined) unknown.push([ALL_TIME.fromMs, atMs]);
     else if (act === 'alert.edit') {
@@ -119,7 +150,17 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
         if (isRemoved || (each.between === between && devices?.includes(each.device) !== false)) end(each);
       const { days, reason, untilMs: toMs = OPEN } = details;
       for (const each of act === 'alert.silence' ? (devices ?? ['*']) : [])
-        silence({ rule: name, device: each, location, between, days, reason, ...begun(), toMs });
+        silence({
+          rule: name,
+          device: each,
+          location,
+          ...(details.where && { where: [...details.where] }),
+          between,
+          days,
+          reason,
+          ...begun(),
+          toMs,
+        });
     }
   }
 

@@ -5,7 +5,7 @@ import type { Span } from '../../../../core/time/index.ts';
 import { type AuditEntry, auditLogLines, lossesOf } from '../../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Edit } from '../../../edits/index.ts';
-import { CLOCK_STEP_MS, type Rule } from '../core/index.ts';
+import { CLOCK_STEP_MS, dependsOnFacts, type Rule } from '../core/index.ts';
 import { type Details, replay } from './replay.ts';
 
 type Entry = { sequence: number; atMs: number; change: { act: string; details: Details } | false };
@@ -47,10 +47,10 @@ export class RuleLog {
       const moves = edits.filter((edit) => edit.kind !== 'delete');
       const past = replay(changes, moves, present, unknown);
       // A damaged audit entry may have changed any rule or location, so the rule versions in force at its time are unknown from then on.
-      // The exception is a current version that selects no locations, since `replay` has checked it against the stored rule.
+      // The exception is a current version that depends on no locations or attributes, since `replay` has checked it against the stored rule.
       for (const atMs of damagedMs)
-        for (const { fromMs, toMs, selector } of past.rules)
-          if (fromMs <= atMs && atMs < toMs && (toMs < ALL_TIME.toMs || selector.locations.length > 0))
+        for (const { fromMs, toMs, ...rule } of past.rules)
+          if (fromMs <= atMs && atMs < toMs && (toMs < ALL_TIME.toMs || dependsOnFacts(rule)))
             unknown.push([atMs, toMs]);
       return { ...past, unknown: [...lost, ...unknown], lost, acts: this.#acts };
     });

@@ -75,7 +75,7 @@ export class RuleBook {
         details: plain({
           ...settings,
           ...policyOf(request),
-          until,
+          until: until && writtenWhen(until),
           when: writtenWhen(settings.when),
           destinations,
           by,
@@ -124,6 +124,7 @@ export class RuleBook {
         devices = old.selector.devices,
         exclude = old.selector.exclude,
         locations = old.selector.locations,
+        where = old.selector.where?.slice(),
         label = old.label,
         severity = old.severity,
         contacts = old.contacts,
@@ -141,6 +142,7 @@ export class RuleBook {
         devices,
         exclude,
         locations,
+        where,
         destinations,
         label,
         severity,
@@ -164,7 +166,7 @@ export class RuleBook {
     await this.#change(name, act, (_, { revision }) => void existing(name, revision || undefined));
   }
 
-  /** `devices` replaces the request's pattern and location. `alongside` may change the record, and add writes to the transaction. */
+  /** `devices` replaces the request's pattern, location and terms. `alongside` may change the record, and add writes to the transaction. */
   silence(
     name: string,
     request: AlertSilenceRequest,
@@ -173,7 +175,9 @@ export class RuleBook {
     alongside: (rule: RuleRecord, draft: Draft) => Promise<RuleRecord> = async (rule) => rule,
   ): Promise<RuleRecord> {
     const { forMs, between, days, reason } = request;
-    const target = silenceTarget(request.device, devices ? undefined : request.location);
+    const target = devices
+      ? silenceTarget(request.device)
+      : silenceTarget(request.device, request.location, request.where);
     if ((forMs === undefined) === (between === undefined) || (days && !between))
       throw new LatticeError(
         'ALERT_RULE_INVALID',
@@ -202,7 +206,9 @@ export class RuleBook {
   /** With `devices`, ends only the silences that name one of them. */
   unsilence(name: string, which: AlertUnsilence, by: string, devices?: string[]): Promise<RuleRecord> {
     const target =
-      (which.device ?? which.location) === undefined ? undefined : silenceTarget(which.device, which.location);
+      (which.device ?? which.location ?? which.where?.[0]) === undefined
+        ? undefined
+        : silenceTarget(which.device, which.location, which.where);
     const details = plain({ ...which, ...target, devices, by });
     return this.#change(name, { act: ALERTS.unsilence.audit, details }, (known) => {
       const rule = existing(name, known);
@@ -213,6 +219,8 @@ export class RuleBook {
         throw new LatticeError('ALERT_RULE_INVALID', `${name} has no silence at ${which.between} that you can end.`);
       if (which.between === undefined && which.location !== undefined && rule.silences.every(isKept))
         throw new LatticeError('ALERT_RULE_INVALID', `${name} has no such silence in ${which.location}.`);
+      if (which.between === undefined && target?.where && rule.silences.every(isKept))
+        throw new LatticeError('ALERT_RULE_INVALID', `${name} has no silence with exactly these terms.`);
       return {
         ...rule,
         silences: rule.silences.filter(isKept),
@@ -221,10 +229,10 @@ export class RuleBook {
     });
   }
 
-  #patternsOf(rule: RuleRecord, { device, location }: SilenceTarget): string[] {
+  #patternsOf(rule: RuleRecord, { device, location, where }: SilenceTarget): string[] {
     const { condition } = ruleOf(rule);
-    if (location !== undefined && !isAboutDevices(condition))
-      throw new LatticeError('ALERT_RULE_INVALID', 'Only a rule about devices can be silenced in a location.');
+    if ((location ?? where) !== undefined && !isAboutDevices(condition))
+      throw new LatticeError('ALERT_RULE_INVALID', 'Only a rule about devices can be silenced by location or terms.');
     const isAboutNodes =
       !isAboutDevices(condition) && !isAboutSites(condition.kind) && condition.kind !== 'automation fault';
     return isAboutNodes ? withParts(device, this.#options.machines) : [device];

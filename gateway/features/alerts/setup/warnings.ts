@@ -5,6 +5,8 @@ import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { fieldsRead, namesIn } from '../core/coverage.ts';
 import {
+  conditionFor,
+  type FactSource,
   gaugeOf,
   hysteresisOf,
   hysteresisWarnings,
@@ -15,8 +17,10 @@ import {
   isInVolts,
   isLithiumIon,
   isOld,
+  isSelected,
   isUnknownTo030,
   nodeLevels,
+  numberIn,
   quantityOf,
   type Report,
   type Rule,
@@ -32,9 +36,8 @@ const NAMED_MAX = { names: 8, missed: 50 };
 /** Warnings are computed from at most this many devices with the same fields and rules, since more would only repeat the findings. */
 export const ALIKE_MAX = 1_000;
 
-export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports' | 'sites'> {
+export interface WarningSources extends Pick<SiteView, 'gateways' | 'reports' | 'sites'>, FactSource {
   devices: { keys(): Iterable<string>; get(device: string): DeviceEntry | undefined };
-  locationOf: (device: string) => string | undefined;
   detector: Pick<Detector, 'monitors'> | undefined;
   hasScopedContact?: boolean;
 }
@@ -45,12 +48,12 @@ export interface RuleCheck {
 }
 
 export function checkRule(rule: Rule, sources: WarningSources): RuleCheck {
-  const { devices, locationOf } = sources;
+  const { devices } = sources;
   const warnings = warningsOf(rule, sources);
   if (warnings.length === 0 || !isAboutDevices(rule.condition)) return { warnings };
   const entries = [...namesIn(rule), ...devices.keys()].flatMap((name) => devices.get(name) ?? []);
   const isRead = (entry: DeviceEntry): boolean =>
-    fieldsRead(rule, entry, locationOf(entry.device), () => true).length > 0;
+    fieldsRead(rule, entry, isSelected(rule.selector, entry.device, sources), () => true).length > 0;
   return { warnings, isUnmatched: !entries.some(isRead) };
 }
 
@@ -95,13 +98,14 @@ function warningsOf(rule: Rule, sources: WarningSources): string[] {
 
 export function deviceWarnings(
   rule: Pick<Rule, 'name' | 'when' | 'device' | 'selector' | 'condition'>,
-  { devices, locationOf, detector, reports }: Omit<WarningSources, 'gateways'>,
+  site: Omit<WarningSources, 'gateways'>,
 ): string[] {
+  const { devices, locationOf, detector, reports } = site;
   const { condition, selector } = rule;
   if (condition.kind === 'anomaly' && detector === undefined)
     return ['Anomaly detection is disabled (anomalies.enabled).'];
   const entries = (rule.device.includes('*') ? [...devices.keys()] : selector.devices)
-    .filter((name) => selects(selector, name, locationOf(name)))
+    .filter((name) => isSelected(selector, name, site))
     .flatMap((name) => devices.get(name) ?? []);
   if (entries.length === 0) {
     if (rule.device === '*') return ['No device has reported yet.'];
@@ -124,7 +128,7 @@ export function deviceWarnings(
     .flatMap((report) => report.lagging)
     .filter(
       (name) =>
-        selects(selector, name, locationOf(name)) &&
+        isSelected(selector, name, site) &&
         (inputs.length === 0 || inputs.some((input) => has(devices.get(name), input))),
     );
   const warnings =
@@ -159,9 +163,11 @@ export function deviceWarnings(
         ).level !== undefined,
     );
   const names = inputs.map(({ metric }) => metric).join(', ');
-  if (lacking.length === 0 && !when.checks.every(isKnown))
+  if (lacking.length === 0 && !when.attributes && !when.checks.every(isKnown))
     warnings.push(`The latest values of ${names} are text or unavailable.`);
   for (const { limit, inputs: read } of when.checks) {
+    if (when.isSimple && /^@\p{L}/u.test(String(limit)))
+      warnings.push(`${limit} is compared as text. To read the attribute, put the comparison in parentheses.`);
     if (typeof limit === 'string' && entries.some(({ metrics }) => typeof metrics[read[0]!.metric] === 'boolean'))
       warnings.push(`${read[0]?.metric} is true or false, and never equals ${limit}.`);
   }
@@ -173,7 +179,32 @@ export function deviceWarnings(
     condition.test.join === 'and'
   )
     warnings.push(`No device reports all of ${names}. Write METRIC@DEVICE for another device's metric.`);
-  return [...warnings, ...lacking, ...missedFields(rule, condition, entries), ...batteryWarnings(condition, entries)];
+  return [
+    ...warnings,
+    ...lacking,
+    ...unsetWarnings(condition, entries, site),
+    ...missedFields(rule, condition, entries),
+    ...batteryWarnings(condition, entries),
+  ];
+}
+
+/** Warns of the devices that have the rule's metrics, but no number in an attribute that it reads. */
+function unsetWarnings(condition: Threshold, entries: readonly DeviceEntry[], source: FactSource): string[] {
+  const unset = entries.filter(
+    (entry) =>
+      !conditionFor(condition, entry.device, source) &&
+      condition.inputs.some((each) => each.device || has(entry, each)),
+  );
+  const causeOf = ({ device }: DeviceEntry): string => {
+    const { attributes = {} } = source.factsOf(device);
+    const key = condition.attributes?.find((each) => !Number.isFinite(numberIn(attributes, each)));
+    if (key === undefined) return 'the attributes give no limit';
+    return `the attribute ${key} is ${Object.hasOwn(attributes, key) ? 'not a plain number such as -15.5' : 'not set'}`;
+  };
+  return Array.from(
+    Map.groupBy(unset, causeOf),
+    ([cause, all]) => `The rule does not watch ${listed(all.map(({ device }) => device))}: ${cause}.`,
+  );
 }
 
 /** Warns of the batteries that `any battery` cannot read, or for which `battery low` has to guess which voltage is low. */

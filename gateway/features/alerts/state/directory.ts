@@ -1,9 +1,10 @@
 import { locationKey } from '../../../../core/protocol/index.ts';
 import type { LabelMirror } from '../../../admin/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import type { FactSource } from '../core/index.ts';
 
 /** What alerts need from the site's device directory. */
-export interface Directory extends Pick<LabelMirror, 'labelOf' | 'locationOf'> {
+export interface Directory extends Pick<LabelMirror, 'labelOf'>, FactSource {
   entryOf: (device: string) => DeviceEntry | undefined;
   bridgeOf?: (device: string) => string | undefined;
 }

@@ -26,12 +26,12 @@ export class Mirror extends OutboxMirror<Rule> {
   /** By device: the names of the rules for which it has a pending or firing alert. */
   readonly open = new Map<string, Set<string>>();
   readonly #buckets = new Map<string, Bucket>();
-  readonly #site: Pick<Rule, 'timeZone' | 'locationOf'>;
+  readonly #site: Pick<Rule, 'timeZone' | 'factsOf'>;
 
-  constructor(options: MirrorOptions & Pick<Rule, 'timeZone' | 'locationOf'> & { labels?: { isLoaded: boolean } }) {
+  constructor(options: MirrorOptions & Pick<Rule, 'timeZone' | 'factsOf'> & { labels?: { isLoaded: boolean } }) {
     super(options);
-    const { timeZone, labels, locationOf } = options;
-    this.#site = { timeZone, locationOf: (device) => (labels?.isLoaded ? locationOf?.(device) : undefined) };
+    const { timeZone, labels, factsOf } = options;
+    this.#site = { timeZone, factsOf: (device) => (labels?.isLoaded ? factsOf?.(device) : undefined) };
   }
 
   /** The rule's alerts; empty if the stored state belongs to an earlier rule of the same name. */

@@ -2,6 +2,7 @@ import type { AlertNotification } from '../../../../core/protocol/index.ts';
 import {
   type Alert,
   alertVerdictOf,
+  conditionFor,
   doubtedSamplesIn,
   type Facts,
   hysteresisOf,
@@ -10,6 +11,7 @@ import {
   type Rule,
   subjectOf,
   valuesOf,
+  whenFor,
   withFacts,
 } from '../core/index.ts';
 import type { AlertState } from '../state/mirror.ts';
@@ -17,7 +19,7 @@ import type { Naming } from './plain-words.ts';
 
 /* A stored alert has only the value that fired it. These functions look up the device's latest value, to show to users instead. */
 
-type Current = Pick<Facts, 'values' | 'isLast'> & { currentValue?: number };
+type Current = Pick<Facts, 'values' | 'isLast' | 'when'> & { currentValue?: number };
 
 /** An open threshold alert's values in the live state. Undefined for other alerts, or without a newer reading. */
 export function currentOf(rule: Rule, key: string, mirror: AlertState, names: Naming): Current | undefined {
@@ -27,7 +29,7 @@ export function currentOf(rule: Rule, key: string, mirror: AlertState, names: Na
   if (condition.kind !== 'threshold' || isMissing || alert === undefined) return undefined;
   if ((entry?.lastSeenMs ?? 0) < Math.floor(alert.lastMs)) return undefined;
   const entryOf = (name?: string): typeof entry => (name === undefined ? entry : names.entryOf(name));
-  const { until: _, ...when } = condition;
+  const { until: _, ...when } = conditionFor(condition, device, names) ?? condition;
   const { level, causes } = alertVerdictOf(
     when,
     hysteresisOf(rule),
@@ -44,13 +46,18 @@ export function currentOf(rule: Rule, key: string, mirror: AlertState, names: Na
   const missing = alerts.get(keyOf({ device, metric: sample.metric, isMissing: true }));
   const isLast = missing?.phase === 'firing' && missing.end === undefined;
   const value = sample.reported ?? sample.value;
-  return { values, isLast, ...(typeof value === 'number' && !isLast && { currentValue: value }) };
+  return {
+    values,
+    isLast,
+    when: whenFor(rule, device, names),
+    ...(typeof value === 'number' && !isLast && { currentValue: value }),
+  };
 }
 
 export function withCurrent(sent: Notification, current: Current | undefined, names: Naming): Notification {
   if (current === undefined) return sent;
-  const [{ values, isLast, ...latest }, { label, flap, waitedMs }] = [current, { ...sent.facts }];
-  return withFacts({ ...sent, ...latest }, { kind: 'values', values, isLast, label, flap, waitedMs }, names);
+  const [{ values, isLast, when, ...latest }, { label, flap, waitedMs }] = [current, { ...sent.facts }];
+  return withFacts({ ...sent, ...latest }, { kind: 'values', values, isLast, when, label, flap, waitedMs }, names);
 }
 
 /** The alerts that a firing notification reported, and that are still firing. */

@@ -2,12 +2,12 @@ import type { Recorded } from '../../../../core/hub/records.ts';
 import type { MetricAlerts } from '../../../../core/operations/alerts.ts';
 import { isSameText } from '../../../../core/protocol/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
-import { quantityOf, type Rule, selects } from '../core/index.ts';
+import { conditionFor, isSelected, quantityOf, type Rule } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { activeAlerts } from './views.ts';
 
-type LimitCheck = Recorded<'rule'>['checks'][number];
+type LimitCheck = Exclude<Recorded<'rule'>['checks'], string>[number];
 type Check = Pick<LimitCheck, 'inputs'> & { operator: string; limit?: unknown };
 
 const isFixed = (check: Check): check is LimitCheck => typeof check.limit === 'number' && /^[<>]/.test(check.operator);
@@ -18,7 +18,7 @@ const checksOf = (condition: Rule['condition']): Check[] => (condition.kind === 
  * limit then need not fire the rule.
  */
 export const limitChecks = ({ when, condition }: Pick<Rule, 'when' | 'condition'>): LimitCheck[] =>
-  /\b(?:and|not)\b|&&|!(?!=)/i.test(when) ? [] : checksOf(condition).filter(isFixed);
+  /(?<!@)\b(?:and|not)\b|&&|!(?!=)/i.test(when) ? [] : checksOf(condition).filter(isFixed);
 
 /** The checks that read a device's metric. A fixed limit has its `value` in the metric's own unit. */
 export function checksOn(
@@ -45,7 +45,7 @@ export function checksOn(
 
 /** The fixed limits that rules set for a device's metric, in the metric's own unit, and the firings that are still in the history. */
 export function metricAlerts(
-  { mirror, directory }: { mirror: Mirror; directory: Pick<Directory, 'entryOf' | 'locationOf'> },
+  { mirror, directory }: { mirror: Mirror; directory: Pick<Directory, 'entryOf' | 'locationOf' | 'factsOf'> },
   { device, metric }: { device: string; metric: string },
   events: EventRecord[],
   nowMs: number,
@@ -54,8 +54,9 @@ export function metricAlerts(
   const thresholds: MetricAlerts['thresholds'] = [];
   const watching = new Set<string>();
   for (const { name: rule, label, condition, selector } of mirror.rules.values()) {
-    const isCovered = selects(selector, device, directory.locationOf(device));
-    for (const { operator, value } of checksOn(checksOf(condition), { device, metric, isCovered }, entry)) {
+    const isCovered = isSelected(selector, device, directory);
+    const checks = checksOf((isCovered && conditionFor(condition, device, directory)) || condition);
+    for (const { operator, value } of checksOn(checks, { device, metric, isCovered }, entry)) {
       watching.add(rule);
       if (value !== undefined) thresholds.push({ rule, label, operator, value });
     }

@@ -24,7 +24,7 @@ import {
 } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 
-export type Naming = Pick<Directory, 'labelOf' | 'entryOf'>;
+export type Naming = Pick<Directory, 'labelOf' | 'entryOf'> & Partial<Pick<Directory, 'factsOf'>>;
 
 export function deviceLabel(device: string, { labelOf, entryOf }: Naming): string {
   return oneLine(labelOf(device)?.label || entryOf(device)?.meta?.name || device, 100);
@@ -51,9 +51,10 @@ export function plainWords(
 }
 
 function wordsOf(sent: Notification, naming: Naming, units: UnitSystem): Required<Omit<Words, 'list'>> {
+  const when = sent.facts?.when ?? sent.when;
   const condition = (withVerb?: Parameters<typeof conditionText>[2]): string | undefined =>
-    conditionText(sent.when, (subject) => sharedWording(subject, sent.devices, naming, units), withVerb);
-  const holds = condition() ?? asWritten(sent.when, units);
+    conditionText(when, (subject) => sharedWording(subject, sent.devices, naming, units), withVerb);
+  const holds = condition() ?? asWritten(when, units);
   const entryOf = (of: Value): DeviceEntry | undefined =>
     naming.entryOf(of.device ?? sent.facts?.device ?? sent.device);
   const stored = (device: string) => (device === sent.device && sent.label ? sent : naming.labelOf(device));

@@ -6,6 +6,7 @@ import type { EventRecord } from '../../notifications/index.ts';
 import {
   type Condition,
   isAboutSites,
+  isSelected,
   parseCondition,
   type Rule,
   readsField,
@@ -48,16 +49,19 @@ export class Scoped {
         (site) => this.#sees.site?.(site) && selects(rule.selector, site),
       );
     const covers = ({ selector, condition }: Rule, device: string): boolean =>
-      selects(selector, device, this.#site.directory.locationOf(device)) && this.reads(condition, device);
+      isSelected(selector, device, this.#site.directory) && this.reads(condition, device);
     return rule === undefined ? [] : this.#devices.filter((device) => covers(rule, device));
   }
 
   /** Whether a silence is of a whole location that the scope lists, and in which the rule reads no hidden value. */
   owns(name: string, target: SilenceTarget): boolean {
     const [rule, { location }] = [this.#site.mirror.rules.get(name), target];
-    if (!rule || !location || patternOf(target) !== '*' || !this.#sees.location?.(location)) return false;
+    if (!rule || !location || target.where || patternOf(target) !== '*' || !this.#sees.location?.(location))
+      return false;
     const there = this.#devices.filter((device) => isIn(location, this.#site.directory.locationOf(device)));
-    return there.every((device) => !selects(rule.selector, device, location) || this.reads(rule.condition, device));
+    return there.every(
+      (device) => !isSelected(rule.selector, device, this.#site.directory) || this.reads(rule.condition, device),
+    );
   }
 
   shows(
@@ -79,10 +83,10 @@ export class Scoped {
       silence.device === '*' || this.owns(view.name, silence)
         ? [silence]
         : devices
-            .filter((name) => isTargeted(silence, name, this.#site.directory.locationOf(name)))
-            .map((device) => ({ ...silence, device, location: undefined }));
+            .filter((name) => isTargeted(silence, name, this.#site.directory.factsOf(name)))
+            .map((device) => ({ ...silence, device, location: undefined, where: undefined }));
     const silences = { silences: view.silences.flatMap(own), recurringSilences: view.recurringSilences?.flatMap(own) };
-    const hidden = { exclude: [], locations: [], warnings: [], destinations: [] };
+    const hidden = { exclude: [], locations: [], where: undefined, warnings: [], destinations: [] };
     return [{ ...view, ...silences, ...hidden, device: devices.join(), devices }];
   }
 

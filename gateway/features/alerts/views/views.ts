@@ -5,6 +5,7 @@ import type {
   AlertNotification,
   AlertRule,
 } from '../../../../core/protocol/index.ts';
+import { matchesPattern } from '../../../../core/protocol/index.ts';
 import type { UnitSystem } from '../../../../core/units/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
 import {
@@ -14,11 +15,11 @@ import {
   isInForce,
   isSilenced,
   keyOf,
-  matches,
   notificationOf,
   type Rule,
   severityOf,
   subjectOf,
+  whenFor,
 } from '../core/index.ts';
 import type { AlertState, Mirror } from '../state/mirror.ts';
 import { currentOf, withCurrent } from './current.ts';
@@ -56,6 +57,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
     forMs,
     device,
     ...selector,
+    where: selector.where?.slice(),
     hysteresis,
     hasDefaultHysteresis,
     destinations,
@@ -92,6 +94,7 @@ export function activeAlerts(mirror: AlertState, nowMs: number): ActiveAlert[] {
         state: phase,
         sinceMs: Math.floor(sinceMs),
         value,
+        ownWhen: whenFor(rule, subjectOf(key).device, rule),
         firedAtMs: firedAtMs && Math.floor(firedAtMs),
         isSilenced: isSilenced(rule, key, nowMs),
         severity: severity ?? severityOf(rule),
@@ -139,7 +142,7 @@ export function historyOf(
 ): AlertEvent[] {
   return events
     .filter(({ isReminder, notification: { rule, device, devices, ack, escalatedTo } }) => {
-      const isAbout = [device, ...devices].some((name) => matches(query.device ?? '*', name));
+      const isAbout = [device, ...devices].some((name) => matchesPattern(query.device ?? '*', name));
       return (!isReminder || ack || escalatedTo) && isAbout && (query.rule ?? rule) === rule;
     })
     .sort((a, b) => b.sequence - a.sequence)

@@ -63,7 +63,11 @@ export function thresholdOf(rule: Described): Threshold | undefined {
 
 /** The inputs of a rule's condition that come from a device. */
 export function inputsFrom(rule: Described, device: string, directory: Pick<Directory, 'locationOf'>): Input[] {
-  const isSelected = selects(rule, device, rule.locations.length > 0 ? directory.locationOf(device) : undefined);
+  const isSelected = selects(
+    rule,
+    device,
+    rule.locations.length > 0 ? { location: directory.locationOf(device) } : undefined,
+  );
   return thresholdOf(rule)?.inputs.filter((input) => (input.device ?? (isSelected && device)) === device) ?? [];
 }
 

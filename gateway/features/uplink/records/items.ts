@@ -6,6 +6,7 @@ import { union } from '../../../../core/time/index.ts';
 import { type AuditEntry, auditLogLines } from '../../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Site } from '../../../wiring/index.ts';
+import { type Selector, selectorText } from '../../alerts/core/index.ts';
 import { type AlertService, isRecorded } from '../../alerts/index.ts';
 import { deletedRange } from '../../reports/index.ts';
 
@@ -32,7 +33,11 @@ export function itemsOf(
   );
   const sinceMs = ends.sort((a, b) => b - a)[ENDED_MAX] ?? 0;
   add('about', { site: site.config.site, checkMs: more.checkMs, unknown: union(unknown, [[0, sinceMs]]) }, '');
-  for (const [kind, all] of Object.entries({ rule: rules, place: places, silence: silences }))
+  const sent = rules.map(({ selector, ...rule }) => ({
+    ...rule,
+    selector: typeof selector === 'object' && 'where' in selector ? selectorText(selector as Selector) : selector,
+  }));
+  for (const [kind, all] of Object.entries({ rule: sent, place: places, silence: silences }))
     for (const each of all) if (each.toMs > sinceMs) add(kind as Kind, each);
   for (const note of more.notes) add('note', note, note.id);
   for (const price of more.prices) add('price', price, priceId(price));

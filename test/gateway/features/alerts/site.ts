@@ -7,7 +7,7 @@ import {
   type AlertNotification,
   type AlertRuleRequest,
   alertRuleRequestSchema,
-  type DeviceLabel,
+  type DeviceSettings,
   type GatewayStatus,
   type MetricValue,
   type Point,
@@ -16,10 +16,11 @@ import {
 } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { aborted, delay, StepLog, VirtualClock } from '../../../../core/time/index.ts';
-import { changeLabel, LabelMirror } from '../../../../gateway/admin/index.ts';
+import { changeLabel, LABELS, LabelMirror } from '../../../../gateway/admin/index.ts';
 import { Detector } from '../../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog, selfEnrolling } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../../gateway/cluster/transport/index.ts';
+import { Collections } from '../../../../gateway/collections/index.ts';
 import { type Freshness, freshnessOf, savedArrivals } from '../../../../gateway/devices/live-state/freshness.ts';
 import { DeviceLimits, leastLimitMs } from '../../../../gateway/devices/live-state/limits.ts';
 import { type DeviceEntry, DeviceRegistry, shiftLastSeenOnSteps } from '../../../../gateway/devices/registry/index.ts';
@@ -63,6 +64,7 @@ export class Site {
     records: new Map<string, { isRemoved: boolean }>(),
   };
   edits: Edit[] = [];
+  olderGateways: string[] = [];
   isBrokerUp = true;
   hasExternalKv = false;
   timeZone = 'UTC';
@@ -96,6 +98,8 @@ export class Site {
     () => this.clock.monotonicMs(),
     () => undefined,
   );
+  readonly #firmware = new Map<string, string>();
+  readonly #onDescribed: ((device: string) => void)[] = [];
   #boots = 0;
   #names = NAMES;
   #machines: Record<string, string> | undefined;
@@ -130,6 +134,26 @@ export class Site {
 
   get summaries(): string[] {
     return this.sent.map(({ state, summary }) => `${state}: ${summary}`);
+  }
+
+  /** Renames a device as the gateway does: first its name and values, and then the records that name it. */
+  async rename(from: string, to: string): Promise<void> {
+    const deps = { group: this.group, clock: this.clock, author: this.#author };
+    const move = {
+      id: `${from}-${to}`,
+      kind: 'rename',
+      from,
+      to,
+      atMs: this.clock.wallMs(),
+      by: 'ada',
+      names: [[from, to]],
+    };
+    this.edits = [...this.edits, move as Edit];
+    this.devices.set(to, { ...this.devices.get(from)!, device: to });
+    this.devices.delete(from);
+    if (this.#firmware.has(from)) this.setFirmware(to, this.#firmware.get(from)!);
+    await this.settle(new Collections([LABELS], deps).move({ kind: 'device', from, to, by: 'ada' }));
+    await this.moveDevice(from, to);
   }
 
   moveDevice(from: string, to: string): Promise<void> {
@@ -209,9 +233,14 @@ export class Site {
     return new DeviceLimits(entry, savedArrivals(this.#saved(device)), this.silentAfterMs.get(device));
   }
 
-  async label(device: string, change: DeviceLabel): Promise<void> {
+  async label(device: string, change: DeviceSettings, act = 'device.label'): Promise<void> {
     const log = { group: this.group, clock: this.clock, author: this.#author };
-    await this.settle(changeLabel(log, device, change, { act: 'device.label', details: {} }));
+    await this.settle(changeLabel(log, device, change, { act, details: {} }));
+  }
+
+  setFirmware(device: string, version: string): void {
+    this.#firmware.set(device, version);
+    for (const listener of this.#onDescribed) listener(device);
   }
 
   stepClock(byMs: number): void {
@@ -300,6 +329,11 @@ export class Site {
     const labels = new LabelMirror(() => ({ group: coordinator, clock }));
     const options = {
       labels,
+      olderGateways: async () => this.olderGateways,
+      descriptions: {
+        of: (device) => ({ firmware: this.#firmware.get(device) }),
+        onChange: listen((listener) => this.#onDescribed.push(listener)),
+      },
       alongside: ({ signal }) => aborted(signal).then(() => labels.stop()),
       site: 'home',
       gateway: name,

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { selects } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import { selects } from '../../../../../core/protocol/devices/selector.ts';
 import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
@@ -27,9 +27,16 @@ export function AlarmButton(about: About) {
 /** Shows the limits of the rules that cover a device. A limit on `metric` is shown without the metric's label. */
 export function AlarmLimits({ row, metric, isOnly }: { row: DeviceRow; metric: string | undefined; isOnly?: boolean }) {
   const [rules = [], site] = [useAlerts().data?.rules, useSite()];
-  const limits = rules.flatMap(({ when, devices = [], exclude = [], locations = [] }) => {
+  const limits = rules.flatMap(({ when, devices = [], exclude = [], locations = [], where }) => {
+    // A row lacks the device's attributes. Its charts show such a rule's limit.
+    if (where || /[\s<>=(]@/.test(when)) return [];
     // A hub's own rules say nothing about a connected site's device of the same name.
-    if (site !== undefined || row.isAway || !selects({ devices, exclude, locations }, row.id, row.location)) return [];
+    if (
+      site !== undefined ||
+      row.isAway ||
+      !selects({ devices, exclude, locations }, row.id, { location: row.location })
+    )
+      return [];
     const plain = when.replace(/^any /, '');
     const read = unquoted(COMPARISON.exec(plain)?.[1] ?? '');
     if (isOnly && read !== metric) return [];

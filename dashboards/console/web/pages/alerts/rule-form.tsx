@@ -2,7 +2,8 @@ import { useRef, useState } from 'preact/hooks';
 import { shortWaitWarning, silenceText } from '../../../../../core/liveness/words.ts';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { selectionText, selects } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import { selectionText } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import { selects } from '../../../../../core/protocol/devices/selector.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { asWritten, COMPARISON } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
@@ -31,6 +32,7 @@ import {
   subjectFor,
   unusedLabel,
 } from './suggestions.ts';
+import { termsOf, WhereField } from './where-field.tsx';
 import { marginUnitOf, rowsFor, sentenceOf } from './wording.ts';
 
 export type Example = (typeof ALERT_CONDITIONS)[number]['when'];
@@ -135,13 +137,16 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const ownLabel = edits.name ?? (isOutdated ? '' : form.name);
   const condition = () => {
     if (COMPARISON.exec(form.when)?.[3] === '') throw new FieldError('Limit', 'Enter a limit.');
+    if (COMPARISON.exec(form.when)?.[3] === '@') throw new FieldError('Attribute', 'Enter an attribute, such as max.');
     const until = form.until.trim() || undefined;
+    const where = isAboutDevices ? termsOf(form.where) : [];
     return {
       when: form.when,
       until,
       forMs: optional(durationMsOf, 'Duration', form.for),
       devices: chosen,
       exclude: idsOf(form.exclude, rows),
+      where: where.length > 0 ? where : undefined,
       hysteresis: until ? undefined : margin === undefined ? ownMargin : optional(readMargin, MARGIN, margin),
     };
   };
@@ -174,6 +179,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
         // Unedited device lists are not sent either, since a device may have been renamed while the form was open.
         ...(edits.devices === undefined && { devices: undefined }),
         ...(edits.exclude === undefined && { exclude: undefined }),
+        where: isAboutDevices && edits.where === undefined ? undefined : (settings.where ?? (rule.where && [])),
         // Sends null only to clear an existing value, since an older gateway refuses these keys.
         until: settings.until ?? (rule.until && null),
         repeatMs: settings.repeatMs ?? (rule.repeatMs && null),
@@ -196,7 +202,13 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const nameOf = (device: string): string =>
     device === '*' ? 'any sensor' : (rows.find(({ id }) => id === device)?.name ?? device);
   const sensor = selectionText(
-    { device: '*', devices: chosen.length > 0 ? chosen : ['*'], exclude: draft?.exclude, locations },
+    {
+      device: '*',
+      devices: chosen.length > 0 ? chosen : ['*'],
+      exclude: draft?.exclude,
+      locations,
+      where: draft?.where,
+    },
     nameOf,
   );
   const isMain = chosen.length === 1 && COMPARISON.exec(form.when)?.[1] === mainSubject(covered[0]);
@@ -205,7 +217,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       ? `${sensor} stops reporting`
       : worded(form.when).replace(/^(?:Any )?(.*) is /, (_, label) => `${isMain ? '' : `${label} at `}${sensor} is `);
   const selector = { devices: chosen.length > 0 ? chosen : ['*'], exclude: draft?.exclude ?? [], locations };
-  const watched = covered.filter(({ id, location, isAway }) => !isAway && selects(selector, id, location));
+  const watched = covered.filter(({ id, location, isAway }) => !isAway && selects(selector, id, { location }));
   const [slowest, silence] = [slowestOf(watched), watched.length === 1 && watched[0]?.silence];
   const waitMs = form.when === SILENT ? (draft?.forMs ?? SILENT_FOR_MS) : undefined;
   const tooShort = slowest && waitMs !== undefined && shortWaitWarning(slowest.name, slowest.silence, waitMs);
@@ -222,6 +234,9 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       {policy.tell(direct.join(' and '))}
       {devices && isSentence(form.when) && (
         <Sentence when={form.when} devices={chosen} duration={form.for} rows={rows} onChange={reword} />
+      )}
+      {isAboutDevices && (!rows.some(({ id }) => id === form.devices) || edits.where !== undefined || form.where) && (
+        <WhereField {...bind('where')} />
       )}
       {isAboutDevices && kind !== 'anomaly' && (
         <div class="rule-summary">
@@ -342,7 +357,8 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
 function suggested(edits: Partial<Form>, about: About | undefined, rows: readonly DeviceRow[]): Form {
   // Preselects a device only for a threshold or "not reporting" rule whose condition names no device (with `@`). Other rules, such as one
   // for low batteries, would otherwise cover just one device that the user never chose.
-  const isAboutSensor = [THRESHOLD, SILENT].includes(kindOf(edits.when ?? '')) && !edits.when?.includes('@');
+  const isAboutSensor =
+    [THRESHOLD, SILENT].includes(kindOf(edits.when ?? '')) && !edits.when?.includes('@') && !edits.where;
   const { devices = (isAboutSensor && (about?.device ?? obviousSensor(rows))) || '' } = edits;
   const covered = rowsFor(idsOf(devices, rows), rows);
   const subject = about?.metric ? subjectFor(about.metric) : mainSubject(rows.find(({ id }) => id === devices));
@@ -352,7 +368,7 @@ function suggested(edits: Partial<Form>, about: About | undefined, rows: readonl
 
 function formOf(
   rule: AlertRule | undefined,
-): Record<'name' | 'when' | 'until' | 'for' | 'devices' | 'exclude', string> {
+): Record<'name' | 'when' | 'until' | 'for' | 'devices' | 'exclude' | 'where', string> {
   const { name = '', when = '', device = '*', devices = [device], exclude = [] } = rule ?? {};
   return {
     name: rule?.label ?? name,
@@ -361,6 +377,7 @@ function formOf(
     for: rule === undefined ? '' : rule.forMs === 0 ? '0' : exactDuration(rule.forMs),
     devices: devices.join() === '*' ? '' : devices.join(', '),
     exclude: exclude.join(', '),
+    where: rule?.where?.join(', ') ?? '',
   };
 }
 

@@ -55,9 +55,9 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
     action.run(() => gateway(ALERTS.unsilence, { params: { name }, query }).then(onChange));
   const recurring = ({ name, recurringSilences = [], timeZone }: AlertRule) =>
     recurringSilences.map((silence) => {
-      const { device, location, between, reason } = silence;
+      const { device, location, where, between, reason } = silence;
       const pattern = patternOf(silence);
-      const which = { between, device: location && pattern === '*' ? undefined : pattern, location };
+      const which = { between, device: location && pattern === '*' ? undefined : pattern, location, where };
       return (
         <p key={device + between} class="hint">
           Silenced{targetText(silence, nameOf)} {recurrenceText(silence)} ({timeZone}){reason && `: ${reason}`}{' '}

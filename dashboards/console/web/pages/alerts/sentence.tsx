@@ -13,6 +13,10 @@ type Option = readonly [value: string, label: string];
 
 const QUANTITIES = ['temperature', 'humidity', 'co2', 'moisture', 'pressure', 'illuminance', 'power', 'battery'];
 const OPERATORS = Object.entries(RELATIONS).map(([sign, words]): Option => [sign, words || 'exactly']);
+const SOURCES: Option[] = [
+  ['', 'One number'],
+  ['@', "Each device's own limit"],
+];
 export const DURATIONS: Record<string, string> = {
   0: 'no time at all',
   '1 min': '1 minute',
@@ -44,6 +48,8 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
   const { unit, words } = wordingOf(unquoted(subject), covered);
   const state = words && operator === '==' ? ['false', 'true'][stateIndex(value)] : undefined;
   const test = when === SILENT ? SILENT : (state ?? operator);
+  const isOrdered = test === operator && /[<>]/.test(operator);
+  const isOwn = isOrdered && value.startsWith('@');
   const tests = [
     ...(words?.map((word, at): Option => [String(at === 1), word]) ?? []),
     ...OPERATORS.filter(([sign]) => !words || sign === test),
@@ -83,7 +89,12 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
   };
   const chooseTest = (next: string): void =>
     onChange({
-      when: next === SILENT ? SILENT : next in RELATIONS ? `${subject} ${next} ${value}` : `${subject} == ${next}`,
+      when:
+        next === SILENT
+          ? SILENT
+          : next in RELATIONS
+            ? `${subject} ${next} ${isOwn && !/[<>]/.test(next) ? '' : value}`
+            : `${subject} == ${next}`,
     });
   return (
     <>
@@ -107,7 +118,15 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
       <div class="rule-row">
         <Picker label="Is" value={test} options={tests} onChange={chooseTest} />
         {/* It has no `inputmode`, since an iPhone's number pads lack a minus sign. */}
-        {test === operator && (
+        {isOwn && (
+          <TextField
+            label="Attribute"
+            hint={`Holds each device's number${unitSystem() === 'us' ? ', in metric units' : unit.symbol && `, in ${unit.symbol}`}`}
+            value={value.slice(1)}
+            onInput={(key) => onChange({ when: `${subject} ${operator} @${key.replace(/[^\p{L}\p{N}_]/gu, '')}` })}
+          />
+        )}
+        {test === operator && !isOwn && (
           <TextField
             label="Limit"
             hint={unit.symbol || (unitSystem() === 'us' && 'In the stored unit, not converted')}
@@ -123,6 +142,16 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
           onChange={(next) => onChange({ for: next })}
         />
       </div>
+      {isOrdered && (isOwn || !row) && (
+        <Picker
+          label="Compared with"
+          value={isOwn ? '@' : ''}
+          options={SOURCES}
+          onChange={(mark) =>
+            onChange({ when: `${subject} ${operator} ${mark && (operator.startsWith('>') ? '@max' : '@min')}` })
+          }
+        />
+      )}
     </>
   );
 }

@@ -7,6 +7,7 @@ import { FormDialog, SelectField, TextField, useDeviceRows } from '../../compone
 import { useLocations } from '../../components/locations.tsx';
 import { durationMsOf } from '../../input.ts';
 import { Checklist } from './pickers.tsx';
+import { termsOf, WhereField } from './where-field.tsx';
 import { useRuleLabel } from './wording.ts';
 
 const KINDS = [
@@ -19,6 +20,7 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
   const [duration, setDuration] = useState('1 hour');
   const [device, setDevice] = useState(props.device ?? '');
   const [[location, setLocation], places] = [useState(''), useLocations()];
+  const [where, setWhere] = useState('');
   const [reason, setReason] = useState('');
   const [kind, setKind] = useState<'once' | 'recurring'>('once');
   const [between, setBetween] = useState('06:00-06:30');
@@ -32,6 +34,7 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
         : { between: between.replace(/\s/g, ''), days }),
       device: device.trim() || undefined,
       location: location || undefined,
+      where: where.trim() ? termsOf(where) : undefined,
       reason: reason.trim() || undefined,
     };
     await gateway(ALERTS.silence, { params: { name: props.rule }, body });
@@ -70,6 +73,7 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
           onChange={setLocation}
         />
       )}
+      {props.device === undefined && <WhereField value={where} onInput={setWhere} />}
       <TextField label="Reason" placeholder="optional" maxLength={200} value={reason} onInput={setReason} />
     </FormDialog>
   );

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
-import { ALERT_CONDITIONS } from '../../../../../core/protocol/index.ts';
+import { ALERT_CONDITIONS, matchesPattern as matches } from '../../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
-import { levelOf, matches, parseCondition, settingsOf } from '../../../../../gateway/features/alerts/core/index.ts';
+import { levelOf, parseCondition, settingsOf } from '../../../../../gateway/features/alerts/core/index.ts';
 
 describe('parseCondition', () => {
   it.each([

@@ -112,8 +112,11 @@ it('reads a name that looks like a formula as one, unless a device reports it', 
 describe('a selector', () => {
   it('needs a pattern, a location and no exclusion', () => {
     const selector = parseSelector(selectorText({ devices: ['a*', 'b'], exclude: ['a9'], locations: ['Küche, *'] }));
-    expect(['a1', 'a9', 'b', 'c'].filter((name) => selects(selector, name, 'KÜCHE, *'))).toEqual(['a1', 'b']);
-    expect([selects(selector, 'b'), selects(selector, 'b', 'Küche, 1')]).toEqual([false, false]);
+    expect(['a1', 'a9', 'b', 'c'].filter((name) => selects(selector, name, { location: 'KÜCHE, *' }))).toEqual([
+      'a1',
+      'b',
+    ]);
+    expect([selects(selector, 'b'), selects(selector, 'b', { location: 'Küche, 1' })]).toEqual([false, false]);
   });
 
   it.each([

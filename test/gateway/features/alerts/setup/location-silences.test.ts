@@ -2,8 +2,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Sees } from '../../../../../core/auth/index.ts';
 import { ALL_TIME } from '../../../../../core/history/index.ts';
 import { RECORDS } from '../../../../../core/hub/records.ts';
-import { matches } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertSilenceRequest } from '../../../../../core/protocol/index.ts';
+import { matchesPattern as matches } from '../../../../../core/protocol/index.ts';
 import { isSilenced } from '../../../../../gateway/features/alerts/core/index.ts';
 import { silenceNotice } from '../../../../../gateway/features/alerts/evaluation/silence-notice.ts';
 import { Mirror } from '../../../../../gateway/features/alerts/state/mirror.ts';
@@ -76,8 +76,8 @@ it('matches no device for code that reads only the pattern, and warns of such a 
 
 it('silences nothing while the locations are not loaded', async () => {
   await silence({ forMs: HOUR, location: 'North' });
-  const labels = { isLoaded: false, locationOf: () => 'North' };
-  const mirror = new Mirror({ ...site, log: undefined as never, labels, locationOf: labels.locationOf });
+  const labels = { isLoaded: false };
+  const mirror = new Mirror({ ...site, log: undefined as never, labels, factsOf: () => ({ location: 'North' }) });
   mirror.load(site.service.engine.mirror.essentials(), 1);
   const isMuted = () => isSilenced(mirror.rules.get('rule')!, 'n1', site.clock.wallMs());
   expect(isMuted()).toBe(false);

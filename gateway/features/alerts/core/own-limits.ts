@@ -1,0 +1,83 @@
+import { type ExpressionNode, evaluate } from '../../../../core/expression/index.ts';
+import { type Attributes, factOf, locationKey } from '../../../../core/protocol/index.ts';
+import { getOrCreate } from '../../../../core/structures/index.ts';
+import { type Condition, NUMBER } from './condition.ts';
+import { ATTRIBUTE, type Check, literal, type Test, type Threshold } from './threshold.ts';
+import { checkThreshold } from './until.ts';
+
+/* Fills a device's attributes into a condition such as `temperature > @max`, which then is evaluated like one with fixed limits. */
+
+type Source = { factsOf?: ((device: string) => { attributes?: Attributes | undefined } | undefined) | undefined };
+
+/** Devices with equal values share their condition. A rule's cache is emptied when it has this many. */
+const CACHED_MAX = 10_000;
+const FILLED = new WeakMap<Threshold, Map<string, Threshold | undefined>>();
+/** A whole limit that adds two numbers. */
+const SUM = /(?<=[<>=]\s*)(-?[\d.]+)\s*([+-])\s*([\d.]+)(?=\s*(?:$|\)|and\b|or\b))/gi;
+
+const rounded = (value: number): number => Number(value.toPrecision(12));
+
+export const readsAttributes = (condition: Condition): condition is Threshold & { attributes: string[] } =>
+  condition.kind === 'threshold' && condition.attributes !== undefined;
+
+/** NaN unless the attribute is a number as a condition would write it: without a unit or a comma. */
+export function numberIn(attributes: Attributes | undefined, key: string): number {
+  const text = factOf(key, '', { attributes }).trim().replace('−', '-');
+  return NUMBER.test(text) ? Number(text) : Number.NaN;
+}
+
+/** The condition as it applies to a device. Undefined if an attribute is missing or gives no number, so that the device is not watched. */
+export function conditionFor<T extends Condition>(condition: T, device: string, source: Source): T | undefined {
+  if (!readsAttributes(condition)) return condition;
+  const attributes = source.factsOf?.(device)?.attributes;
+  const values = condition.attributes.map((key) => numberIn(attributes, key));
+  if (!values.every(Number.isFinite)) return undefined;
+  const cache = FILLED.get(condition) ?? new Map();
+  FILLED.set(condition, cache);
+  if (cache.size >= CACHED_MAX) cache.clear();
+  return getOrCreate(cache, values.join(), () => filled(condition, attributes));
+}
+
+/** The text of a rule's condition with a device's numbers. Undefined if it reads no attributes, or the device lacks one. */
+export function whenFor(
+  rule: { when: string; condition: Condition },
+  device: string,
+  source: Source,
+): string | undefined {
+  if (!readsAttributes(rule.condition) || !conditionFor(rule.condition, device, source)) return undefined;
+  const attributes = source.factsOf?.(device)?.attributes;
+  return rule.when
+    .replace(ATTRIBUTE, (match, key?: string) => (key ? String(numberIn(attributes, locationKey(key))) : match))
+    .replace(SUM, (_, first, sign, second) => String(rounded(Number(first) + Number(sign + second))));
+}
+
+function filled(threshold: Threshold, attributes: Attributes | undefined): Threshold | undefined {
+  const fill = (node: ExpressionNode): ExpressionNode => {
+    const key = node.type === 'reference' ? threshold.references[node.index]?.attribute : undefined;
+    if (key !== undefined) return literal(numberIn(attributes, key));
+    if (node.type === 'unary') return { ...node, operand: fill(node.operand) };
+    if (node.type === 'binary') return { ...node, left: fill(node.left), right: fill(node.right) };
+    if (node.type === 'call') return { ...node, args: node.args.map(fill) };
+    if (node.type !== 'conditional') return node;
+    return { ...node, test: fill(node.test), consequent: fill(node.consequent), alternate: fill(node.alternate) };
+  };
+  const checks = threshold.checks.map((check): Check => {
+    const [left, right] = [fill(check.left), fill(check.right)];
+    if (!check.isOwn) return { ...check, left, right };
+    const limit = rounded(Number(evaluate(right, () => undefined)));
+    return { ...check, left, right: literal(limit), limit: left.type === 'reference' ? limit : undefined };
+  });
+  const testOf = (test: Test): Test =>
+    'join' in test ? { ...test, parts: test.parts.map(testOf) } : (checks[threshold.checks.indexOf(test)] as Check);
+  const { until, attributes: _, ...rest } = threshold;
+  const [when, end] = [{ ...rest, checks, test: testOf(threshold.test) }, until && filled(until, attributes)];
+  if (checks.some(({ right }) => right.type === 'literal' && Number.isNaN(right.value))) return undefined;
+  if (end === undefined) return when;
+  try {
+    checkThreshold({ ...when, until: end }, undefined);
+    return { ...when, until: end };
+  } catch {
+    // With these values, `until` would end an alert that should start. The default hysteresis applies instead.
+    return when;
+  }
+}
