@@ -4,6 +4,7 @@ import * as rules from '../protocol/alerts/alert-rules.ts';
 import { contactAddressSchema, servicesChangeSchema, servicesViewSchema } from '../protocol/alerts/contact-services.ts';
 import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/alerts/heartbeat.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
+import { pageQuery } from './totals.ts';
 
 const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;
 const ofRule = { ...change, params: z.object({ name: rules.alertNameSchema }) };
@@ -47,8 +48,27 @@ export type AlertPreview = z.output<typeof preview>;
 export const ALERTS = {
   view: operation('GET /alerts', 'Alert rules, pending and firing alerts, and delivery counters.', {
     ...filtered,
-    query: z.object({ units }),
+    query: z.object({
+      units,
+      limit: pageQuery.shape.limit
+        .unwrap()
+        .optional()
+        .describe('Lists only the most urgent alerts, and adds `counts`.'),
+      warnings: z
+        .stringbool()
+        .optional()
+        .describe("`false` skips the rules' warnings, which take a look at every device."),
+    }),
     response: rules.alertsViewSchema,
+  }),
+  active: operation('GET /alerts/active', 'One page of the pending and firing alerts, most urgent first.', {
+    ...filtered,
+    query: pageQuery.extend({
+      units,
+      rule: z.string().optional(),
+      devices: z.string().optional().describe('Names, separated by commas.'),
+    }),
+    response: z.object({ total: z.int(), active: z.array(rules.activeAlertSchema) }),
   }),
   rules: operation('GET /alerts/rules', 'List alert rules.', {
     ...filtered,
@@ -182,6 +202,7 @@ export const ALERTS = {
         device: z.string().max(64).optional(),
         units,
         limit: z.coerce.number().int().min(1).max(rules.ALERT_HISTORY_MAX).default(100),
+        offset: pageQuery.shape.offset,
       }),
       response: z.array(rules.alertEventSchema),
     },

@@ -29,6 +29,7 @@ import { SITE } from './site.ts';
 import { SITES } from './sites.ts';
 import { SSO } from './sso.ts';
 import { TOKENS } from './tokens.ts';
+import { TOTALS } from './totals.ts';
 import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 import { USERS } from './users.ts';
 import { USES } from './uses.ts';
@@ -37,6 +38,7 @@ import { USES } from './uses.ts';
 const AREAS = [
   GATEWAY,
   DEVICES,
+  TOTALS,
   PI,
   ENROLMENT,
   POLLING,

@@ -14,7 +14,7 @@ import type { ConsoleConfig } from './config.ts';
 import { BoardFeed } from './feed/boards.ts';
 import { BrokerFeed } from './feed/brokers.ts';
 import { Conflator } from './feed/conflator.ts';
-import { Demand } from './feed/demand.ts';
+import { Demand, READY_TIMEOUT_MS } from './feed/demand.ts';
 import { GatewayClient } from './feed/gateways.ts';
 import { followImported } from './feed/imported.ts';
 import { followLastReadings, followLimits } from './feed/last-readings.ts';
@@ -27,6 +27,7 @@ import { StoreReader } from './feed/store.ts';
 import { Tiles } from './feed/tiles.ts';
 import { TopicWatches } from './feed/topic-watches.ts';
 import { Trends } from './feed/trends.ts';
+import { Views } from './feed/views.ts';
 import { boardRoutes } from './http/boards.ts';
 import { connectRoutes } from './http/connect.ts';
 import { type FaultControl, faultRoutes } from './http/faults.ts';
@@ -119,6 +120,8 @@ export async function startConsole(
   directory.onChange((username) => topics.endFor(username));
   const trends = new Trends({ site, store, devices: model.devices, clock });
   const tiles = new Tiles({ site, store, gateways, settings, devices: model.devices, clock });
+  const extraMs = (): number => Math.floor(fleetSize * LOAD_MS_PER_DEVICE);
+  const status = new Demand(clock, () => ({ ready: poller.refresh(), stop: poller.follow().cancel }));
   const demand = new Demand(clock, () => {
     model.resume(now());
     trends.reset();
@@ -129,7 +132,7 @@ export async function startConsole(
       lastReadings.ready,
     );
     const limits = followLimits(site, gateways, model.devices, clock);
-    const timers = [poller.follow(), roster.follow(), lastReadings, imported, limits];
+    const timers = [roster.follow(), lastReadings, imported, limits];
     return {
       ready: Promise.all([
         subscribed,
@@ -137,13 +140,17 @@ export async function startConsole(
         lastReadings.ready.then(() => Promise.all([roster.poll(), roster.pollAlerts()])),
         waitAtMost(clock, IMPORTED_WAIT_MS, imported.ready),
       ]),
-      extraMs: () => Math.floor(fleetSize * LOAD_MS_PER_DEVICE),
+      extraMs,
       stop() {
         for (const timer of timers) timer.cancel();
         void feed.followReadings(false);
+        model.pause();
       },
     };
   });
+  // The console knows the accounts and the retained descriptions even while it is idle.
+  const totalsWaitMs = (): number => READY_TIMEOUT_MS + Math.max(extraMs(), model.devices.size * LOAD_MS_PER_DEVICE);
+  const views = new Views({ model, gateways, demands: { status, devices: demand }, trends, totalsWaitMs, clock });
   const sites = new SiteFeed({ site, store, gateways, clock });
   const boards = new BoardFeed(gateways, clock);
   const { app, streams } = consoleServer({
@@ -152,7 +159,8 @@ export async function startConsole(
     model,
     store,
     poller,
-    demand,
+    demand: status,
+    views,
     trends,
     gateways,
     boards,
@@ -190,6 +198,7 @@ export async function startConsole(
     detail: { url },
     async stop() {
       poller.stop();
+      status.stop();
       demand.stop();
       topics.stop();
       streams.stop();

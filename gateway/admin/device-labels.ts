@@ -58,11 +58,21 @@ export function withChange(
 export const labelIn = (value?: string): DeviceLabel => shown(recordIn(LABELS, value));
 
 /** Returns all labels, or only the revision if it is still `knownRevision`. Rejects with the KV store's errors. */
-export async function readLabels(deps: CollectionDeps, knownRevision?: number): Promise<DeviceLabels> {
+export async function readLabels(
+  deps: CollectionDeps,
+  knownRevision?: number,
+  hasAttributes = false,
+): Promise<DeviceLabels> {
   const revision = (await deps.group.get(HEAD_KEY))?.modRevision ?? 0;
   if (revision === knownRevision) return { revision };
   const { records } = await new Collection(LABELS, deps).read();
-  return { revision, labels: Array.from(records, ([device, label]) => [device, shown(label)]) };
+  const labels: DeviceLabels['labels'] = Array.from(records, ([device, label]) => [device, shown(label)]);
+  if (!hasAttributes) return { revision, labels };
+  return {
+    revision,
+    labels,
+    attributes: [...records].flatMap(([device, { attributes }]) => (attributes ? [[device, attributes]] : [])),
+  };
 }
 
 /** Returns further writes to commit together with a change of location. */

@@ -5,6 +5,7 @@ export const BENCHMARKS: Record<string, string> = {
   broker: 'one broker under load, against Mosquitto',
   clock: "offsets between gateways' clocks",
   console: "load times of the console's pages",
+  'console-fleet': 'bytes and load time of Home and Alerts, from 500 to 100,000 devices',
   export: 'time and memory of a large export',
   failover: "time from a leader's death to the next write",
   fairness: 'latency of readings and alerts beside a flooding client',

@@ -4,7 +4,7 @@ import { refuse } from './program.ts';
 const HELP = `Usage: npm run bench -- NAME [OPTIONS]
 
 ${Object.entries(BENCHMARKS)
-  .map(([name, summary]) => `  ${name.padEnd(13)}${summary}`)
+  .map(([name, summary]) => `  ${name.padEnd(15)}${summary}`)
   .join('\n')}
 
 For a benchmark's method and options: npm run bench -- NAME --help`;

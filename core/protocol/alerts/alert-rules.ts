@@ -291,7 +291,7 @@ const aboutMetric = {
   isFlapping: z.boolean().optional(),
 };
 
-const activeAlertSchema = z.object({
+export const activeAlertSchema = z.object({
   ...aboutMetric,
   rule: z.string(),
   /** A device or a node. */
@@ -313,6 +313,11 @@ const activeAlertSchema = z.object({
   label: z.string().optional(),
 });
 export type ActiveAlert = z.infer<typeof activeAlertSchema>;
+
+const alertCountSchema = activeAlertSchema
+  .pick({ rule: true, state: true, severity: true, isSilenced: true, isMissing: true, isFlapping: true })
+  .extend({ isAcknowledged: z.boolean(), count: z.int() });
+export type AlertCount = z.infer<typeof alertCountSchema>;
 
 /** One transition in the history. */
 export const alertEventSchema = z.object({
@@ -407,6 +412,8 @@ export const alertsViewSchema = z.object({
   rules: z.array(alertRuleSchema),
   /** Firing ones first, then the newest. */
   active: z.array(activeAlertSchema),
+  /** With `limit`: the number of active alerts of each kind, including those that are not listed. */
+  counts: z.array(alertCountSchema).optional(),
   contacts: z.array(alertContactSchema).optional(),
   /** The devices that a user has marked as out of use ("put away"), so that no rule reports their silence. */
   away: z.array(z.string()).optional(),

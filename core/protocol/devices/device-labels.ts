@@ -54,6 +54,10 @@ export const deviceLabelsSchema = z.object({
     .array(z.tuple([z.string(), deviceLabelSchema]))
     .optional()
     .describe('By device; absent if `revision` is the one asked with.'),
+  attributes: z
+    .array(z.tuple([z.string(), z.record(z.string(), z.string())]))
+    .optional()
+    .describe('By device; only if asked for, and with `labels`.'),
   renamed: z
     .array(z.tuple([z.string(), z.string()]))
     .optional()

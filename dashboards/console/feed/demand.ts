@@ -3,7 +3,7 @@ import { type Clock, type Timer, waitAtMost } from '../../../core/time/index.ts'
 /** How long feeds keep running after their last use, so that a page reload or a polling script does not restart them. */
 export const LINGER_MS = 60_000;
 /** Limits the wait for the feeds' first data, so that an offline broker or gateway does not delay the page. */
-const READY_TIMEOUT_MS = 2_000;
+export const READY_TIMEOUT_MS = 2_000;
 
 export interface Running {
   /** Resolves once the first data has arrived. Never rejects. */

@@ -2,14 +2,13 @@ import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
-import type { DeviceLabel } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
-import type { DeviceTable } from '../model/devices.ts';
+import type { DeviceDetails, DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const POLL_MS = 1_000;
 const ALERTS_POLL_MS = 3_000;
-const NO_LABEL: DeviceLabel = {};
+const NO_LABEL: DeviceDetails = {};
 
 export interface RosterOptions {
   directory: AccountDirectory;
@@ -18,12 +17,12 @@ export interface RosterOptions {
   clock: Clock;
 }
 
-/** Adds labels, locations, `silent` alerts and accounts that have not reported yet to the device list. */
+/** Adds labels, locations, attributes, `silent` alerts and accounts that have not reported yet to the device list. */
 export class DeviceRoster {
   readonly #options: RosterOptions;
-  #labels = new Map<string, DeviceLabel>();
+  #labels = new Map<string, DeviceDetails>();
   #revision = -1;
-  readonly #applied = new Map<string, DeviceLabel>();
+  readonly #applied = new Map<string, DeviceDetails>();
   #isPolling = false;
 
   constructor(options: RosterOptions) {
@@ -76,14 +75,15 @@ export class DeviceRoster {
     this.#isPolling = true;
     // If the request fails, as without a quorum, the previous labels stay; the overview page reports the cause.
     const response = await gateways
-      .read(DEVICES.labels, { query: { revision: this.#revision } })
+      .read(DEVICES.labels, { query: { revision: this.#revision, attributes: 'true' } })
       .catch(() => undefined);
     this.#isPolling = false;
-    const { revision, labels, renamed = [], replaced = [] } = response ?? {};
+    const { revision, labels, attributes = [], renamed = [], replaced = [] } = response ?? {};
     if (revision !== undefined) this.#rename(new Map(renamed));
     if (revision !== undefined) this.#options.devices.replaced = new Map(replaced);
     const before = this.#labels;
     if (revision !== undefined && labels !== undefined) [this.#revision, this.#labels] = [revision, new Map(labels)];
+    for (const [name, each] of attributes) this.#labels.set(name, { ...this.#labels.get(name), attributes: each });
     for (const name of new Set([...before.keys(), ...this.#labels.keys()])) this.#describe(name);
   }
 

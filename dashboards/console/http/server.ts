@@ -5,6 +5,7 @@ import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { escapeHtml } from '../../../core/bytes/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { limitBodies, quotasOf } from '../../../core/net/http/index.ts';
+import { batteryFilter } from '../../../core/operations/totals.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
@@ -14,10 +15,11 @@ import type { Poller } from '../feed/poller.ts';
 import type { SiteFeed } from '../feed/sites.ts';
 import type { StoreReader } from '../feed/store.ts';
 import type { Trends } from '../feed/trends.ts';
+import type { Viewer, Views } from '../feed/views.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import { FAULTS_PATH } from '../model/faults.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
-import { type ApiFault, DEVICE_SORTS, type DeviceList, type DeviceView, type MeshSnapshot } from '../model/types.ts';
+import { type ApiFault, DEVICE_SHOWS, DEVICE_SORTS, type MeshSnapshot } from '../model/types.ts';
 import { accountRoutes } from './account.ts';
 import { type Asset, loadAssets, loadScript } from './assets.ts';
 import { admitLink } from './boards.ts';
@@ -57,8 +59,10 @@ const OPEN_PATHS: readonly string[] = [
 ];
 
 const listQuery = z.object({
-  query: z.string().max(100).default(''),
-  show: z.enum(['all', 'online', 'silent', 'offline', 'not-online']).default('all'),
+  query: z.string().max(200).default('').describe('Words, then terms such as `type=freezer`.'),
+  location: z.string().max(200).optional().describe('Blank for the devices without one.'),
+  battery: batteryFilter.optional(),
+  show: z.enum(DEVICE_SHOWS).default('all'),
   tests: z.enum(['omit', 'last']).optional().describe('Where to list simulated devices without a location.'),
   limit: z.coerce.number().int().min(1).max(ROWS_MAX).default(ROWS_DEFAULT),
   ids: z.string().max(2_000).optional(),
@@ -68,7 +72,11 @@ const listQuery = z.object({
 });
 export const devicesQuery = listQuery.extend(siteQuery.shape);
 const deviceName = z.string().refine(isMeshName, 'not a valid device name');
-export const streamQuery = listQuery.extend({ device: deviceName.optional() });
+export const streamQuery = listQuery.extend({
+  device: deviceName.optional(),
+  limit: z.coerce.number().int().min(0).max(ROWS_MAX).default(ROWS_DEFAULT),
+  fleet: z.literal('omit').optional().describe('List no devices if they would not fit on Home.'),
+});
 export const loginForm = z.object({
   username: z.string().max(64),
   password: z.string().max(256),
@@ -103,6 +111,7 @@ export interface ConsoleServerOptions {
   store: StoreReader;
   poller: Pick<Poller, 'refresh'>;
   demand: Pick<Demand, 'use'>;
+  views: Views;
   trends: Pick<Trends, 'load'>;
   gateways: Pick<GatewayClient, 'send' | 'open' | 'read'>;
   boards: Pick<BoardFeed, 'ofLink'>;
@@ -115,7 +124,7 @@ export interface ConsoleServerOptions {
 }
 
 export function consoleServer(options: ConsoleServerOptions): { app: FastifyInstance; streams: StreamHub } {
-  const { model, demand, trends, login, sessions, settings, clock, log } = options;
+  const { model, demand, views, trends, login, sessions, settings, clock, log } = options;
   const assets = loadAssets();
   const button = ssoButton(options);
   const sendLogin = async (request: FastifyRequest, reply: FastifyReply, message = request.entry.warning ?? '') => {
@@ -128,12 +137,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     );
   };
   const headers = securityHeaders();
-  const streams = new StreamHub(model, clock, (ids) => void demand.use().then(() => trends.load(ids)));
-  const listDevices = async (view: DeviceView, { sees }: FastifyRequest): Promise<DeviceList> => {
-    await demand.use();
-    await trends.load(model.devices.list(view, instantOf(clock), sees).rows.map(({ id }) => id));
-    return model.devices.list(view, instantOf(clock), sees);
-  };
+  const streams = new StreamHub(model.devices, views, clock);
   const csrfTokenOf = ({ user, headers }: FastifyRequest): string =>
     sessions.csrfToken((user as User).username, headers.cookie);
   // Requests are not logged: the login link's URL contains its token.
@@ -231,18 +235,21 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   reportRoute(app, options.gateways);
   app.get('/api/mesh', SCOPE.filter, async (request): Promise<MeshSnapshot> => {
     const { device, ...view } = checked(streamQuery, request.query);
-    const [list] = await Promise.all([listDevices(view, request), options.poller.refresh()]);
-    const now = instantOf(clock);
-    const snapshot = { atMs: now.wallMs, overview: model.overview(now, request.sees), ...list };
+    const viewer = viewerOf(request);
+    await Promise.all([views.load(view, viewer), options.poller.refresh()]);
+    const snapshot = { atMs: clock.wallMs(), overview: views.overview(view, viewer), ...views.list(view, viewer) };
     if (device === undefined) return snapshot;
     if (request.sees?.(device) === false) return { ...snapshot, isDeviceHidden: true };
     await trends.load([device]);
-    return { ...snapshot, device: model.devices.row(device, instantOf(clock), request.sees) };
+    return { ...snapshot, device: model.devices.row(device, views.now(), request.sees) };
   });
   app.get('/api/devices', SCOPE.filter, async (request) => {
     const { site, ...view } = checked(devicesQuery, request.query);
-    if (site === undefined) return listDevices(view, request);
-    return (await options.sites.read(site, request.user?.scope)).devices.list(view, instantOf(clock));
+    if (site === undefined) return views.load(view, viewerOf(request)).then(() => views.list(view, viewerOf(request)));
+    if (view.battery) throw new LatticeError('USAGE', "A hub cannot filter a connected site's devices by battery.");
+    const { devices, alerts } = await options.sites.read(site, request.user?.scope);
+    const alarms = new Map(alerts.map(({ device }, rank) => [device, rank]));
+    return devices.list(view, views.now(), undefined, { alarms });
   });
   app.get('/api/clock-offsets', async () => {
     await demand.use();
@@ -253,18 +260,16 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   void app.register(historyRoutes(options));
   app.get('/api/stream', SCOPE.filter, async (request, reply) => {
     const { device, ...view } = checked(streamQuery, request.query);
-    await Promise.all([listDevices(view, request), options.poller.refresh()]);
+    await Promise.all([views.load(view, viewerOf(request)), options.poller.refresh()]);
     if (!pages.takeUntilClosed(reply.raw, request.user?.username ?? request.ip))
       throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many pages are open.');
     reply.hijack();
-    streams.open(reply.raw, { ...view, device, sees: request.sees }, headers);
+    streams.open(reply.raw, { ...view, device, ...viewerOf(request) }, headers);
   });
   return { app, streams };
 }
 
-function instantOf(clock: Clock): { wallMs: number; monotonicMs: number } {
-  return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-}
+const viewerOf = ({ user, sees }: FastifyRequest): Viewer => ({ scope: user?.scope, sees });
 
 function faultOf(error: unknown): ApiFault & { status: number } {
   if (error instanceof LatticeError) {

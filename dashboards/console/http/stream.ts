@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
-import type { Sees } from '../../../core/auth/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
-import type { MeshModel } from '../model/mesh-model.ts';
+import type { Viewer, Views } from '../feed/views.ts';
+import type { DeviceTable } from '../model/devices.ts';
 import type { DeviceRow, DeviceView, MeshDelta } from '../model/types.ts';
 
 /** Two deltas per second at most. */
@@ -20,10 +20,9 @@ const HEARTBEAT_MS = 2_000;
 /** How often device states are rechecked, since a device can turn silent without any event. */
 const RECHECK_MS = 2_000;
 
-export interface StreamView extends DeviceView {
+export interface StreamView extends DeviceView, Viewer {
   /** A device whose charts are open; sent even if it is not in the list. */
   device: string | undefined;
-  sees?: Sees | undefined;
 }
 
 interface Stream {
@@ -40,17 +39,16 @@ interface Stream {
 
 /** Sends deltas to open pages as server-sent events (https://html.spec.whatwg.org/multipage/server-sent-events.html). */
 export class StreamHub {
-  readonly #model: MeshModel;
+  readonly #devices: DeviceTable;
+  readonly #views: Views;
   readonly #clock: Clock;
-  readonly #onShown: (ids: string[]) => void;
   readonly #streams = new Set<Stream>();
   #timer: Timer | undefined;
   #ticks = 0;
 
-  /** `onShown` is called at least every RECHECK_MS for each open page, with the devices that it shows. */
-  constructor(model: MeshModel, clock: Clock, onShown: (ids: string[]) => void) {
-    this.#onShown = onShown;
-    this.#model = model;
+  constructor(devices: DeviceTable, views: Views, clock: Clock) {
+    this.#devices = devices;
+    this.#views = views;
     this.#clock = clock;
   }
 
@@ -85,7 +83,7 @@ export class StreamHub {
   }
 
   #tickAll(): void {
-    const isDue = ++this.#ticks % Math.ceil((this.#model.devices.size + 1) / DEVICES_PER_TICK) === 0;
+    const isDue = ++this.#ticks % Math.ceil((this.#devices.size + 1) / DEVICES_PER_TICK) === 0;
     for (const stream of this.#streams) this.#tick(stream, isDue);
     if (this.#streams.size > 0) return;
     this.#timer?.cancel();
@@ -112,17 +110,17 @@ export class StreamHub {
     const now = { wallMs: this.#clock.wallMs(), monotonicMs: this.#clock.monotonicMs() };
     const delta: MeshDelta = { atMs: now.wallMs };
     const { device, sees } = stream.view;
-    const overview = this.#model.overview(now, sees);
+    const overview = this.#views.overview(stream.view, stream.view);
     const overviewJson = JSON.stringify(overview);
     if (overviewJson !== stream.overviewJson) {
       stream.overviewJson = overviewJson;
       delta.overview = overview;
     }
-    const { devices } = this.#model;
+    const devices = this.#devices;
     // `sees` is set for a user who may see only some devices. That user's list is always recomputed, since which devices are visible can
     // change while `devices.revision`, the table's change counter, stays the same.
     if (sees || devices.revision !== stream.revision || now.monotonicMs - stream.checkedMs >= RECHECK_MS) {
-      const list = devices.list(stream.view, now, sees);
+      const list = this.#views.list(stream.view, stream.view);
       if (list.matched !== stream.matched) delta.matched = list.matched;
       const orderKey = list.rows.map(({ id }) => id).join('\n');
       if (orderKey !== stream.orderKey || stream.revision < 0) delta.order = list.rows.map(({ id }) => id);
@@ -136,14 +134,14 @@ export class StreamHub {
       stream.states = new Map(rows.map((row) => [row.id, stateOf(row)]));
       stream.revision = devices.revision;
       stream.checkedMs = now.monotonicMs;
-      this.#onShown([...stream.states.keys()]);
+      this.#views.keep(stream.view, stream.view, [...stream.states.keys()]);
     }
     return Object.keys(delta).length > 1 ? delta : undefined;
   }
 
   /** Whether the row is new to this stream or has changed since it was sent. */
   #isNew(stream: Stream, row: DeviceRow): boolean {
-    return stream.states.get(row.id) !== stateOf(row) || this.#model.devices.revisionOf(row.id) > stream.revision;
+    return stream.states.get(row.id) !== stateOf(row) || this.#devices.revisionOf(row.id) > stream.revision;
   }
 }
 

@@ -5,8 +5,11 @@ import { isRetired } from '../../../core/operations/devices.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import {
+  type Attributes,
   type Decoded,
   type DeviceMeta,
+  factOf,
+  locationKey,
   type MetricValue,
   PAYLOAD_LIMITS,
   type Reading,
@@ -19,6 +22,7 @@ import { markedUnits } from '../../../core/units/index.ts';
 import { chartRolesOf, trendMetricOf } from './metric-order.ts';
 import { RateMeter } from './rates.ts';
 import { visibleRow } from './scoped.ts';
+import { type Searched, searched } from './search.ts';
 import { Spark } from './spark.ts';
 import type { DeviceList, DeviceRow, DeviceSort, DeviceState, DeviceView, Overview } from './types.ts';
 
@@ -36,11 +40,17 @@ export interface Instant {
 export interface DeviceDetails {
   label?: string | undefined;
   location?: string | undefined;
+  attributes?: Attributes | undefined;
   hasAccount?: boolean;
 }
 
-interface Device {
-  id: string;
+/** What a gateway has found for a view: each device in alarm with its rank, and the devices that pass the battery filter. */
+export interface Found {
+  alarms?: ReadonlyMap<string, number> | undefined;
+  batteries?: ReadonlySet<string> | undefined;
+}
+
+interface Device extends Searched {
   sortKey: string;
   details: DeviceDetails;
   meta: DeviceMeta | undefined;
@@ -72,7 +82,6 @@ interface Device {
   reportedState?: DeviceState;
   sparkMetric: string | undefined;
   spark: Spark;
-  text: string;
   /** Revision of the last change; streams use it to send only changed rows. */
   revision: number;
 }
@@ -306,22 +315,35 @@ export class DeviceTable {
 
   /** One page of matching rows. Ties are in natural id order. */
   list(
-    { query, ids, show, tests, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView,
+    { query, ids, show, tests, location, battery, limit, offset = 0, sort = 'id', order = 'asc' }: DeviceView,
     now: Instant,
     sees?: Sees,
+    { alarms, batteries }: Found = {},
   ): DeviceList {
-    const words = query.normalize().toLowerCase().split(/\s+/).filter(Boolean);
     const chosen = ids === undefined ? undefined : new Set(ids.split(','));
     const retired = this.#retired(now);
     const states = show === 'not-online' ? ['silent', 'offline'] : [show];
-    const matches = this.#inOrder(sort, order, now).filter(
-      (device) =>
-        (chosen?.has(device.id) ?? !retired.has(device.id)) &&
-        sees?.(device.id) !== false &&
-        (tests !== 'omit' || !isTest(device)) &&
-        words.every((word) => device.text.includes(word)) &&
-        (show === 'all' || (isExpected(device) && !isHub(device) && states.includes(stateOf(device, now)))),
+    const place = location === undefined ? undefined : locationKey(location.trim());
+    const isShown = (device: Device): boolean => {
+      if (show === 'all' || show === 'alarm') return show === 'all' || alarms?.has(device.id) === true;
+      if (isHub(device)) return false;
+      return show === 'never' ? !device.seen : isExpected(device) && states.includes(stateOf(device, now));
+    };
+    const visible = this.#inOrder(sort === 'worst' ? 'name' : sort, order, now).filter(
+      ({ id }) => (chosen?.has(id) ?? !retired.has(id)) && sees?.(id) !== false,
     );
+    const matches = searched(visible, query).filter(
+      (device) =>
+        (tests !== 'omit' || !isTest(device)) &&
+        (place === undefined || place === locationKey(factOf('location', device.id, device.facts))) &&
+        (battery === undefined || batteries?.has(device.id)) &&
+        isShown(device),
+    );
+    if (sort === 'worst') {
+      const rank = (device: Device): number =>
+        alarms?.get(device.id) ?? (alarms?.size ?? 0) + STATE_RANKS[device.isAway ? 'online' : stateOf(device, now)];
+      matches.sort((a, b) => rank(a) - rank(b));
+    }
     if (tests === 'last') matches.sort((a, b) => +isTest(a) - +isTest(b));
     const rows = matches.slice(offset, offset + limit).flatMap(({ id }) => this.row(id, now, sees) ?? []);
     return { matched: matches.length, rows };
@@ -374,6 +396,7 @@ export class DeviceTable {
         hasMembers: this.#prefixes.has(id),
         sparkMetric: undefined,
         spark: new Spark(),
+        facts: {},
         text: searchText(id),
         revision: 0,
       };
@@ -411,7 +434,7 @@ export class DeviceTable {
     this.#forgotten += bySilence.length - this.#devices.size;
   }
 
-  #inOrder(sort: DeviceSort, order: 'asc' | 'desc', now: Instant): Device[] {
+  #inOrder(sort: keyof typeof SORT_KEYS, order: 'asc' | 'desc', now: Instant): Device[] {
     const cached = this.#sorted.get(`${sort} ${order}`);
     if (cached !== undefined) return cached;
     const isBase = sort === 'id' && order === 'asc';
@@ -429,6 +452,8 @@ export class DeviceTable {
     const text = searchText(device.id, device.meta, device.details);
     if (text !== device.text) this.#sorted.clear();
     device.text = text;
+    const [{ location, attributes }, { area, model, software: firmware }] = [device.details, { ...device.meta }];
+    device.facts = { location, attributes, area, firmware, model: model === 'unknown' ? undefined : model };
   }
 }
 
@@ -463,7 +488,7 @@ const STATE_RANKS: Record<DeviceState, number> = { offline: 0, silent: 1, online
 
 type SortKey = string | number | undefined;
 
-const SORT_KEYS: Record<DeviceSort, (device: Device, now: Instant) => SortKey> = {
+const SORT_KEYS: Record<Exclude<DeviceSort, 'worst'>, (device: Device, now: Instant) => SortKey> = {
   id: ({ id }) => id,
   name: nameOf,
   location: areaOf,
@@ -503,8 +528,9 @@ function areaOf({ meta, details }: Device): string | undefined {
   return details.location || meta?.area || undefined;
 }
 
-function searchText(id: string, meta?: DeviceMeta, { label, location }: DeviceDetails = {}): string {
-  return [id, label, location, meta?.name, meta?.area, meta?.model, meta?.manufacturer, meta?.source]
+function searchText(id: string, meta?: DeviceMeta, { label, location, attributes }: DeviceDetails = {}): string {
+  const { name, area, model, manufacturer, source, software } = { ...meta };
+  return [id, label, location, name, area, model, manufacturer, source, software, ...Object.values(attributes ?? {})]
     .join('\n')
     .normalize()
     .toLowerCase();

@@ -77,7 +77,7 @@ export class MeshModel {
   #listeningTo: string | null = null;
   #sites: Overview['sites'];
   #unreadable = 0;
-  #resumedMs = Number.NEGATIVE_INFINITY;
+  #resumedMs = Number.POSITIVE_INFINITY;
   readonly #missing = new Overdue();
   readonly #replicas = new Replicas();
 
@@ -132,12 +132,17 @@ export class MeshModel {
     this.devices.resume();
   }
 
-  overview(now: Instant, sees?: Sees): Overview {
+  /** Call it after unsubscribing from readings. */
+  pause(): void {
+    this.#resumedMs = Number.POSITIVE_INFINITY;
+  }
+
+  overview(now: Instant, sees?: Sees, devices = this.devices.counts(now, sees)): Overview {
     const brokers = [...this.#brokers.values()].map((broker) => brokerRow(broker, now));
     const gateways = [...this.#gateways.values()].map((gateway) => gateway.row);
     const parts = {
       site: this.#site,
-      devices: this.devices.counts(now, sees),
+      devices,
       sites: this.#sites,
       nodes: this.#nodes,
       readingsPerS: this.#readingsPerS(now),
@@ -156,7 +161,7 @@ export class MeshModel {
     return sees ? scopedOverview(overview) : overview;
   }
 
-  /** Uses the gateways' reported rate until the console has counted for a full health interval. */
+  /** Uses the gateways' reported rate unless the console has been counting for a full health interval. */
   #readingsPerS(now: Instant): number {
     const counted = this.devices.readingsPerS(now);
     if (now.monotonicMs - this.#resumedMs >= HEALTH_INTERVAL_MS) return counted;

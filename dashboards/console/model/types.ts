@@ -174,8 +174,8 @@ export interface Overview {
   words: string[];
   /** Worst first. */
   problems: Problem[];
-  /** `tests` counts the simulated devices without a location, if there are any. */
-  devices: Record<DeviceState | 'total' | 'forgotten', number> & { tests?: number; isLoading?: true };
+  /** `tests` counts the simulated devices without a location. `isFleet`: the view lists no devices, and they would not fit on Home. */
+  devices: Record<DeviceState | 'total' | 'forgotten', number> & { tests?: number; isLoading?: true; isFleet?: true };
   /** Only at a hub: the number of sites by health status, such as `ok` or `silent`. Empty for a user with restricted access. */
   sites?: Record<string, number> | undefined;
   readingsPerS: number;
@@ -271,17 +271,24 @@ export interface TileData {
   overrides?: Pick<SwitchView, 'switch' | 'state' | 'overrideUntilMs'>[] | undefined;
 }
 
-type DeviceShow = 'all' | 'not-online' | DeviceState;
+export const HOME_TILES = 60;
+export const DEVICE_SHOWS = ['all', 'online', 'silent', 'offline', 'not-online', 'alarm', 'never'] as const;
 
-export const DEVICE_SORTS = ['id', 'name', 'location', 'state', 'lastSeen', 'interval'] as const;
+export const DEVICE_SORTS = ['id', 'name', 'location', 'state', 'lastSeen', 'interval', 'worst'] as const;
 export type DeviceSort = (typeof DEVICE_SORTS)[number];
 
 export interface DeviceView {
-  /** Words that must all occur in the id, label, location or metadata. */
+  /** Words that must all occur in the id, label, location, attributes or metadata, followed by terms such as `type=freezer`. */
   query: string;
+  /** Only the devices in this location, or without one if it is blank. */
+  location?: string | undefined;
+  /** `low`, or a percentage that the charge is below. */
+  battery?: 'low' | number | undefined;
+  /** Lists nothing if the devices would not fit on Home. */
+  fleet?: 'omit' | undefined;
   /** Only these ids, separated by commas. */
   ids?: string | undefined;
-  show: DeviceShow;
+  show: (typeof DEVICE_SHOWS)[number];
   /** Omits simulated devices without a location, or lists them last. */
   tests?: 'omit' | 'last' | undefined;
   limit: number;

@@ -2,7 +2,7 @@ import * as icons from 'lucide';
 import type { ComponentChildren, FunctionComponent } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { byTone, toneOf } from './alert-tone.ts';
-import { AlertsProvider, firingOf, useAlerts } from './alerts.tsx';
+import { AlertsProvider, firingOf, sumOf, useAlerts } from './alerts.tsx';
 import { renewal, request } from './api.ts';
 import { withBase } from './base.ts';
 import { Card, Empty, ErrorMessage, Icon, Page } from './components/index.ts';
@@ -54,21 +54,23 @@ function pageOf(pathname: string): (typeof PAGES)[number] | undefined {
 }
 
 export function App() {
-  const { pathname } = useUrl();
+  const { pathname, searchParams } = useUrl();
   const page = pageOf(pathname);
+  // Each of Home's locations counts as a page.
+  const address = `${pathname} ${pathname === '/' && searchParams.get('location')}`;
   const main = useRef<HTMLElement>(null);
-  const shownPath = useRef(pathname);
+  const shownPath = useRef(address);
   useLayoutEffect(() => {
     startRouter((path) => pageOf(path) !== undefined);
     loadSession();
   }, []);
   // After navigation, scrolls to the top and focuses the heading, as a document load would for keyboards and screen readers.
   useLayoutEffect(() => {
-    if (shownPath.current === pathname) return;
-    shownPath.current = pathname;
+    if (shownPath.current === address) return;
+    shownPath.current = address;
     scrollTo(0, 0);
     (main.current?.querySelector('h1') ?? main.current)?.focus({ preventScroll: true });
-  }, [pathname]);
+  }, [address]);
   const session = useSession();
   // Opens the event stream only once the page has rendered and chosen its devices, so that the stream need not be reopened.
   useLayoutEffect(() => session && startLive(), [session]);
@@ -165,7 +167,7 @@ function useMeshState(): { tone: string; words: string[] } {
       ? { tone: 'warn', words: ['Cannot check the alerts'] }
       : { tone: 'wait', words: ['Checking the alerts'] };
   }
-  const alerts = `${count(firing.length)} ${firing.length === 1 ? 'alert' : 'alerts'} firing`;
+  const alerts = `${count(sumOf(firing))} ${sumOf(firing) === 1 ? 'alert' : 'alerts'} firing`;
   const tone = overview.tone === 'bad' || toneOf(firing) === 'idle' ? overview.tone : toneOf(firing);
   const all = [{ tone: toneOf(firing), text: alerts }, ...overview.problems];
   return { tone, words: all.sort(byTone).map(({ text }) => text) };

@@ -8,7 +8,7 @@ import { Store, useStore } from './store.ts';
 
 /* One event stream serves the whole tab, since browsers allow only six connections to a host. */
 
-const NO_DEVICES = queryString({ limit: 1 });
+const NO_DEVICES = queryString({ limit: 0 });
 
 export interface LiveDevices {
   rows: DeviceRow[];

@@ -50,6 +50,13 @@ import {
 
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
+export interface Presence {
+  device: string;
+  seenMs?: number | undefined;
+  isOffline?: boolean;
+  meta?: DeviceMeta | undefined;
+}
+
 export class SharedDevices {
   /** Looks up the silence limit that the owner has set for a device. */
   silentAfterMsOf: (site: string, device: string) => number | undefined = () => undefined;
@@ -133,6 +140,17 @@ export class SharedDevices {
     for (const doc of this.#state.docs(DEVICES)) {
       const [name, seenMs] = [nameOf(doc), this.#own.unsaved(doc.key)?.lastSeenMs ?? seenMsOf(doc)];
       if (name.site === site && seenMs !== undefined && !isProbe(name.device)) yield [name.device, seenMs];
+    }
+  }
+
+  /** The little that a count of a site's devices needs. Far cheaper than `entries()`. */
+  *presences(site: string): Generator<Presence> {
+    const prefix = `${site}/`;
+    for (const doc of this.#state.docs(DEVICES)) {
+      const seenMs = this.#own.unsaved(doc.key)?.lastSeenMs ?? seenMsOf(doc);
+      if (!doc.key.startsWith(prefix) || (seenMs ?? entryOf(doc, this.#settings)) === undefined) continue;
+      const [meta, availability] = [doc.leaf(META_LEAF)?.value as DeviceMeta, doc.leaf(AVAILABILITY_LEAF)?.value];
+      yield { device: doc.key.slice(prefix.length), seenMs, isOffline: availability === 'offline', meta };
     }
   }
 

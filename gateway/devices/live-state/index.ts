@@ -1,4 +1,5 @@
 export { stateConfigSchema } from './config.ts';
+export type { Presence } from './devices.ts';
 export { FleetState } from './fleet-state.ts';
 export { restartLagMs } from './last-values.ts';
 export { DeviceLimits } from './limits.ts';

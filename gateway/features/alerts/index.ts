@@ -4,7 +4,7 @@ export { notifySaved } from './engine/saved-destinations.ts';
 export { fillAlertMetrics } from './metrics.ts';
 export { downtimeEvents, downtimeOf } from './outages/downtime.ts';
 export { storedSamples } from './past/samples.ts';
-export { AlertService } from './service.ts';
+export { AlertService, type Firing } from './service.ts';
 export { deviceWarnings } from './setup/warnings.ts';
 export { completeSinceMs, deviceLog, eventsOf, isRecorded } from './state/device-log.ts';
 export { listBatteries } from './views/batteries.ts';

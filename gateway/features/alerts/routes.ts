@@ -24,7 +24,8 @@ export function alertRoutes(
     ...saved,
     warnings: [...saved.warnings, ...shortWaits(service().engine.mirror.rules.get(saved.name), devices)],
   });
-  route(ALERTS.view, ({ sees, query }, { identity }) => service().view(sees, query.units, identity));
+  route(ALERTS.view, ({ sees, query }, { identity }) => service().view(sees, query.units, identity, query));
+  route(ALERTS.active, ({ sees, query }) => service().active(query, sees));
   route(ALERTS.rules, ({ sees }) => service().rules(sees));
   route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
   route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));

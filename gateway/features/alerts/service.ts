@@ -2,6 +2,7 @@ import { z } from 'zod';
 import type { Sees } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { Output } from '../../../core/gateway-client/index.ts';
 import type { TimeRange } from '../../../core/history/index.ts';
 import {
   type AckResult,
@@ -12,6 +13,7 @@ import {
 import type { AlertAckRequest, AlertUnsilence } from '../../../core/protocol/alerts/alert-rules.ts';
 import { contactsOf, isIn, isTargeted, silenceTarget } from '../../../core/protocol/alerts/alert-selection.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../../core/protocol/alerts/heartbeat.ts';
+import type { ActiveAlert } from '../../../core/protocol/index.ts';
 import {
   type AlertEvent,
   type AlertNotification,
@@ -68,12 +70,17 @@ import { movedEvents, presentName } from './state/moves.ts';
 import { stateWrites } from './state/records.ts';
 import { currentOf } from './views/current.ts';
 import { metricAlerts } from './views/metric-alerts.ts';
+import { byUrgency, countAlerts } from './views/paging.ts';
 import { deviceLabel, type Naming, plainWords } from './views/plain-words.ts';
 import { Scoped } from './views/scoped.ts';
 import { activeAlerts, activeText, deliveriesOf, type HistoryQuery, historyOf, ruleView } from './views/views.ts';
 
 /** Only this many active alerts in a response get a `text` and a `currentValue`, to limit the cost: every open console page polls them. */
 const WORDED_MAX = 200;
+
+type ViewQuery = Output<typeof ALERTS.view, 'query'>;
+/** `isSilence`: its rule reports that the device is silent. */
+export type Firing = ActiveAlert & { isSilence: boolean };
 
 /** How long the rules' warnings are cached, per device beyond ALIKE_MAX. Computing them reads every device, and the console polls them. */
 const CACHED_MS_PER_DEVICE = 3;
@@ -137,21 +144,16 @@ export class AlertService {
   }
 
   /** Throws COORDINATION_UNAVAILABLE just after a start without a quorum, as do `rules` and `history`. */
-  async view(sees?: Sees, units?: UnitSystem, caller?: Caller): Promise<AlertsView> {
+  async view(
+    sees?: Sees,
+    units?: UnitSystem,
+    caller?: Caller,
+    { limit, warnings }: ViewQuery = {},
+  ): Promise<AlertsView> {
     const { mirror, directory } = this.engine;
-    const [rules, scoped] = [await this.rules(sees), this.#scoped(sees)];
-    const nowMs = this.#options.clock.wallMs();
-    const active = activeAlerts(mirror, nowMs)
-      .filter((alert) => scoped?.shows(alert) !== false)
-      .map((alert, at) => ({
-        ...alert,
-        label: alert.isSite ? undefined : directory.labelOf(alert.device)?.label,
-        currentValue:
-          at < WORDED_MAX
-            ? currentOf(mirror.rules.get(alert.rule)!, keyOf(alert), mirror, directory)?.currentValue
-            : undefined,
-        ...(units && at < WORDED_MAX && { text: activeText(alert, mirror, directory, units, nowMs) }),
-      }));
+    const [rules, scoped] = [await this.rules(sees, warnings), this.#scoped(sees)];
+    const all = this.#active(scoped);
+    const active = this.#worded(limit === undefined ? all : all.sort(byUrgency).slice(0, limit), units);
     const deliveries = { ...deliveriesOf(mirror), ...(scoped && { lastError: undefined }) };
     const away = [...mirror.away.keys()].filter((device) => sees?.(device) !== false && directory.entryOf(device));
     const isShown = (rule: string): boolean => rules.some(({ name }) => name === rule);
@@ -162,18 +164,56 @@ export class AlertService {
     return {
       rules,
       active,
+      ...(limit !== undefined && { counts: countAlerts(all) }),
       deliveries,
       ...(away.length > 0 && { away }),
       ...(hasContacts && { contacts }),
     };
   }
 
-  async rules(sees?: Sees): Promise<AlertRule[]> {
+  async active({ rule, devices, units, limit, offset }: Output<typeof ALERTS.active, 'query'>, sees?: Sees) {
+    await this.#loaded();
+    const names = devices === undefined ? undefined : new Set(devices.split(','));
+    const all = this.#active(this.#scoped(sees)).filter(
+      (alert) => alert.rule === (rule ?? alert.rule) && names?.has(alert.device) !== false,
+    );
+    return { total: all.length, active: this.#worded(all.sort(byUrgency).slice(offset, offset + limit), units) };
+  }
+
+  /** The firing alerts about devices that the user may see, most urgent first. */
+  async firing(sees?: Sees): Promise<Firing[]> {
+    await this.#loaded();
+    const { rules } = this.engine.mirror;
+    return this.#active(this.#scoped(sees))
+      .filter(({ state, isSite }) => state === 'firing' && !isSite)
+      .map((alert) => ({ ...alert, isSilence: rules.get(alert.rule)?.condition.kind === 'silent' }))
+      .sort((a, b) => +a.isSilence - +b.isSilence || byUrgency(a, b));
+  }
+
+  #active(scoped: Scoped | undefined): ActiveAlert[] {
+    const all = activeAlerts(this.engine.mirror, this.#options.clock.wallMs());
+    return all.filter((alert) => scoped?.shows(alert) !== false);
+  }
+
+  #worded(active: ActiveAlert[], units: UnitSystem | undefined): ActiveAlert[] {
+    const [{ mirror, directory }, nowMs] = [this.engine, this.#options.clock.wallMs()];
+    return active.map((alert, at) => ({
+      ...alert,
+      label: alert.isSite ? undefined : directory.labelOf(alert.device)?.label,
+      currentValue:
+        at < WORDED_MAX
+          ? currentOf(mirror.rules.get(alert.rule)!, keyOf(alert), mirror, directory)?.currentValue
+          : undefined,
+      ...(units && at < WORDED_MAX && { text: activeText(alert, mirror, directory, units, nowMs) }),
+    }));
+  }
+
+  async rules(sees?: Sees, hasWarnings = true): Promise<AlertRule[]> {
     await this.#loaded();
     const rules = [...this.engine.mirror.rules.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     const scoped = this.#scoped(sees);
     if (scoped) return rules.flatMap((rule) => scoped.rule(this.#viewOf(rule)));
-    const warnings = rules.length === 0 ? undefined : await this.#warnings(rules);
+    const warnings = rules.length === 0 || !hasWarnings ? undefined : await this.#warnings(rules);
     return rules.map((rule) => this.#viewOf(rule, warnings?.get(rule.name)));
   }
 

@@ -9,6 +9,7 @@ import { listBatteries } from '../alerts/index.ts';
 import { warnOfNames } from './name-warnings.ts';
 import { reserveName } from './new-name.ts';
 import { deviceRoutes } from './routes.ts';
+import { totalsRoutes } from './totals-routes.ts';
 
 const SITES_LISTED_MAX = 20;
 const ADVICE = {
@@ -24,6 +25,7 @@ export const devices: Feature = { name: 'devices', start };
 function start(parts: Site): Running {
   const { config, clock, log, cluster, admin, collections, devices, fleet, readings, state, store, copies } = parts;
   const [{ site }, { docsMax }, { agreement }] = [config, config.state, cluster];
+  const stopped = new AbortController();
   let tenure: AbortController | undefined;
   const unsubscribe = agreement?.onLeadership((token) => {
     tenure?.abort();
@@ -64,6 +66,7 @@ function start(parts: Site): Running {
         site,
         devices: await devices.matching(query.where, sees),
       }));
+      totalsRoutes(router(app), parts, stopped.signal);
       router(app)(DEVICES.otherSites, ({ sees }) => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX)));
       router(app)(DEVICES.name, ({ params: { site, device }, sees }) => ({
         ownName: devices.ownName(device, site),
@@ -89,6 +92,7 @@ function start(parts: Site): Running {
       if (event.kind === 'remove' && event.site === site) await collections.release(event.device, 'removed');
     },
     stop() {
+      stopped.abort();
       unsubscribe?.();
       tenure?.abort();
     },

@@ -14,6 +14,7 @@ import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import type { DeviceLabels } from '../../../core/protocol/index.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
 import {
   callThroughBroker,
@@ -170,7 +171,9 @@ export function deviceRoutes(
   });
   route(DEVICES.labels, async ({ query, sees }) => {
     const log = auditLogOf(api);
-    const labels = log ? await readLabels(log, query.revision) : { revision: 0, labels: [] };
+    const labels: DeviceLabels = log
+      ? await readLabels(log, query.revision, query.attributes)
+      : { revision: 0, labels: [] };
     // Lists the sensors that were replaced by a merge at `atMs`. Omits a name whose login was set later, as a new sensor is using it.
     const replaced = [...names.replaced].filter(([device, atMs]) => {
       const login = authenticator.directory.records.get(names.ownName(device));
@@ -179,7 +182,13 @@ export function deviceRoutes(
     if (replaced.length > 0) Object.assign(labels, { replaced });
     if (sees) {
       const renamed = names.renamed.filter(([, device]) => sees(device));
-      return { ...labels, labels: labels.labels?.filter(([device]) => sees(device)), renamed };
+      const isSeen = ([device]: [string, unknown]): boolean => sees(device);
+      return {
+        ...labels,
+        labels: labels.labels?.filter(isSeen),
+        attributes: labels.attributes?.filter(isSeen),
+        renamed,
+      };
     }
     return names.revision === 0 ? labels : { ...labels, renamed: names.renamed };
   });

@@ -66,3 +66,30 @@ it('follows readings only while it is used, and its first response is complete',
   clock.advance(LINGER_MS);
   await eventually(() => expect(stateFilters()).toEqual([]));
 });
+
+it("counts a fleet by the gateway's totals, and loads its devices only for a page that lists some", async () => {
+  const [broker, gateway] = await Promise.all([startBroker('b1'), startGateway('g1')]);
+  const devices = vi.fn(() => []);
+  const counts = { total: 500, online: 490, silent: 7, offline: 0, never: 3, alarm: 0, urgent: 0 };
+  gateway.routes['GET /devices'] = devices;
+  gateway.routes['GET /device-totals'] = () => ({ ...counts, tests: 0, locationCount: 1, locations: [] });
+  const { url, stop } = await startTestConsole({
+    brokers: [broker],
+    gateways: [gateway],
+    storeUrl: await startStore([]),
+  });
+  onTestFinished(async () => {
+    await stop();
+    await Promise.all([broker.kill(), gateway.stop()]);
+  });
+  const headers = { authorization: basicAuthHeader(OPERATOR.username, OPERATOR.password) };
+  const get = async (query: string) => (await fetch(`${url}/api/mesh?${query}`, { headers })).json();
+  for (const query of ['limit=0', 'fleet=omit'])
+    expect((await get(query)).overview).toMatchObject({
+      devices: { total: 500, isFleet: true },
+      words: ['7 devices silent'],
+    });
+  expect(devices).not.toHaveBeenCalled();
+  await get('limit=1');
+  expect(devices).toHaveBeenCalled();
+});

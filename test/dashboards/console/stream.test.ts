@@ -4,6 +4,7 @@ import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { consoleRefusals } from '../../../cli/clients/limited-queries.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { type ViewSources, Views } from '../../../dashboards/console/feed/views.ts';
 import type { User } from '../../../dashboards/console/http/login.ts';
 import { type ConsoleServerOptions, consoleServer } from '../../../dashboards/console/http/server.ts';
 import { STREAMS_MAX } from '../../../dashboards/console/http/stream.ts';
@@ -18,16 +19,18 @@ it('holds no slot for pages that closed before their stream began, and counts re
     waiting++;
     return checked.promise;
   };
+  const model = new MeshModel({ site: 'home', brokers: [], gateways: [], storeAddress: '' });
+  const [demand, trends] = [{ use: async () => {} }, { load: async () => {} }];
+  const sources = { model, demands: { status: demand, devices: demand }, trends, clock: systemClock };
   const { app } = consoleServer({
     settings: { refresh: async () => {} },
     poller: { refresh: async () => {} },
-    demand: { use: async () => {} },
-    trends: { load: async () => {} },
+    views: new Views(sources as ViewSources),
     site: 'home',
     names: [],
     clock: systemClock,
     log: pino({ level: 'silent' }),
-    model: new MeshModel({ site: 'home', brokers: [], gateways: [], storeAddress: '' }),
+    model,
     login: { userOf },
   } as unknown as ConsoleServerOptions);
   onTestFinished(() => app.close());

@@ -1,11 +1,12 @@
 export { labelIn } from '../units.ts';
 export { CodeBlock, CopyButton, CopyFields } from './copy.tsx';
+export { useDeviceChoices, useDeviceRows } from './device-rows.tsx';
 export { Dialog, FormDialog } from './dialog.tsx';
 export { Field, Segmented, SelectField, TextField } from './field.tsx';
 export { Form, FormContext } from './form.tsx';
 export { Icon } from './icon.tsx';
 export { Badge, Card, Empty, ErrorMessage, Facts, Loaded, Page, type Tone } from './layout.tsx';
-export { MetricField, Picker, useDeviceRows } from './pickers.tsx';
+export { MetricField, Picker } from './pickers.tsx';
 export { type Column, Pager, Table } from './table.tsx';
 export { UnitsField } from './units-field.tsx';
 export { UsedBy } from './used-by.tsx';

@@ -1,4 +1,4 @@
-import { DEVICES } from '../../../../core/operations/devices.ts';
+import { TOTALS } from '../../../../core/operations/totals.ts';
 import { distinctLocations, locationKey } from '../../../../core/protocol/locations.ts';
 import { useGateway } from '../hooks.ts';
 import { Segmented, TextField } from './field.tsx';
@@ -10,8 +10,7 @@ const CHOICES_MAX = 12;
  * except those in `own`, so that the user can uncheck each of them.
  */
 export function useLocations(own: readonly string[] = []): string[] {
-  const { labels = [] } = useGateway(DEVICES.labels, {}).data ?? {};
-  const set = labels.flatMap(([, { location }]) => location || []);
+  const set = useGateway(TOTALS.locations, {}).data ?? [];
   return [...new Set([...distinctLocations([...own, ...set.sort()]), ...own])];
 }
 

@@ -1,15 +1,9 @@
 import { orderMetrics } from '../../model/metric-order.ts';
-import type { DeviceList, DeviceRow } from '../../model/types.ts';
-import { useApi } from '../hooks.ts';
+import type { DeviceRow } from '../../model/types.ts';
 import { labelIn } from '../units.ts';
 import { type FieldProps, SelectField } from './field.tsx';
 
 type PickerProps = FieldProps & { value: string; onChange: (value: string) => void };
-
-/** The first 1,000 devices by label; undefined until they have loaded. */
-export function useDeviceRows(): DeviceRow[] | undefined {
-  return useApi<DeviceList>('/api/devices?sort=name&limit=1000', 10_000).data?.rows;
-}
 
 export function statesIn(row: DeviceRow | undefined, metric: string): string | undefined {
   return row?.states && Object.hasOwn(row.states, metric) ? row.states[metric] : undefined;

@@ -78,8 +78,14 @@ export function Table<Row>({ rows, sort, onSort, pageSize, ...props }: TableProp
   );
 }
 
-/** Shows nothing when all rows fit on one page. */
-export function Pager(props: { offset: number; limit: number; total: number; onChange: (offset: number) => void }) {
+/** Shows nothing when all rows fit on one page. `hasMore` means that `total` is only a lower bound. */
+export function Pager(props: {
+  offset: number;
+  limit: number;
+  total: number;
+  hasMore?: boolean;
+  onChange: (offset: number) => void;
+}) {
   const { offset, limit, total, onChange } = props;
   if (offset === 0 && total <= limit) return null;
   // aria-disabled, because a disabled button would lose keyboard focus.
@@ -91,7 +97,8 @@ export function Pager(props: { offset: number; limit: number; total: number; onC
   return (
     <div class="pager">
       <p>
-        {count(Math.min(offset + 1, total))}–{count(Math.min(offset + limit, total))} of {count(total)}
+        {count(Math.min(offset + 1, total))}–{count(Math.min(offset + limit, total))}
+        {!props.hasMore && ` of ${count(total)}`}
       </p>
       {step('Previous', offset > 0, Math.max(0, Math.min(offset, total) - limit))}
       {step('Next', offset + limit < total, offset + limit)}

@@ -7,10 +7,10 @@ import { BATTERY_LOW, gaugeOf } from '../core/index.ts';
 const LISTED_MAX = 500;
 
 /** Lists batteries, emptiest first, by the charge that a `battery low` alert rule computes. A device is listed only once. */
-export async function listBatteries(entries: readonly DeviceEntry[], sees?: Sees) {
+export async function listBatteries(entries: readonly DeviceEntry[], sees?: Sees, max = LISTED_MAX) {
   const found: Battery[] = [];
   for await (const slice of inSlices(entries)) found.push(...slice.flatMap((entry) => lowestOf(entry, sees) ?? []));
-  return { total: found.length, batteries: found.sort((a, b) => a.charge - b.charge).slice(0, LISTED_MAX) };
+  return { total: found.length, batteries: found.sort((a, b) => a.charge - b.charge).slice(0, max) };
 }
 
 function lowestOf(entry: DeviceEntry, sees: Sees = () => true): Battery | undefined {

@@ -32,6 +32,7 @@ export interface HistoryQuery {
   /** A device name pattern, in which `*` matches any characters. */
   device?: string | undefined;
   limit: number;
+  offset?: number;
   units?: UnitSystem | undefined;
 }
 
@@ -146,6 +147,7 @@ export function historyOf(
       return (!isReminder || ack || escalatedTo) && isAbout && (query.rule ?? rule) === rule;
     })
     .sort((a, b) => b.sequence - a.sequence)
+    .slice(query.offset)
     .slice(0, query.limit)
     .map(({ notification: sent, isSilenced }) => {
       const { rule, device, atMs, value, metric, isMissing, isFlapping, count, summary, ack, escalatedTo } = sent;

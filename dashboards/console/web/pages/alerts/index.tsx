@@ -1,9 +1,21 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertDeliveries, AlertsView } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import type { AlertDeliveries } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import { missingText, toneOf } from '../../alert-tone.ts';
-import { alertText, useAlerts } from '../../alerts.tsx';
-import { Ago, Badge, Card, Empty, Facts, Loaded, Page, Table, Time } from '../../components/index.ts';
+import { alertText, firingOf, PAGE_ALERTS, sumOf, useActiveAlerts, useAlerts } from '../../alerts.tsx';
+import {
+  Ago,
+  Badge,
+  Card,
+  Empty,
+  ErrorMessage,
+  Facts,
+  Loaded,
+  Page,
+  Pager,
+  Table,
+  Time,
+} from '../../components/index.ts';
 import { plainText } from '../../errors.ts';
 import { count } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
@@ -20,21 +32,20 @@ import { SilenceDialog } from './silence.tsx';
 import { useRuleLabel } from './wording.ts';
 
 const REFRESH_MS = 4_000;
-const HISTORY_MAX = 500;
 const PAGE_SIZE = 20;
 const FIRING = { critical: 'Firing', warning: 'Warning', info: 'Information' };
 
 export function AlertsPage() {
   const name = useUrl().pathname.split('/')[2];
-  return name ? <RulePage name={name} /> : <AllAlerts />;
+  return name ? <RulePage key={name} name={name} /> : <AllAlerts />;
 }
 
 /** The page to which a notification links. */
 function RulePage({ name }: { name: string }) {
   const [alerts, mayOperate] = [useAlerts(), useMayOperate()];
-  const active = alerts.data?.active.filter(({ rule }) => rule === name) ?? [];
+  const open = firingOf(alerts.data).filter(({ rule, isAcknowledged }) => rule === name && !isAcknowledged);
   const rules = alerts.data?.rules.filter((rule) => rule.name === name) ?? [];
-  const hasSeveral = mayOperate && active.filter(({ state, ack }) => state === 'firing' && !ack).length > 1;
+  const hasSeveral = mayOperate && sumOf(open) > 1;
   return (
     <Page
       title={rules[0]?.label ?? name}
@@ -47,7 +58,7 @@ function RulePage({ name }: { name: string }) {
             <Empty title="This rule was removed, or watches none of your devices." />
           ) : (
             <>
-              <Active view={{ ...view, active }} onChange={alerts.reload} />
+              <Active rule={name} onChange={alerts.reload} />
               <Rules view={{ ...view, rules }} onChange={alerts.reload} />
             </>
           )
@@ -77,7 +88,7 @@ function AllAlerts() {
       <Loaded resource={alerts}>
         {(view) => (
           <>
-            {view.rules.length > 0 && <Active view={view} onChange={alerts.reload} />}
+            {view.rules.length > 0 && <Active onChange={alerts.reload} />}
             <Rules view={view} onChange={alerts.reload} />
             <History />
             {view.contacts && <Contacts contacts={view.contacts} rules={view.rules} onChange={alerts.reload} />}
@@ -93,17 +104,20 @@ function AllAlerts() {
   );
 }
 
-function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) {
+function Active({ rule: name, onChange }: { rule?: string; onChange: () => void }) {
+  const [offset, setOffset] = useState(0);
+  const { active, total, error } = useActiveAlerts({ rule: name, offset, limit: PAGE_ALERTS });
+  if (offset > 0 && offset >= total) setOffset(0);
   const [silencing, setSilencing] = useState<{ rule: string; device: string }>();
   const mayOperate = useMayOperate();
   return (
     <Card title="Active alerts">
+      <ErrorMessage error={error} />
       <Table
         label="Active alerts"
-        rows={view.active}
+        rows={active}
         rowKey={({ rule, device, metric, isMissing }) => `${rule} ${device} ${metric} ${isMissing}`}
-        pageSize={PAGE_SIZE}
-        empty={<Empty title="No alert is firing or pending." />}
+        empty={<Empty title={total > 0 ? 'Loading…' : 'No alert is firing or pending.'} />}
         columns={[
           {
             label: 'Alert',
@@ -158,26 +172,26 @@ function Active({ view, onChange }: { view: AlertsView; onChange: () => void }) 
           },
         ]}
       />
+      <Pager offset={offset} limit={PAGE_ALERTS} total={total} onChange={setOffset} />
       {silencing && <SilenceDialog {...silencing} onSaved={onChange} onClose={() => setSilencing(undefined)} />}
     </Card>
   );
 }
 
 function History({ rule: name }: { rule?: string }) {
-  const history = useGateway(
-    ALERTS.history,
-    { query: { rule: name, limit: HISTORY_MAX, units: unitSystem() } },
-    REFRESH_MS,
-  );
+  const [offset, setOffset] = useState(0);
+  // One more event than is shown tells whether there is a next page.
+  const query = { rule: name, limit: PAGE_SIZE + 1, offset: offset || undefined, units: unitSystem() };
+  const history = useGateway(ALERTS.history, { query }, REFRESH_MS);
+  const loaded = history.data?.length ?? 0;
   return (
-    <Card title="History" hint={history.data?.length === HISTORY_MAX && `the latest ${HISTORY_MAX} events`}>
+    <Card title="History">
       <Loaded resource={history}>
         {(events) => (
           <Table
             label="Alert history"
-            rows={events}
+            rows={events.slice(0, PAGE_SIZE)}
             rowKey={({ rule, device, metric, state, atMs }) => `${rule} ${device} ${metric} ${state} ${atMs}`}
-            pageSize={PAGE_SIZE}
             empty={<Empty title="No alert has fired yet." />}
             columns={[
               { label: 'Time', cell: ({ atMs }) => <Time atMs={atMs} /> },
@@ -201,6 +215,13 @@ function History({ rule: name }: { rule?: string }) {
           />
         )}
       </Loaded>
+      <Pager
+        offset={offset}
+        limit={PAGE_SIZE}
+        total={offset + loaded}
+        hasMore={loaded > PAGE_SIZE}
+        onChange={setOffset}
+      />
     </Card>
   );
 }

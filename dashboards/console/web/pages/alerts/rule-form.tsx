@@ -9,7 +9,7 @@ import { asWritten, COMPARISON } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
-import { FormDialog, SelectField, TextField, useDeviceRows } from '../../components/index.ts';
+import { FormDialog, SelectField, TextField, useDeviceChoices } from '../../components/index.ts';
 import { useLocations } from '../../components/locations.tsx';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, nameFor, numberOf, optional } from '../../input.ts';
@@ -79,10 +79,12 @@ interface Props {
 /** Adds a rule, or edits `rule`. The fill-in-the-blanks editor (`Sentence`) and the fields under Advanced edit the same settings. */
 export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const labels = rule?.destinations.map(({ label }) => label) ?? [];
-  const [devices, hasSites, alerts] = [useDeviceRows(), useHasSites(), useAlerts()];
+  const [hasSites, alerts] = [useHasSites(), useAlerts()];
   const [initial] = useState(() => rule && formOf(rule));
   const [isAddingPhone, setAddingPhone] = useState(false);
   const [edits, setEdits] = useState<Partial<Form>>({});
+  const named = [edits.devices ?? initial?.devices ?? about?.device, edits.exclude ?? initial?.exclude].join();
+  const [devices, deviceSearch] = useDeviceChoices(named.split(/[\s,]+/));
   // Bases the suggestions on the first device list that loaded, so that they do not change when a device reports.
   const firstRows = useRef(devices);
   firstRows.current ??= devices;
@@ -232,6 +234,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       onClose={onClose}
     >
       {policy.tell(direct.join(' and '))}
+      {isAboutDevices && deviceSearch}
       {devices && isSentence(form.when) && (
         <Sentence when={form.when} devices={chosen} duration={form.for} rows={rows} onChange={reword} />
       )}

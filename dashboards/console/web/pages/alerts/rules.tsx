@@ -1,6 +1,11 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import type { AlertRule, AlertsView, AlertUnsilence } from '../../../../../core/protocol/alerts/alert-rules.ts';
+import type {
+  AlertCount,
+  AlertRule,
+  AlertsView,
+  AlertUnsilence,
+} from '../../../../../core/protocol/alerts/alert-rules.ts';
 import {
   audienceOf,
   patternOf,
@@ -11,6 +16,7 @@ import {
 import { amountIn, asWritten } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { missingText, toneOf } from '../../alert-tone.ts';
+import { countsOf, sumOf } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
 import {
   Badge,
@@ -34,16 +40,23 @@ import { SilenceDialog } from './silence.tsx';
 import { marginUnitOf, rowsFor, sentenceOf, useRuleLabel } from './wording.ts';
 
 const PAGE_SIZE = 20;
+/** A rule that covers devices by a pattern is worded with the labels and units of this many. */
+const SAMPLED_MAX = 100;
 
 export function Rules({ view, onChange }: { view: AlertsView; onChange: () => void }) {
   const [isOperator, mayOperate, isScoped] = [useIsOperator(), useMayOperate(), useIsScoped()];
   const [query, setQuery] = useState('');
   const [open, setOpen] = useState<{ dialog: 'Edit' | 'Test' | 'Silence' | 'Remove'; rule: string }>();
-  const [action, labelOf, rows = []] = [useAction(), useRuleLabel(), useDeviceRows()];
+  const named = view.rules.flatMap(({ devices = [], exclude = [], silences }) => [
+    ...devices,
+    ...exclude,
+    ...silences.map(({ device }) => device),
+  ]);
+  const [action, labelOf, rows = []] = [useAction(), useRuleLabel(), useDeviceRows(named, { limit: SAMPLED_MAX })];
   const nameOf = (device: string): string => rows.find(({ id }) => id === device)?.name ?? device;
   const close = (): void => setOpen(undefined);
   const remove = (name: string) => gateway(ALERTS.remove, { params: { name } }).then(onChange);
-  const active = Map.groupBy(view.active, ({ rule }) => rule);
+  const active = Map.groupBy(countsOf(view), ({ rule }) => rule);
   const edited = open?.dialog === 'Edit' && view.rules.find(({ name }) => name === open.rule);
   const button = (label: string, name: string, onClick: () => void) => (
     <button type="button" class="quiet" aria-label={`${label} ${labelOf(name)}`} onClick={onClick}>
@@ -173,13 +186,13 @@ function Condition(props: { rule: AlertRule; rows: readonly DeviceRow[]; nameOf:
   );
 }
 
-function State({ rule, alerts }: { rule: AlertRule; alerts: AlertsView['active'] }) {
+function State({ rule, alerts }: { rule: AlertRule; alerts: AlertCount[] }) {
   if (rule.isUnmatched && alerts.length === 0) return <Badge>Nothing to watch</Badge>;
-  const firing = alerts.filter(({ state, isMissing }) => state === 'firing' && !isMissing).length;
+  const firing = sumOf(alerts.filter(({ state, isMissing }) => state === 'firing' && !isMissing));
   if (firing > 0) return <Badge tone={toneOf(alerts)}>{count(firing)} firing</Badge>;
   if (alerts.some(({ state }) => state === 'firing'))
     return <Badge tone={toneOf(alerts)}>{missingText(alerts.every(({ isFlapping }) => isFlapping))}</Badge>;
-  return alerts.length > 0 ? <Badge tone="warn">{count(alerts.length)} pending</Badge> : <Badge tone="ok">OK</Badge>;
+  return alerts.length > 0 ? <Badge tone="warn">{count(sumOf(alerts))} pending</Badge> : <Badge tone="ok">OK</Badge>;
 }
 
 function TestDialog({ rule, onClose }: { rule: string; onClose: () => void }) {

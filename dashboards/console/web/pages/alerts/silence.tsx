@@ -59,7 +59,10 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
         <TextField
           label="Devices"
           name="device"
-          hint={useDeviceRows()?.find(({ id }) => id === device)?.name ?? 'A name; * matches anything.'}
+          hint={
+            useDeviceRows([device], { limit: 1 })?.find(({ id }) => id === device)?.name ??
+            'A name; * matches anything.'
+          }
           placeholder="all"
           value={device}
           onInput={setDevice}

@@ -4,7 +4,7 @@ import { finalState } from '../../../../../core/protocol/automations/automation-
 import type { Automation } from '../../../../../core/protocol/automations/automations.ts';
 import { protectionText } from '../../../../../core/protocol/wording/automation-text.ts';
 import { gateway } from '../../api.ts';
-import { Badge, Card, Empty, FormDialog, Loaded, Page, Table, Time, useDeviceRows } from '../../components/index.ts';
+import { Badge, Card, Empty, FormDialog, Loaded, Page, Table, Time, useDeviceChoices } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { needsResume, reasonText, warningTexts } from './facts.ts';
@@ -22,7 +22,9 @@ const labelOf = (rule: Automation | undefined): string | undefined => rule?.labe
 
 export function AutomationsPage() {
   const view = useGateway(AUTOMATIONS.view, {}, REFRESH_MS);
-  const devices = useDeviceRows();
+  const [chosen, setChosen] = useState<string>();
+  const named = view.data?.automations.flatMap((each) => [each.switch?.split(':')[0], ...(each.devices ?? [])]) ?? [];
+  const [devices, search] = useDeviceChoices([chosen, ...named]);
   const rows = devices ?? [];
   const [[verb, rule], setAsked] = useState<[(Verb | 'Edit')?, Automation?]>([]);
   const [changed, setChanged] = useState<Automation>();
@@ -87,7 +89,9 @@ export function AutomationsPage() {
         )}
       </Loaded>
       <History rows={rows} rules={view.data?.automations ?? []} />
-      {verb === 'Edit' && devices && view.data && <RuleDialog rule={rule} view={view.data} {...dialog} />}
+      {verb === 'Edit' && devices && view.data && (
+        <RuleDialog rule={rule} view={view.data} search={search} onChoose={setChosen} {...dialog} />
+      )}
       {verb && verb !== 'Edit' && rule && <Confirm verb={verb} row={rule} {...dialog} />}
     </Page>
   );

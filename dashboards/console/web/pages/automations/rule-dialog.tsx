@@ -1,4 +1,5 @@
-import { useState } from 'preact/hooks';
+import type { ComponentChildren } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import { DAYS, finalState } from '../../../../../core/protocol/automations/automation-runs.ts';
 import type {
@@ -34,12 +35,16 @@ interface Props {
   rule: Automation | undefined;
   view: AutomationsView;
   rows: Rows;
+  search: ComponentChildren;
+  /** Keeps the sensor among the rows, since its unit is needed. */
+  onChoose(sensor: string | undefined): void;
   onSaved: (saved: Automation) => void;
   onClose: () => void;
 }
 
-export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
+export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClose }: Props) {
   const [edited, setForm] = useState(() => (rule ? forms.formOf(rule, rows) : forms.NEW_FORM));
+  useEffect(() => onChoose(edited.sensor), [edited.sensor]);
   const [initial] = useState({ form: edited, rows });
   const switches = useGateway(AUTOMATIONS.switches, {}).data ?? [];
   const [site, device] = [useOverview()?.site, switches.find((id) => id === edited.switch)?.split(':')[0]];
@@ -121,6 +126,7 @@ export function RuleDialog({ rule, view, rows, onSaved, onClose }: Props) {
           <Checklist label="Every" all={DAYS} checked={form.days} onChange={set('days')} />
         </>
       )}
+      {kind !== 'custom' && search}
       {kind === 'custom' ? (
         <div class="field-row">
           {(['when', 'devices', 'until', 'cron', 'durationMs'] as const).map((key) => text(key))}

@@ -31,7 +31,16 @@ export function DeviceHealth() {
         />
         <Pager offset={offset} limit={PAGE_ROWS} total={matched} onChange={turnTo} />
       </Card>
-      <Card title="Batteries" hint={total > batteries.length && `The emptiest ${batteries.length} of ${count(total)}`}>
+      <Card
+        title="Batteries"
+        hint={
+          total > batteries.length && (
+            <>
+              The emptiest {batteries.length} of {count(total)}. <a href="/devices?battery=low">All that are low</a>
+            </>
+          )
+        }
+      >
         <Loaded resource={list}>
           {() => (
             <Table

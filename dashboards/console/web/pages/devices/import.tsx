@@ -23,7 +23,7 @@ function base64Of(file: File): Promise<string> {
 export function ImportFile() {
   const [input, setInput] = useState<{ file?: File | undefined; typed: Record<string, string> }>({ typed: {} });
   const [asked, setAsked] = useState(['device']);
-  const rows = useDeviceRows() ?? [];
+  const rows = useDeviceRows([], { query: nameFor(input.typed['device'] ?? '').replace(/[^a-z\d]+/g, ' ') }) ?? [];
   const rowOf = (device: string) => rows.find(({ id }) => id === device);
   const optionOf = (key: string, text: string) => {
     if (key !== 'device') return IMPORT_FIELDS[key]?.isList ? linesOf(text) : text === 'true' || text.trim() || text;

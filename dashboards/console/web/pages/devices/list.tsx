@@ -23,7 +23,15 @@ const SHOWS = [
   ['online', 'Online'],
   ['silent', 'Silent'],
   ['offline', 'Offline'],
+  ['alarm', 'In alarm'],
+  ['never', 'No reading'],
 ] as const;
+const BATTERIES: [string, string][] = [
+  ['', 'Any battery'],
+  ['low', 'Battery low'],
+  ['30', 'Below 30%'],
+  ['50', 'Below 50%'],
+];
 
 export function DeviceList() {
   const params = useUrl().searchParams;
@@ -34,7 +42,10 @@ export function DeviceList() {
   const show = SHOWS.find(([value]) => value === params.get('show'))?.[0] ?? 'all';
   const sort = DEVICE_SORTS.find((key) => key === params.get('sort')) ?? 'name';
   const order = params.get('order') === 'desc' ? 'desc' : 'asc';
-  const { rows, matched, isLoading } = useDevices({ query, show, sort, order, offset, limit: PAGE_ROWS });
+  const typed = connected ? '' : (params.get('battery') ?? '');
+  const battery = typed === 'low' ? typed : +typed > 0 && +typed <= 100 ? +typed : undefined;
+  const { rows, matched, isLoading } = useDevices({ query, show, battery, sort, order, offset, limit: PAGE_ROWS });
+  const isNarrowed = query !== '' || battery !== undefined;
   const [isRemoving, setRemoving] = useState(false);
   // Undefined unless the operator is selecting. A selection outlasts searching and paging.
   const [selected, setSelected] = useState<DeviceRow[]>();
@@ -95,10 +106,35 @@ export function DeviceList() {
             value={show}
             options={SHOWS.map(([value, label]) => [
               value,
-              counts ? `${label} ${count(counts[value === 'all' ? 'total' : value])}` : label,
+              counts && !isNarrowed && value !== 'alarm' && value !== 'never'
+                ? `${label} ${count(counts[value === 'all' ? 'total' : value])}`
+                : label,
             ])}
             onChange={(value) => change({ show: value === 'all' ? undefined : value })}
           />
+          {!connected && (
+            <select
+              aria-label="Battery"
+              value={String(battery ?? '')}
+              onChange={(event) => change({ battery: event.currentTarget.value })}
+            >
+              {[
+                ...new Map([
+                  ...BATTERIES,
+                  ...(typeof battery === 'number' ? [[`${battery}`, `Below ${battery}%`] as const] : []),
+                ]),
+              ].map(([value, label]) => (
+                <option key={value} value={value}>
+                  {label}
+                </option>
+              ))}
+            </select>
+          )}
+          {!isLoading && (isNarrowed || show !== 'all') && (
+            <p class="hint" role="status">
+              {count(matched)} found
+            </p>
+          )}
         </div>
         {selected && (
           <div class="selection">

@@ -4,7 +4,7 @@ import { localTime } from '../../../../../core/history/text-formats.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
 import { DAY_MS } from '../../../../../core/time/units.ts';
 import { Problems } from '../../chart/index.ts';
-import { Card, Empty, labelIn, Page, Segmented, useDeviceRows } from '../../components/index.ts';
+import { Card, Empty, labelIn, Page, Segmented, useDeviceChoices } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
@@ -32,7 +32,10 @@ export function EnergyPage() {
   const [first, last] = ['first', 'last'].map((name) => searchParams.get(name) ?? undefined);
   const query = period === 'custom' ? { from: first, through: last } : { period, date };
   const { data, error, reload } = useGateway(METERS.balance, { query }, REFRESH_MS);
-  const [rows = [], isOperator] = [useDeviceRows(), useIsOperator()];
+  const [[rows = [], search], isOperator] = [
+    useDeviceChoices(data?.meters.map(({ device }) => device) ?? []),
+    useIsOperator(),
+  ];
   const nameOf = ({ device, metric }: MeterKey): string => {
     const row = rows.find(({ id }) => id === device);
     return row && isOnlyMeter(row, metric) ? row.name : `${row?.name ?? device}: ${labelIn(row, metric)}`;
@@ -108,7 +111,7 @@ export function EnergyPage() {
         </Card>
       )}
       {isOperator && (data || error) && (
-        <Roles meters={data?.meters ?? []} rows={rows} nameOf={nameOf} onChange={reload} />
+        <Roles meters={data?.meters ?? []} rows={rows} search={search} nameOf={nameOf} onChange={reload} />
       )}
     </Page>
   );

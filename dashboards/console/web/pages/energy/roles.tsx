@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { suggestedRole, suitsRole, unitsOfRole } from '../../../../../core/history/energy/candidates.ts';
 import { retiredText } from '../../../../../core/history/energy/text.ts';
@@ -36,6 +37,7 @@ type Choice = MeterKey & Partial<Meter> & { suggested?: Role; unit?: string };
 interface Props {
   meters: Meter[];
   rows: DeviceRow[];
+  search: ComponentChildren;
   nameOf(meter: MeterKey): string;
   onChange(): void;
 }
@@ -64,7 +66,7 @@ export function isOnlyMeter(row: DeviceRow, metric: string): boolean {
   return main.length === 1 && main[0]?.metric === metric;
 }
 
-export function Roles({ meters, rows, nameOf, onChange }: Props) {
+export function Roles({ meters, rows, search, nameOf, onChange }: Props) {
   const [edited, edit] = useState<Choice>();
   const candidates = rows.flatMap(candidatesOf).sort((a, b) => Number(isPower(a)) - Number(isPower(b)));
   const all = new Map(candidates.map((each) => [meterId(each), each]));
@@ -84,6 +86,7 @@ export function Roles({ meters, rows, nameOf, onChange }: Props) {
   const empty = <Empty title="No device reports energy, power, water or gas." />;
   return (
     <Card title="Meters">
+      {search && <div class="card-body">{search}</div>}
       <Table label="Meters" columns={columns} rows={[...all.values()]} rowKey={meterId} pageSize={20} empty={empty} />
       <p class="card-body hint">If a meter is missing here, give the metric a unit on its device's page.</p>
       {edited && (
@@ -105,7 +108,7 @@ function RoleDialog({
   nameOf,
   onChange,
   onClose,
-}: Omit<Props, 'rows'> & { meter: Choice; onClose(): void }) {
+}: Omit<Props, 'rows' | 'search'> & { meter: Choice; onClose(): void }) {
   const [{ role, parent }, set] = useState({
     role: String(meter.role ?? meter.suggested),
     parent: meter.parent ? meterId(meter.parent) : '',

@@ -2,7 +2,7 @@ import { useEffect } from 'preact/hooks';
 import { deadNodes } from '../../../model/overview.ts';
 import type { Overview } from '../../../model/types.ts';
 import { byTone } from '../../alert-tone.ts';
-import { firingOf, useAlerts } from '../../alerts.tsx';
+import { firingOf, sumOf, useAlerts } from '../../alerts.tsx';
 import { type AttentionItem, AttentionList, alertItem } from '../../components/attention.tsx';
 import { Card, Empty, type Tone } from '../../components/index.ts';
 import { count } from '../../format.ts';
@@ -21,6 +21,8 @@ import { Tiles } from './tiles.tsx';
 
 export const OVERVIEW_URL = '/cluster/overview';
 const ALERTS_SHOWN = 8;
+/** Leaves room on the screen for the worst locations. */
+const FLEET_ALERTS_SHOWN = 3;
 
 export function MeshOverview({ overview }: { overview: Overview }) {
   const url = useUrl();
@@ -77,17 +79,18 @@ export function Attention({ overview }: { overview: Overview }) {
   // A dead machine has its own entry, which stands for its `node down` alerts too.
   const deadParts = deadNodes(overview).flatMap(({ parts }) => parts);
   const nodeRules = alerts.data?.rules.flatMap(({ name, when }) => (when === 'node down' ? name : []));
-  const firing = firingOf(alerts.data)
+  const listed = alerts.data?.active.filter(({ state }) => state === 'firing') ?? [];
+  const firing = listed
     .filter(({ rule, device }) => !(nodeRules?.includes(rule) && deadParts.includes(device)))
     .map((alert) => ({ ...alertItem(alert), href: `/alerts/${alert.rule}` }))
     .sort(byTone);
   const [isScoped, isOperator] = [useIsScoped(), useIsOperator()];
   const backup = useBackupNotice();
-  const items: AttentionItem[] = firing.slice(0, ALERTS_SHOWN);
+  const items: AttentionItem[] = firing.slice(0, overview.devices.isFleet ? FLEET_ALERTS_SHOWN : ALERTS_SHOWN);
   const add = (tone: Tone, href: string, text: string, badge?: string) =>
     items.push({ key: text, tone, href, text, badge });
-  const more = firing.slice(ALERTS_SHOWN);
-  if (more[0]) add(more[0].tone, '/alerts', `${count(more.length)} more alerts`, 'Firing');
+  const more = sumOf(firingOf(alerts.data)) - listed.length + firing.length - items.length;
+  if (more > 0) add(firing[items.length]?.tone ?? 'warn', '/alerts', `${count(more)} more alerts`, 'Firing');
   if (isOperator && overview.store.problems?.[0])
     add('bad', '/cluster/backups?readings', 'A damaged file has lost readings. Look for them in your backups.');
   // A warning about the mesh concerns every sensor, so it precedes the sensors' own warnings.

@@ -1,6 +1,6 @@
 import type { Overview } from '../../../model/types.ts';
 import { toneOf } from '../../alert-tone.ts';
-import { firingOf, useAlerts } from '../../alerts.tsx';
+import { firingOf, sumOf, useAlerts } from '../../alerts.tsx';
 import type { Tone } from '../../components/index.ts';
 import { count, rate } from '../../format.ts';
 import { storeText } from './map-text.ts';
@@ -9,7 +9,7 @@ export function Tiles({ overview }: { overview: Overview }) {
   const { devices, readingsPerS, brokers, gateways, store } = overview;
   const { data, error } = useAlerts();
   const alerts = error === undefined ? data : undefined;
-  const firing = firingOf(alerts).length;
+  const firing = sumOf(firingOf(alerts));
   const rules = alerts?.rules.length;
   const components = [...brokers, ...gateways, { state: storeText(overview).tag ?? store.state }];
   const upCount = components.filter(({ state }) => state === 'up').length;

@@ -47,7 +47,8 @@ function RecordDialog({ row, metrics, onClose }: { row: DeviceRow; metrics: stri
   const site = useSite();
   const [isOperator, isMail, { metric, contact }] = [useSession()?.role === 'operator', form.mode === 'mail', form];
   const mails = useGateway(REPORTS.mails, isMail ? {} : undefined);
-  const contacts = useGateway(ALERTS.view, isMail ? {} : undefined).data?.contacts ?? [];
+  const contacts =
+    useGateway(ALERTS.view, isMail ? { query: { limit: 0, warnings: 'false' } } : undefined).data?.contacts ?? [];
   const thisMonth = monthAt(nowMs(), useGateway(SETTINGS.get, {}).data?.settings.timeZone ?? 'UTC');
   const months = Array.from({ length: MONTHS }, (_, ago) => addMonths(thisMonth, -ago));
   const month = form.month || addMonths(thisMonth, -1);

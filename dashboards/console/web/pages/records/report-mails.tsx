@@ -11,7 +11,13 @@ type Props = { mails: ReportMail[] | undefined; onChange: () => void };
 export const ReportMails = (props: Props) => (props.mails?.length ? <MailsCard {...props} /> : null);
 
 function MailsCard({ mails = [], onChange }: Props) {
-  const [action, rows] = [useAction(), useDeviceRows()];
+  const [action, rows] = [
+    useAction(),
+    useDeviceRows(
+      mails.map(({ subject }) => subject.device),
+      { limit: 1 },
+    ),
+  ];
   const button = (label: string, work: () => Promise<unknown>) => (
     <button type="button" class="quiet" onClick={() => action.run(() => work().finally(onChange))}>
       {label}

@@ -29,7 +29,7 @@ const HINTS: Record<SettingName, string> = {
 export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; onSaved(): void; onClose(): void }) {
   const [edits, setEdits] = useState<Edits>({});
   const [pending, setPending] = useState<{ change: SettingsChange; expiring: Expiring }>();
-  const contacts = useGateway(ALERTS.view, {}).data?.contacts ?? [];
+  const contacts = useGateway(ALERTS.view, { query: { limit: 0, warnings: 'false' } }).data?.contacts ?? [];
   const save = async (body: SettingsChange) => {
     chosenUnits.site = (await gateway(SETTINGS.set, { body })).settings.units;
     onSaved();

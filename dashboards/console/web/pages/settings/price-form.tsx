@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import {
   type Price,
@@ -23,6 +24,9 @@ import { RateFields, rateDraft, rateOf, SpotFields, spotDraft, spotOf } from './
 interface Props {
   price: Partial<Price>;
   rows: DeviceRow[];
+  search: ComponentChildren;
+  /** Keeps the device among the rows, since its unit is needed. */
+  onChoose(device: string | undefined): void;
   nameOf(price: Partial<Price>): string;
   onSaved(): void;
   onClose(): void;
@@ -39,7 +43,7 @@ const CLOCKS: [string, string][] = [
 ];
 const BY_ROLE = ['', 'As on the Energy page'] as const;
 
-export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
+export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onClose }: Props) {
   const { from = `${new Date().toLocaleDateString('sv').slice(0, 8)}01`, currency = '', per = '', amount = '' } = price;
   const [form, setForm] = useState({
     target: targetId(price),
@@ -70,7 +74,10 @@ export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
       .map(named),
   );
   const targets = [...QUANTITIES.map(named), ...counters];
-  const choose = (target: string) => setForm({ ...form, target, per: '', meter: '' });
+  const choose = (target: string): void => {
+    onChoose(targetOf(target).device);
+    setForm({ ...form, target, per: '', meter: '' });
+  };
   const { quantity, device, metric = '' } = targetOf(form.target);
   const row = rows.find(({ id }) => id === device);
   const units = quantity ? UNITS_OF[quantity] : unitsFor(displayUnit('metric', metric, unitIn(row, metric)).symbol);
@@ -103,6 +110,7 @@ export function PriceForm({ price, rows, nameOf, onSaved, onClose }: Props) {
   const addRate = () => setRates([...rates, rateDraft()].slice(0, RATES_MAX));
   return (
     <FormDialog title="Set a price" submitLabel="Save" onSubmit={save} onClose={onClose}>
+      {search}
       <Picker label="For" hint={quantity && HINTS[quantity]} value={form.target} options={targets} onChange={choose} />
       <div class="price-row">
         <TextField label="Price" name="amount" value={form.amount} onInput={edit('amount')} />

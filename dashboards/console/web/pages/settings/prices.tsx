@@ -3,14 +3,16 @@ import { type Price, priceId, priceText } from '../../../../../core/history/cost
 import { PRICES } from '../../../../../core/operations/prices.ts';
 import { metricLabel } from '../../../../../core/protocol/wording/words.ts';
 import { gateway } from '../../api.ts';
-import { Card, ErrorMessage, FormDialog, labelIn, Table, useDeviceRows } from '../../components/index.ts';
+import { Card, ErrorMessage, FormDialog, labelIn, Table, useDeviceChoices } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
 import { PriceForm } from './price-form.tsx';
 
 export function Prices() {
   const { data, error, reload } = useGateway(PRICES.list, {});
-  const [isOperator, rows = []] = [useIsOperator(), useDeviceRows()];
+  const [chosen, setChosen] = useState<string>();
+  const named = [chosen, ...(data?.prices ?? []).map(({ device }) => device)];
+  const [isOperator, [rows = [], search]] = [useIsOperator(), useDeviceChoices(named)];
   const [edited, setEdited] = useState<Partial<Price>>();
   const [removed, setRemoved] = useState<Price>();
   const nameOf = ({ quantity, device, metric = '' }: Partial<Price>): string => {
@@ -41,7 +43,15 @@ export function Prices() {
       <ErrorMessage error={error} />
       <Table label="Prices" columns={columns} rows={data?.prices ?? []} rowKey={priceId} empty={empty} />
       {edited && (
-        <PriceForm price={edited} rows={rows} nameOf={nameOf} onSaved={reload} onClose={() => setEdited(undefined)} />
+        <PriceForm
+          price={edited}
+          rows={rows}
+          search={search}
+          onChoose={setChosen}
+          nameOf={nameOf}
+          onSaved={reload}
+          onClose={() => setEdited(undefined)}
+        />
       )}
       {removed && (
         <FormDialog

@@ -10,7 +10,12 @@ const sensor = (fields: string[], settings = {}) => ({
 function lostBy(when: string, old: string[], next: string[], settings = {}, device = '*') {
   const rule = ruleOf({ ...settingsOf({ when, device }), silences: [] });
   const changes = fieldChanges(sensor(old, settings), sensor(next));
-  return metricsLost(rule, { device: 'freezer', isSelected: rule.selector.devices[0] !== 'other' }, changes, (field) => field !== 'rssi');
+  return metricsLost(
+    rule,
+    { device: 'freezer', isSelected: rule.selector.devices[0] !== 'other' },
+    changes,
+    (field) => field !== 'rssi',
+  );
 }
 
 it.each([
