@@ -319,7 +319,7 @@ export class AlertService {
       await Promise.all([labels.load(), this.#checkUpgraded(request)]);
       const names = Array.from(this.#options.devices.lastSeen(this.#options.site), ([each]) => each);
       if (labels.isLoaded && !names.some((each) => isTargeted(target, each, this.engine.directory.factsOf(each))))
-        throw new LatticeError('ALERT_RULE_INVALID', `No device matches ${target.where.join(', ')}.`);
+        throw new LatticeError('ALERT_RULE_INVALID', `No device that has reported matches ${target.where.join(', ')}.`);
     }
     const [{ site, clock }, { mirror, notifications, directory }] = [this.#options, this.engine];
     const device = (devices ?? [request.device ?? '*']).map((each) => deviceLabel(each, directory)).join(', ');
