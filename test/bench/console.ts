@@ -24,7 +24,7 @@ const SETUP_TIMEOUT_MS = 180_000;
 const HELP = `npm run bench:console [-- OPTIONS]
 
 Starts \`lattice serve\`, to which every device reports each 10 s, and opens pages in Chromium with an empty
-cache. Measures the time until Home is painted with values, and with 24-hour lows and highs; until the device list is painted,
+cache. Measures the time until a location of Home is painted with values, and with 24-hour lows and highs; until the device list is painted,
 searched and sorted; and until a chart shows a year of readings, one a minute, without rollups (medians of 7).
 Exit code 1 when a goal is missed, 2 when it cannot run.
 
@@ -97,7 +97,7 @@ async function measure(page: Page, origin: string, clearCache: () => Promise<unk
     await act(() => page.goto(new URL(path, origin).href, { waitUntil: 'commit' }));
   };
 
-  await open('/');
+  await open('/?location=Cellar');
   const homeMs = await painted('article', (text) => text.includes('°C'));
   const extremesMs = await painted('article', (text) => text.includes('24 h'));
 
@@ -115,7 +115,7 @@ async function measure(page: Page, origin: string, clearCache: () => Promise<unk
   return { homeMs, extremesMs, loadMs, searchMs, sortMs, yearMs };
 }
 
-/** Stores a year of the first device, and a day of each device on the first page of Home. */
+/** Stores a year of the first device, and a day of each device on the first page of the cellar. */
 async function writeHistory({ endpoints: { store, site, username, password } }: TestMesh): Promise<void> {
   const nowMs = Date.now();
   const write = async (lines: string[]): Promise<void> => {

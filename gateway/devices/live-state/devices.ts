@@ -171,12 +171,12 @@ export class SharedDevices {
     return new DeviceLimits(entry, this.#arrivals(`${site}/${device}`), this.silentAfterMsOf(site, device));
   }
 
-  leastLimitMs(site: string, device: string): number {
+  leastLimitMs(site: string, device: string, isForNow = false): number {
     const key = `${site}/${device}`;
     const doc = this.#state.doc(DEVICES, key);
     const lastSeenMs = this.#own.unsaved(key)?.lastSeenMs ?? (doc && seenMsOf(doc));
     const meta = doc?.leaf(META_LEAF)?.value as DeviceMeta | undefined;
-    return leastLimitMs(this.#arrivals(key), { meta, lastSeenMs }, this.silentAfterMsOf(site, device));
+    return leastLimitMs(this.#arrivals(key), { meta, lastSeenMs }, this.silentAfterMsOf(site, device), isForNow);
   }
 
   /** The saved freshness, updated with the device's unsaved readings. */

@@ -21,16 +21,24 @@ export interface MetricLimit {
   isLate: boolean;
 }
 
-/** A lower bound of the time after a device's last reading at which it, or a metric of it, is silent. Far cheaper than `DeviceLimits`. */
+/**
+ * A lower bound of the time after a device's last reading at which it, or a metric of it, is silent. Far cheaper than `DeviceLimits`.
+ * With `isForNow` it is tighter, but holds only until the next reading, which may show the device to be periodic.
+ */
 export function leastLimitMs(
   arrivals: readonly Arrival[],
   { meta, lastSeenMs = 0 }: Pick<DeviceEntry, 'meta' | 'lastSeenMs'>,
   setMs = Infinity,
+  isForNow = false,
 ): number {
   const mostMs = Math.min(setMs, limitForGapMs(meta?.reportIntervalMs ?? Infinity), SILENCE_MS.continuous);
   return arrivals.reduce(
     (leastMs, { pace, seenMs = lastSeenMs }) =>
-      Math.min(leastMs, Math.min(mostMs, limitForGapMs(pace.intervalMs)) - (lastSeenMs - seenMs)),
+      Math.min(
+        leastMs,
+        (isForNow && !pace.isPeriodic ? mostMs : Math.min(mostMs, limitForGapMs(pace.intervalMs))) -
+          (lastSeenMs - seenMs),
+      ),
     mostMs,
   );
 }

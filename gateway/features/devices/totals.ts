@@ -68,7 +68,7 @@ async function census(site: Site): Promise<Map<string, Counted>> {
     if (seenMs === undefined) return 'never';
     const ageMs = Math.abs(nowMs - seenMs);
     if (ageMs <= (devices.labels.silentAfterMsOf(device) ?? SILENCE_MS.least)) return 'online';
-    if (ageMs <= state.devices.leastLimitMs(config.site, device)) return 'online';
+    if (ageMs <= state.devices.leastLimitMs(config.site, device, true)) return 'online';
     const entry = devices.entry(device);
     return entry && site.livenessOf(entry).liveness === 'reporting' ? 'online' : 'silent';
   };

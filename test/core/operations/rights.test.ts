@@ -86,7 +86,11 @@ POST /devices/:site/:device/call operator console device.call
 GET /devices/:site/:device/logs operator console
 POST /devices/:site/:device/label operator console device.set
 POST /device-names admin console device.set
+GET /device-alarms reader console
 GET /device-batteries reader console
+GET /device-batteries/names reader console
+GET /device-locations reader console
+GET /device-totals reader console
 GET /device-sites reader console
 GET /device-labels reader console
 POST /data/delete operator console data.delete
@@ -145,6 +149,7 @@ POST /alerts/services operator console alert.contact.services
 DELETE /alerts/contacts/:name operator console alert.contact.remove
 DELETE /alerts/rules/:name/silence operator console alert.unsilence
 POST /alerts/rules/:name/test operator console alert.test
+GET /alerts/active reader console
 GET /alerts/heartbeat reader console
 POST /alerts/heartbeat operator console alert.heartbeat.set
 DELETE /alerts/heartbeat operator console alert.heartbeat.remove

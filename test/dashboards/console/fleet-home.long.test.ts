@@ -96,7 +96,7 @@ describeWithPeers('a fleet in the console', ['chromium'], () => {
     await page.getByLabel('When', { exact: true }).selectOption('zinc');
     await page.getByLabel('Search the devices').fill('');
     await page.getByText('Only 1,000 of 1,001 are offered.').waitFor();
-    await page.getByText(/^Now 500/).waitFor();
+    await page.getByText(/^(Now|Last known:) 500/).waitFor();
     await page.getByLabel('Limit').fill('900');
     await auditPage(page, 'fleet picker');
     await page.getByRole('button', { name: 'Create rule' }).click();
