@@ -19,7 +19,12 @@ it('counts silent, offline and unreported devices, but no hub', async () => {
   await clock.advance(240_000, { stepMs: 5_000 });
   await eventually(async () =>
     expect(await callGateways(node.endpoints, TOTALS.get, { query: { limit: 2 } })).toMatchObject({
-      ...{ total: 4, online: 1, silent: 1, offline: 1, never: 1, locationCount: 3 },
+      total: 4,
+      online: 1,
+      silent: 1,
+      offline: 1,
+      never: 1,
+      locationCount: 3,
       locations: [
         { total: 2, silent: 1, offline: 1 },
         { name: '', never: 1 },
