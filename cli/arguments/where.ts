@@ -11,3 +11,10 @@ export function whereOption(): Option {
     return [...(earlier ?? []), ...terms];
   });
 }
+
+export function batteryLimit(text: string): 'low' | number {
+  const percent = Number(text.replace(/%$/, ''));
+  if (text === 'low') return text;
+  if (percent > 0 && percent <= 100) return percent;
+  throw new InvalidArgumentError('Write low, or a percentage such as 30.');
+}

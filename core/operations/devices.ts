@@ -92,24 +92,40 @@ export interface Battery extends protocol.DeviceLabel, Pick<DeviceSnapshot, 'dev
   isLow: boolean;
 }
 
+export const TOTAL_HEADER = 'x-total-count';
+export const deviceFilterSchema = z.object({
+  where: protocol.whereQuerySchema,
+  state: z.enum(protocol.DEVICE_STATES).optional(),
+  battery: z
+    .union([z.literal('low'), z.coerce.number().gt(0).max(100)], 'must be `low`, or a percentage')
+    .optional()
+    .describe('`low`, or a percentage that the charge is below. A battery without a percentage passes if it is low.'),
+});
+export type DeviceFilter = z.output<typeof deviceFilterSchema>;
+
 export const DEVICES = {
   list: operation(
     'GET /devices',
-    'List devices with their latest values: the first 1,000, unless `all=true`, which also adds `tsMs` where known.',
+    'List devices with their latest values, 1,000 at a time. The headers `X-Total-Count` and `Link` give the total and the next page.',
     {
       ...QUICK_READ,
       scope: 'filter',
-      query: z.object({
-        all: z.preprocess((text) => text === 'true', z.boolean()).optional(),
+      query: deviceFilterSchema.extend({
+        limit: z.coerce.number().int().min(0).optional(),
+        offset: z.coerce.number().int().min(0).optional().describe('Pages are sorted by name.'),
+        all: z
+          .preprocess((text) => text === 'true', z.boolean())
+          .optional()
+          .describe('No limit. Adds `tsMs` where known.'),
         only: z.string().includes('/').optional().describe('Lists just this `SITE/DEVICE`, or `SITE/DEVICE,DEVICE`.'),
       }),
-      response: z.array(objectOf<DeviceSnapshot & { tsMs?: number }>()),
+      response: z.array(objectOf<DeviceSnapshot & protocol.DeviceSettings & { tsMs?: number }>()),
     },
   ),
   matching: operation('GET /device-names', 'The names of the devices that a selector matches, sorted.', {
     scope: 'filter',
     console: true,
-    query: z.object({ where: protocol.whereQuerySchema }),
+    query: deviceFilterSchema,
     response: z.object({ site: z.string(), devices: z.array(z.string()) }),
   }),
   get: operation('GET /devices/:site/:device', 'Get one device.', {

@@ -24,10 +24,6 @@ export const pageQuery = z.object({
   offset: z.coerce.number().int().min(0).default(0),
 });
 
-export const batteryFilter = z
-  .union([z.literal('low'), z.coerce.number().gt(0).max(100)], 'must be `low`, or a percentage')
-  .describe('`low`, or a percentage that the charge is below. A battery without a percentage passes if it is low.');
-
 export const TOTALS = {
   get: operation('GET /device-totals', 'Count the devices by state, in all and for each location, worst first.', {
     scope: 'filter',
@@ -39,12 +35,6 @@ export const TOTALS = {
     scope: 'filter',
     console: true,
     response: z.array(z.string()),
-  }),
-  batteries: operation('GET /device-batteries/names', 'The devices whose battery is low, or below a charge.', {
-    scope: 'filter',
-    console: true,
-    query: z.object({ battery: batteryFilter }),
-    response: z.object({ devices: z.array(z.string()) }),
   }),
   alarms: operation('GET /device-alarms', 'The devices with a firing alert, most urgent first.', {
     scope: 'filter',

@@ -87,7 +87,15 @@ export {
   type NumberKind,
   statedKindOf,
 } from './devices/number-kinds.ts';
-export { type Attributes, type DeviceFacts, factOf, matchesWhere, parseTerm, splitTerms } from './devices/selector.ts';
+export {
+  type Attributes,
+  DEVICE_STATES,
+  type DeviceFacts,
+  factOf,
+  matchesWhere,
+  parseTerm,
+  splitTerms,
+} from './devices/selector.ts';
 export { type ClockEra, clockEraSchema, nextEraTag, previousEraTag } from './feed/clock-era.ts';
 export {
   decodeFeedRequest,

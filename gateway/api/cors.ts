@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { DEVICES } from '../../core/operations/devices.ts';
+import { DEVICES, TOTAL_HEADER } from '../../core/operations/devices.ts';
 import { EXPORT } from '../../core/operations/export.ts';
 
 const PATHS = [EXPORT.readings.path, DEVICES.list.path];
@@ -18,6 +18,7 @@ export function allowOrigins(app: FastifyInstance, allowed: () => readonly strin
     if (origin === undefined || !allowed()?.includes(origin) || !PATHS.includes(url.split('?', 1)[0] as string))
       return next();
     reply.header('access-control-allow-origin', origin).header('vary', 'origin');
+    reply.header('access-control-expose-headers', `link, ${TOTAL_HEADER}`);
     if (method === 'OPTIONS') reply.code(204).headers(PREFLIGHT_HEADERS).send();
     else next();
   });

@@ -1,16 +1,12 @@
-import { Readable } from 'node:stream';
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Registry } from 'prom-client';
-import type { Authenticator, Identity, Sees, SiteKeyRing } from '../../core/auth/index.ts';
-import type { Output } from '../../core/gateway-client/index.ts';
+import type { Authenticator, Identity, SiteKeyRing } from '../../core/auth/index.ts';
 import { letReadersIn, limitBodies, limitBodyNesting, metricsPage, quotasOf } from '../../core/net/http/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
-import { inSlices } from '../../core/structures/index.ts';
 import type { Answer } from '../analytics/queries/index.ts';
 import { COORDINATION_PATH } from '../cluster/coordination/drivers/http/index.ts';
-import type { DeviceEntry } from '../devices/registry/index.ts';
 import { auditOperations } from './audit-hooks.ts';
 import { type ClusterApi, clusterRoutes } from './cluster.ts';
 import { type CoordinationApi, coordinationRoutes } from './coordination/routes.ts';
@@ -18,25 +14,19 @@ import { allowOrigins } from './cors.ts';
 import { acceptDelegation } from './delegation.ts';
 import { type DeliveryApi, deliveryRoutes } from './delivery.ts';
 import { type Fleet, fleetRoutes, type ShadowsApi, shadowRoutes } from './desired-state.ts';
-import { notFound } from './errors.ts';
+import { type DeviceListApi, deviceListRoutes } from './device-list.ts';
 import { fillMetrics } from './metrics.ts';
 import type { RequestAudit } from './request-audit.ts';
 import { router } from './router.ts';
-import { applyScopes, type ScopesApi, visibleEntry } from './scopes.ts';
+import { applyScopes } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
 
 /** The services behind the HTTP API. The options `fleet` and `shadows` are absent on a gateway that runs without consensus. */
-export interface ApiOptions extends ClusterApi, CoordinationApi {
+export interface ApiOptions extends ClusterApi, CoordinationApi, DeviceListApi {
   authenticator: Authenticator;
   status: () => Promise<GatewayStatus>;
   /** Must be cheap, since anyone may call it at any rate. */
   health: () => Pick<GatewayStatus, 'id' | 'brokerUp' | 'storeUp' | 'problems'>;
-  devices: () => Iterable<DeviceEntry | undefined>;
-  device: (site: string, device: string) => DeviceEntry | undefined;
-  /** The timestamp of the device's last reading, if this gateway knows it. */
-  timestampOf?: (entry: DeviceEntry) => number | undefined;
-  liveness?: (entry: DeviceEntry) => Pick<DeviceEntry, 'silence' | 'liveness' | 'overdue'>;
-  alarmAfterMs?: (entry: DeviceEntry) => number | undefined;
   /** The replicated state, whose versions give clients session guarantees. */
   shared?: SessionState | undefined;
   /** Throws QUERY_INVALID. */
@@ -49,10 +39,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   allowedOrigins?: () => readonly string[] | undefined;
   keys?: SiteKeyRing;
   requestAudit?: RequestAudit;
-  scopes?: ScopesApi;
 }
-
-const DEVICES_LISTED_MAX = 1_000;
 
 /** Every route but /health needs HTTP Basic. */
 export function createApi(options: ApiOptions): FastifyInstance {
@@ -85,29 +72,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
     return { ...status, refusals: refusals.length > 0 ? refusals : undefined };
   });
   route(GATEWAY.metrics, async (_input, _request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
-  function shown(found: DeviceEntry | undefined, sees: Sees | undefined): DeviceEntry | undefined {
-    const entry = found && { ...found, ...options.liveness?.(found) };
-    if (entry === undefined || sees === undefined) return entry;
-    return entry.site === options.scopes?.site ? visibleEntry(entry, sees) : undefined;
-  }
-  function* listed({ all, only }: Output<typeof DEVICES.list, 'query'>, sees?: Sees): Generator<object | undefined> {
-    const [site = '', device] = only?.split('/') ?? [];
-    let count = 0;
-    for (const each of device?.split(',').map((name) => options.device(site, name)) ?? options.devices()) {
-      const entry = shown(each, sees);
-      if (entry && !all && count++ === DEVICES_LISTED_MAX) return;
-      yield entry && all ? { ...entry, tsMs: options.timestampOf?.(entry) } : entry;
-    }
-  }
-  route(DEVICES.list, ({ query, sees }, _request, reply) => {
-    reply.type('application/json; charset=utf-8');
-    return Readable.from(jsonArray(listed(query, sees)));
-  });
-  route(DEVICES.get, ({ params: { site, device }, sees }, _request, reply) => {
-    const entry = shown(options.device(site, device), sees);
-    if (entry) return { ...entry, alarmAfterMs: options.alarmAfterMs?.(entry) };
-    return notFound(reply, `Device ${site}/${device} not found on this gateway.`);
-  });
+  deviceListRoutes(app, options);
   if (trace !== undefined) {
     route(DEVICES.rejections, ({ params }, request) => trace.rejections({ ...params, user: userOf(request) }));
     route(DEVICES.trace, ({ params, body }, request) => trace.trace({ ...params, user: userOf(request), trace: body }));
@@ -119,14 +84,6 @@ export function createApi(options: ApiOptions): FastifyInstance {
   clusterRoutes(route, options);
   void app.register(coordinationRoutes(options), { prefix: COORDINATION_PATH });
   return app;
-}
-
-/** Streams `items` as a JSON array with one batch of items per line, so that the console can parse a large response line by line. */
-async function* jsonArray(items: Iterable<unknown>): AsyncGenerator<string> {
-  let slices = 0;
-  yield '[';
-  for await (const slice of inSlices(items)) yield (slices++ === 0 ? '' : '\n,') + JSON.stringify(slice).slice(1, -1);
-  yield ']';
 }
 
 function userOf({ identity }: FastifyRequest): Inquiry['user'] {

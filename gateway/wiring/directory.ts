@@ -49,14 +49,16 @@ export function deviceDirectory(
   function* eachName(): Generator<string> {
     for (const each of listed()) if (each.site === ownSite && isCurrent(each)) yield each.device;
   }
-  function* scan(): Generator<DeviceEntry | undefined> {
+  function* byLastReading(): Generator<Listed | undefined> {
     const all: Listed[] = [];
     for (const each of listed()) {
       if (isCurrent(each)) all.push(each);
       yield undefined;
     }
-    all.sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
-    for (const { site, device } of all) yield entryIn(site, device);
+    yield* all.sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
+  }
+  function* scan(): Generator<DeviceEntry | undefined> {
+    for (const each of byLastReading()) yield each && entryIn(each.site, each.device);
   }
   const ofAllSites = (): DeviceEntry[] => [...scan()].filter((entry) => entry !== undefined);
   const namesBySite = new Map([[ownSite, fleet.names]]);
@@ -150,6 +152,7 @@ export function deviceDirectory(
     entryIn,
     ofAllSites,
     scan,
+    byLastReading,
     live: (device) => registry.find(ownSite, device),
     ownName,
     nameOf,
@@ -186,6 +189,8 @@ export interface DeviceDirectory {
   ofAllSites: () => DeviceEntry[];
   /** Like `ofAllSites`, but yields the entries one by one, so that a caller can pause a long scan. The caller must skip undefined items. */
   scan: () => Generator<DeviceEntry | undefined>;
+  /** Like `scan`, but only the names. */
+  byLastReading: () => Generator<Listed | undefined>;
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
   /** How long a device may send nothing; with `fields`, for a rule that reads only those. */

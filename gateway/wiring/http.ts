@@ -42,7 +42,16 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
       storeUp: readings.replicator.isStoreUp,
       problems: faultsOf(site),
     }),
-    devices: devices.scan,
+    devices: devices.byLastReading,
+    filtered: async (filter, sees) =>
+      ((await features.with('filterDevices')[0]?.filterDevices(filter, sees)) ?? []).map((device) => ({
+        site: config.site,
+        device,
+      })),
+    settingsOf: ({ site: name, device }) =>
+      name === config.site
+        ? { ...devices.labels.labelOf(device), attributes: devices.labels.attributesOf(device) }
+        : undefined,
     device: devices.entryIn,
     timestampOf: (entry) => readings.live.registry.timestampOf(entry),
     liveness: (entry) => site.livenessOf(entry),

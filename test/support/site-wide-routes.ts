@@ -13,6 +13,7 @@ export const SITE_WIDE = {
     'GET /jobs',
     'GET /nodes',
     'GET /data/edits',
+    'GET /decode/name',
     'POST /decode',
     'GET /inputs',
     'GET /clients',

@@ -2,8 +2,10 @@ import { Option } from 'commander';
 import { meshOptions, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../../../core/inputs/index.ts';
+import { DEVICE_STATES } from '../../../core/protocol/devices/selector.ts';
 import { defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+import { batteryLimit, whereOption } from '../../arguments/where.ts';
 import type { Audited } from './lock-out.ts';
 import { hasPollOptions, withPolling, withSetup } from './poll-options.ts';
 
@@ -65,7 +67,15 @@ Examples:
   meshOptions(device.command('list'))
     .description('list registered devices and those that have published')
     .option('--site <name>', 'a site whose readings arrive over a bridge (default: this site)')
-    .details('\nExample:\n  $ lattice device list')
+    .addOption(whereOption())
+    .addOption(new Option('--state <state>', 'only devices in this state').choices(DEVICE_STATES))
+    .option('--battery <low|percent>', 'only devices whose battery is low, or below this charge', batteryLimit)
+    .details(`
+Examples:
+  $ lattice device list
+  $ lattice device list --where type=freezer --where 'location=Store 01'
+  $ lattice device list --where 'firmware!=1.2.*' --state online
+  $ lattice device list --battery 30`)
     .run(async (options) => (await import('./list.ts')).deviceList(options));
   meshOptions(device.command('show <name>'))
     .description("show a device's account and latest values")

@@ -3,7 +3,7 @@ import { io } from '../../../core/command/io.ts';
 import { ago, oneLine, table } from '../../../core/command/output.ts';
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { isRetired } from '../../../core/operations/devices.ts';
+import { DEVICES, type DeviceFilter, isRetired } from '../../../core/operations/devices.ts';
 import {
   type DeviceLabel,
   isProbe,
@@ -17,7 +17,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
 import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.ts';
 import { externalTarget } from '../../clients/external-store.ts';
-import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
+import { callSite, gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { pointToOtherSites } from '../../clients/other-sites.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { withLabels } from './labels.ts';
@@ -41,16 +41,21 @@ export const HEADINGS = ['DEVICE', 'ACCOUNT', 'AVAILABILITY', 'LAST READING'];
 const POLL_HEADINGS = ['POLLED FROM', 'BY', 'ERROR'];
 export const STORE_TIMEOUT_MS = 3_000;
 
-export function deviceList(options: ListOptions): Promise<number> {
+export function deviceList(options: ListOptions & DeviceFilter): Promise<number> {
+  const { where, state, battery } = options;
+  const query = (where ?? state ?? battery) === undefined ? undefined : { where, state, battery };
+  if (query && options.site) throw new LatticeError('USAGE', "A filter applies to this site's devices; omit --site.");
   return AccountAdmin.run(options, async (admin) => {
     const others = await ofOtherSite(admin, options);
     if (others) return { json: others, text: table(HEADINGS, others.map(rowOf)) };
     const asked = renamedDevices(admin.endpoints);
-    const [all, renamed] = await Promise.all([
+    const [listed, renamed, matching] = await Promise.all([
       withLabels(admin.endpoints, withImported(admin)),
       asked,
+      query && callSite(options, DEVICES.matching, { query }).then(({ devices }) => new Set(devices)),
       pointToOtherSites(options),
     ]);
+    const all = listed.filter(({ device }) => matching?.has(device) !== false);
     const retired = all.filter(({ device, lastSeenMs }) => isRetired(device, ownNameIn(renamed, device), lastSeenMs));
     const devices = all.filter((each) => !retired.includes(each));
     for (const { device } of retired.filter(({ account }) => account === 'registered'))
@@ -70,9 +75,8 @@ export function deviceList(options: ListOptions): Promise<number> {
       ...(hasCertificates ? ['CERTIFICATE UNTIL'] : []),
       ...(hasPolled ? POLL_HEADINGS : []),
     ];
-    const text =
-      devices.length === 0 ? pasteableText('No devices yet. Add one: lattice device add NAME') : table(headings, rows);
-    return { json: devices, text };
+    const none = query ? 'No device matches.' : pasteableText('No devices yet. Add one: lattice device add NAME');
+    return { json: devices, text: devices.length === 0 ? none : table(headings, rows) };
   });
 }
 

@@ -26,6 +26,9 @@ export interface Selector {
   where?: readonly string[] | undefined;
 }
 
+/** `never`: has sent no reading. `alarm`: has a firing alert, whatever its other state. */
+export const DEVICE_STATES = ['online', 'silent', 'offline', 'away', 'never', 'alarm'] as const;
+
 /** The keys of a term that are not attributes. */
 export const BUILT_IN_KEYS = ['name', 'location', 'model', 'firmware'];
 const TERM = /^\s*([\p{L}][\p{L}\p{N}_]*)\s*(!?)=(?!=)\s*(.*?)\s*$/su;

@@ -1,4 +1,5 @@
 import type { Scope, Sees } from '../../../core/auth/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
 import { type DeviceTotals, TOTALS } from '../../../core/operations/totals.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { Instant } from '../model/devices.ts';
@@ -45,7 +46,7 @@ export class Views {
     });
     this.#batteries = new Polled(
       clock,
-      async (scope, battery) => new Set((await gateways.read(TOTALS.batteries, { query: { battery } }, scope)).devices),
+      async (scope, battery) => new Set((await gateways.read(DEVICES.matching, { query: { battery } }, scope)).devices),
     );
   }
 

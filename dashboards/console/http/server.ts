@@ -5,7 +5,7 @@ import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { escapeHtml } from '../../../core/bytes/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { limitBodies, quotasOf } from '../../../core/net/http/index.ts';
-import { batteryFilter } from '../../../core/operations/totals.ts';
+import { deviceFilterSchema } from '../../../core/operations/devices.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
@@ -61,7 +61,7 @@ const OPEN_PATHS: readonly string[] = [
 const listQuery = z.object({
   query: z.string().max(200).default('').describe('Words, then terms such as `type=freezer`.'),
   location: z.string().max(200).optional().describe('Blank for the devices without one.'),
-  battery: batteryFilter.optional(),
+  battery: deviceFilterSchema.shape.battery,
   show: z.enum(DEVICE_SHOWS).default('all'),
   tests: z.enum(['omit', 'last']).optional().describe('Where to list simulated devices without a location.'),
   limit: z.coerce.number().int().min(1).max(ROWS_MAX).default(ROWS_DEFAULT),

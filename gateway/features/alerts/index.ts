@@ -7,7 +7,7 @@ export { storedSamples } from './past/samples.ts';
 export { AlertService, type Firing } from './service.ts';
 export { deviceWarnings } from './setup/warnings.ts';
 export { completeSinceMs, deviceLog, eventsOf, isRecorded } from './state/device-log.ts';
-export { listBatteries } from './views/batteries.ts';
+export { batteryOf, listBatteries } from './views/batteries.ts';
 export { checksOn, limitChecks } from './views/metric-alerts.ts';
 export { deviceLabel } from './views/plain-words.ts';
 export { activeAlerts, activeText } from './views/views.ts';

@@ -6,6 +6,7 @@ import { adminAccess, router } from '../../api/index.ts';
 import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { listBatteries } from '../alerts/index.ts';
+import { filterDevices } from './filter.ts';
 import { warnOfNames } from './name-warnings.ts';
 import { reserveName } from './new-name.ts';
 import { deviceRoutes } from './routes.ts';
@@ -64,7 +65,7 @@ function start(parts: Site): Running {
       });
       router(app)(DEVICES.matching, async ({ query, sees }) => ({
         site,
-        devices: await devices.matching(query.where, sees),
+        devices: await filterDevices(parts, query, sees),
       }));
       totalsRoutes(router(app), parts, stopped.signal);
       router(app)(DEVICES.otherSites, ({ sees }) => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX)));
@@ -73,6 +74,7 @@ function start(parts: Site): Running {
         warning: sees ? '' : devices.warning([`${site}/${device}`]),
       }));
     },
+    filterDevices: (filter, sees) => filterDevices(parts, filter, sees),
     findings: () => state.budget.refused.problems((key) => state.devices.hasReported(key)),
     status: () => ({
       limits: [

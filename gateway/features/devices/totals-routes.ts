@@ -2,7 +2,6 @@ import { TOTALS } from '../../../core/operations/totals.ts';
 import type { Route } from '../../api/router.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
-import { listBatteries } from '../alerts/index.ts';
 import { deviceTotals } from './totals.ts';
 
 export function totalsRoutes(route: Route, site: Site, stopped: AbortSignal): void {
@@ -11,13 +10,6 @@ export function totalsRoutes(route: Route, site: Site, stopped: AbortSignal): vo
   route(TOTALS.locations, async ({ sees }) => {
     await devices.labels.load();
     return [...new Set(devices.labels.locations().flatMap(([device, name]) => (sees?.(device) === false ? [] : name)))];
-  });
-  route(TOTALS.batteries, async ({ query: { battery }, sees }) => {
-    const { batteries } = await listBatteries(devices.entries(), sees, Number.POSITIVE_INFINITY);
-    const found = batteries.filter((each) =>
-      battery === 'low' || !each.isPercent ? each.isLow : each.charge < battery,
-    );
-    return { devices: found.map(({ device }) => device) };
   });
   route(TOTALS.alarms, async ({ sees }) => {
     const firing = await site.features.get(alerts)?.service?.firing(sees);

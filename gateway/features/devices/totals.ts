@@ -1,6 +1,5 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { SILENCE_MS } from '../../../core/liveness/index.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
 import type { DeviceCounts, DeviceTotals } from '../../../core/operations/totals.ts';
 import { factOf, isProbe, locationKey, SIMULATOR } from '../../../core/protocol/index.ts';
@@ -10,6 +9,7 @@ import type { Presence } from '../../devices/live-state/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import type { Firing } from '../alerts/index.ts';
+import { type DeviceState, stateReader, withAlerts } from './state.ts';
 
 /*
  * Totals come from a census: one pass over the live state that builds an entry only for a device that may be silent. Requests share it until
@@ -23,7 +23,7 @@ export const KEPT_MS_MAX = 15_000;
 interface Counted {
   device: string;
   location: string;
-  state: 'online' | 'silent' | 'offline' | 'away' | 'never';
+  state: DeviceState;
   isTest: boolean;
   seenMs: number | undefined;
 }
@@ -56,22 +56,12 @@ export function deviceTotals(site: Site, stopped: AbortSignal) {
 }
 
 async function census(site: Site): Promise<Map<string, Counted>> {
-  const { devices, state, config, fleet, clock } = site;
+  const { devices, state, config, fleet } = site;
   await devices.labels.load();
   if (!devices.labels.isKnown)
     throw new LatticeError('SETTINGS_NOT_LOADED', "The gateway is waiting for the devices' locations.");
-  const [all, prefixes, nowMs] = [new Map<string, Counted>(), new Set<string>(), clock.wallMs()];
-  const away = site.features.with('isAway');
-  const stateOf = (device: string, seenMs: number | undefined, isOffline: boolean): Counted['state'] => {
-    if (away.some((each) => each.isAway(device))) return 'away';
-    if (isOffline) return 'offline';
-    if (seenMs === undefined) return 'never';
-    const ageMs = Math.abs(nowMs - seenMs);
-    if (ageMs <= (devices.labels.silentAfterMsOf(device) ?? SILENCE_MS.least)) return 'online';
-    if (ageMs <= state.devices.leastLimitMs(config.site, device, true)) return 'online';
-    const entry = devices.entry(device);
-    return entry && site.livenessOf(entry).liveness === 'reporting' ? 'online' : 'silent';
-  };
+  const [all, prefixes] = [new Map<string, Counted>(), new Set<string>()];
+  const stateOf = stateReader(site);
   const add = ({ device, seenMs, isOffline = false, meta }: Presence): void => {
     const isGone =
       seenMs === undefined && (fleet.names.replaced.has(device) || isRetired(device, devices.ownName(device), seenMs));
@@ -99,12 +89,10 @@ function tally(all: Iterable<Counted>, firing: Map<string, Firing[]>, sees?: See
   const [sum, places] = [{ ...noDevices(), tests: 0 }, new Map<string, DeviceTotals['locations'][number]>()];
   const spellings: typeof places = new Map();
   const placeOf = (name: string) => getOrCreate(places, locationKey(name), () => ({ name, ...noDevices() }));
-  for (const { device, location, isTest, seenMs = 0, state: known } of all) {
+  for (const { device, location, isTest, seenMs, state: known } of all) {
     if (sees?.(device) === false) continue;
     const own = firing.get(device);
-    // A rule may report a silence before the device's own limit has passed.
-    const isReported = known === 'online' && own?.some((each) => each.isSilence && seenMs < (each.firedAtMs ?? 0));
-    const state = isReported ? 'silent' : known;
+    const state = withAlerts(known, seenMs, own);
     for (const counts of [sum, getOrCreate(spellings, location, () => placeOf(location))]) {
       counts.total++;
       if (state !== 'away') counts[state]++;

@@ -62,6 +62,7 @@ POST /hub/uplink/history admin console hub.backfill
 GET /jobs reader console
 POST /jobs/:name/run operator console job.run
 GET /devices reader console
+GET /device-names reader console
 GET /devices/:site/:device reader console
 POST /devices/:site/:device admin console device.add
 DELETE /devices/:site/:device admin console device.remove
@@ -88,7 +89,6 @@ POST /devices/:site/:device/label operator console device.set
 POST /device-names admin console device.set
 GET /device-alarms reader console
 GET /device-batteries reader console
-GET /device-batteries/names reader console
 GET /device-locations reader console
 GET /device-totals reader console
 GET /device-sites reader console

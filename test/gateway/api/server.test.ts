@@ -59,14 +59,12 @@ beforeEach(async () => {
       gaps: async () => [],
       acknowledgeGaps: async (ids) => [...ids],
     },
-    *devices() {
-      for (const device of names) {
-        built++;
-        yield { site: 'home', device, availability: 'online', meta: undefined, lastSeenMs: 9, metrics: {} };
-      }
-    },
+    devices: () => names.map((device) => ({ site: 'home', device })),
     timestampOf: () => 7,
-    device: () => undefined,
+    device(site, device) {
+      built++;
+      return { site, device, availability: 'online', meta: undefined, lastSeenMs: 9, metrics: {} };
+    },
     agreement: undefined,
     clock: new VirtualClock(),
   });
@@ -124,6 +122,18 @@ describe('the API of a gateway', () => {
     expect(built).toBeLessThan(names.length);
     expect((await response).map(({ device }) => device)).toEqual(names);
     expect((await api.inject({ url: '/devices', headers })).json()).toHaveLength(1_000);
+  });
+
+  it('marks a list that is cut, and pages through it while the order of readings changes', async () => {
+    names = Array.from({ length: 2_100 }, (_, at) => `d${at}`);
+    const listed: string[] = [];
+    for (let url: string | undefined = '/devices'; url; names.reverse()) {
+      const response = await api.inject({ url, headers: as('console', 'console') });
+      expect(response.headers['x-total-count']).toBe('2100');
+      listed.push(...response.json<{ device: string }[]>().map(({ device }) => device));
+      url = /<(.*)>; rel="next"/.exec(String(response.headers.link))?.[1];
+    }
+    expect(listed).toEqual(names.toSorted());
   });
 
   it('exposes only its health to anyone', async () => {

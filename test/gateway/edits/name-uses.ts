@@ -242,6 +242,8 @@ export const USES: Use[] = [
 export const NO_NAMES = [
   // Takes the name in a message, as the decoder gives it.
   'GET /decode/name',
+  // Filters by the present names that a page shows.
+  'GET /alerts/active',
   // A waiting Pi is no device yet, and goes by its serial number.
   ...['device waiting', 'device approve', 'device reject'],
   'up',

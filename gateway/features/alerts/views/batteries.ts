@@ -7,13 +7,13 @@ import { BATTERY_LOW, gaugeOf } from '../core/index.ts';
 const LISTED_MAX = 500;
 
 /** Lists batteries, emptiest first, by the charge that a `battery low` alert rule computes. A device is listed only once. */
-export async function listBatteries(entries: readonly DeviceEntry[], sees?: Sees, max = LISTED_MAX) {
+export async function listBatteries(entries: readonly DeviceEntry[], sees?: Sees) {
   const found: Battery[] = [];
-  for await (const slice of inSlices(entries)) found.push(...slice.flatMap((entry) => lowestOf(entry, sees) ?? []));
-  return { total: found.length, batteries: found.sort((a, b) => a.charge - b.charge).slice(0, max) };
+  for await (const slice of inSlices(entries)) found.push(...slice.flatMap((entry) => batteryOf(entry, sees) ?? []));
+  return { total: found.length, batteries: found.sort((a, b) => a.charge - b.charge).slice(0, LISTED_MAX) };
 }
 
-function lowestOf(entry: DeviceEntry, sees: Sees = () => true): Battery | undefined {
+export function batteryOf(entry: DeviceEntry, sees: Sees = () => true): Battery | undefined {
   const { device, meta, lastSeenMs } = entry;
   const fields = Object.entries(entry.metrics).flatMap(([metric, value]) => {
     const gauge = sees(device, metric) ? gaugeOf(metric, entry) : undefined;
