@@ -150,7 +150,8 @@ export class Admission {
     const brokers = { site: layout.site, brokers: brokerUrlsOf(layout), tls: tlsOf(layout, setup.dataDir) };
     const { listAccounts } = await import('../gateway/admin/accounts.ts');
     // The cached accounts decide if no broker is online, as when the joining node replaces the only one.
-    const current = await listAccounts({ ...brokers, siteKey: setup.secrets.siteKey, accounts: [] }).catch(() => {});
+    const site = { ...brokers, siteKey: setup.secrets.siteKey, accounts: [] };
+    const current = await listAccounts(site, { groups: ['users'] }).catch(() => {});
     for (const [name, record] of current?.records ?? []) this.#directory.setRecord(name, record);
     return this.#authority();
   };

@@ -27,12 +27,13 @@ export class TokenLogins {
 
   /** The device that a token claims to be, and its password if the token is right. */
   find(token = ''): { device: string | undefined; password?: string } {
-    const { records, version } = this.#authenticator.directory;
+    const { directory } = this.#authenticator;
+    const { records, version } = directory;
     if (version !== this.#version) {
       this.#version = version;
       this.#devices.clear();
-      for (const [name, { httpKind }] of records)
-        if (httpKind !== undefined) getOrCreate(this.#devices, urlTokenId(name), () => []).push(name);
+      for (const name of directory.namesIn('uploaders'))
+        getOrCreate(this.#devices, urlTokenId(name), () => []).push(name);
     }
     const devices = this.#devices.get(token.slice(0, URL_TOKEN_ID_LENGTH)) ?? [];
     for (const device of devices) {

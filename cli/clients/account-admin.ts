@@ -3,9 +3,10 @@ import { join, resolve } from 'node:path';
 import { z } from 'zod';
 import {
   AccountEditor,
+  type AccountSelection,
   applyAccountMessage,
   cachesOfMesh,
-  readAccounts,
+  readSelected,
   writeAccounts,
 } from '../../core/accounts/index.ts';
 import {
@@ -42,6 +43,8 @@ import { siteKeysOf } from './site-keys.ts';
 
 export { assertName, isReservedName } from '../../core/accounts/index.ts';
 
+const NAMES_IN_URL_MAX = 100;
+
 export interface AccountOptions {
   data: string;
   json: boolean;
@@ -53,6 +56,7 @@ export class AccountAdmin extends AccountEditor {
   readonly keys: SiteKeys;
   /** Undefined in a login context, where a gateway reads and writes the records. */
   readonly #siteKey: string | undefined;
+  #isConfigured = false;
 
   private constructor(dataDir: string) {
     const endpoints = loadEndpoints(dataDir);
@@ -69,22 +73,27 @@ export class AccountAdmin extends AccountEditor {
     this.directory = new AccountDirectory(configuredAccounts(dataDir, this.endpoints, secrets));
   }
 
-  /** Runs a command and prints its result as JSON or text. Throws UNREACHABLE when no broker is online. */
+  /** Runs a command on the selected accounts, or on all, and prints its result. Throws UNREACHABLE when no broker is online. */
   static async run(
     options: AccountOptions,
     command: (admin: AccountAdmin) => Promise<{ json: unknown; text: string }>,
+    selection?: AccountSelection,
   ): Promise<number> {
-    const { json, text } = await AccountAdmin.use(options.data, command);
+    const { json, text } = await AccountAdmin.use(options.data, command, selection);
     io().stdout.write(`${options.json ? JSON.stringify(json) : text}\n`);
     return EXIT.ok;
   }
 
   /** Like `run`, without the output. */
-  static async use<T>(data: string, action: (admin: AccountAdmin) => Promise<T>): Promise<T> {
+  static async use<T>(
+    data: string,
+    action: (admin: AccountAdmin) => Promise<T>,
+    selection?: AccountSelection,
+  ): Promise<T> {
     const admin = new AccountAdmin(resolve(data));
     try {
       await admin.#connect();
-      await admin.#load();
+      await admin.open(selection);
       return await action(admin);
     } finally {
       for (const client of admin.clients) client.end();
@@ -98,14 +107,16 @@ export class AccountAdmin extends AccountEditor {
   static async assertDeviceNames(data: string, names: readonly string[]): Promise<void> {
     const dataDir = resolve(data);
     if (!isContext(dataDir) && !existsSync(join(dataDir, 'mesh.json'))) return;
-    const { directory, endpoints } = await AccountAdmin.use(data, async (admin) => admin).catch((error: unknown) => {
-      if (isContext(dataDir)) throw error;
-      const admin = new AccountAdmin(dataDir);
-      const scope = { ...readSecrets(dataDir), site: admin.site, directory: admin.directory };
-      for (const cache of cachesOfMesh(dataDir))
-        if (typeof cache !== 'string') for (const message of cache) applyAccountMessage(scope, ...message, true);
-      return admin;
-    });
+    const { directory, endpoints } = await AccountAdmin.use(data, async (admin) => admin, { names }).catch(
+      (error: unknown) => {
+        if (isContext(dataDir)) throw error;
+        const admin = new AccountAdmin(dataDir);
+        const scope = { ...readSecrets(dataDir), site: admin.site, directory: admin.directory };
+        for (const cache of cachesOfMesh(dataDir))
+          if (typeof cache !== 'string') for (const message of cache) applyAccountMessage(scope, ...message, true);
+        return admin;
+      },
+    );
     const renamed = await renamedDevices(endpoints);
     for (const name of names) {
       const own = ownNameIn(renamed, name);
@@ -152,15 +163,19 @@ export class AccountAdmin extends AccountEditor {
     }
   }
 
-  async #load(): Promise<void> {
-    const { endpoints, directory } = this;
+  protected override async read(selection: AccountSelection | undefined): Promise<void> {
+    const { endpoints, site } = this;
     const siteKey = this.#siteKey;
     if (siteKey !== undefined) {
-      await this.atEach((client) => readAccounts(client, { site: endpoints.site, siteKey, directory }));
+      await this.atEach((client) => readSelected(client, { site, siteKey, directory: this.directory }, selection));
       return;
     }
-    const { configured, records, lockOuts } = await callGateways(endpoints, ADMIN.accounts);
-    this.directory = new AccountDirectory(configured);
+    const { names = [], groups = [] } = selection ?? {};
+    // The empty name keeps a selection of nothing from reading everything.
+    const query = selection && names.length <= NAMES_IN_URL_MAX ? { names: ['', ...names], groups: [...groups] } : {};
+    const { configured, records, lockOuts } = await callGateways(endpoints, ADMIN.accounts, { query });
+    if (!this.#isConfigured) this.directory = new AccountDirectory(configured);
+    this.#isConfigured = true;
     for (const [name, record] of records) this.directory.setRecord(name, record);
     for (const [device, issuedSince] of lockOuts) this.directory.setLockOut(device, issuedSince);
   }

@@ -5,11 +5,13 @@ import {
   type AccountRecord,
   assertUnreserved,
   changedRecord,
+  parentsOf,
 } from '../auth/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { isMeshName } from '../protocol/index.ts';
 import type { Clock } from '../time/index.ts';
 import { readRetainedOnce } from './retained.ts';
+import type { AccountSelection } from './selection.ts';
 
 /** The rules for changing a site's accounts, for commands and gateways. A subclass connects, and loads and saves the records. */
 export abstract class AccountEditor {
@@ -21,11 +23,37 @@ export abstract class AccountEditor {
   /** Each rejects when its client's connection is lost. */
   protected disconnects: Promise<never>[] = [];
   readonly #openedMs: number;
+  /** The names that `load` was given; undefined if the directory has every account. */
+  #selected: Set<string> | undefined;
 
   constructor(site: string, clock: Clock) {
     this.site = site;
     this.clock = clock;
     this.#openedMs = clock.wallMs();
+  }
+
+  /** Adds the selected accounts to the directory, or all of them. */
+  protected async read(_selection: AccountSelection | undefined): Promise<void> {}
+
+  /** Reads the accounts that a command starts with: the selected ones, or all. */
+  async open(selection: AccountSelection | undefined): Promise<void> {
+    this.#selected = selection && new Set(selection.names);
+    await this.read(selection);
+  }
+
+  /** Reads further accounts, or all, unless it has them already. Call it before deciding on a change to them. */
+  async load(names?: readonly string[]): Promise<void> {
+    const selected = this.#selected;
+    const missing = names?.filter((name) => !selected?.has(name));
+    if (selected === undefined || missing?.length === 0) return;
+    await this.read(missing && { names: missing });
+    if (missing === undefined) this.#selected = undefined;
+    for (const name of missing ?? []) selected.add(name);
+  }
+
+  /** An account that was not read would look unused, and a change would overwrite it. */
+  #assertLoaded(name: string): void {
+    if (this.#selected?.has(name) === false) throw new Error(`The account ${name} was not loaded.`);
   }
 
   protected abstract save(name: string, record: AccountRecord): Promise<unknown>;
@@ -38,6 +66,7 @@ export abstract class AccountEditor {
   assertAvailable(name: string): void {
     assertName(name);
     assertUnreserved(name);
+    this.#assertLoaded(name);
     if (this.directory.users.has(name)) throw new LatticeError('ACCOUNT_EXISTS', `There is a user named ${name}.`);
     if (this.directory.records.get(name)?.isRemoved === false) {
       throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${name}.`);
@@ -45,33 +74,44 @@ export abstract class AccountEditor {
   }
 
   /** The decoded devices of the account `hub` are named `hub.NAME`, so no device account may have such a name. Throws USAGE. */
-  #assertSeparate(name: string, record: AccountRecord): void {
-    const check = (hub: string, { acl }: AccountRecord, device: string, { role }: AccountRecord): void => {
-      if (role !== 'device' || !acl?.publish?.length || !device.startsWith(`${hub}.`)) return;
+  #assertSeparate(name: string, batch: ReadonlyMap<string, AccountRecord>): void {
+    const recordOf = (each: string): AccountRecord | undefined =>
+      [batch.get(each) ?? this.directory.records.get(each)].find((record) => record?.isRemoved === false);
+    const check = (hub: string, device: string): void => {
+      if (recordOf(device)?.role !== 'device' || !recordOf(hub)?.acl?.publish?.length) return;
       throw new LatticeError(
         'USAGE',
         `The account ${hub} could write as the device ${device}. Give one of them another name.`,
       );
     };
-    for (const [otherName, other] of this.directory.records) {
-      if (other.isRemoved) continue;
-      check(name, record, otherName, other);
-      check(otherName, other, name, record);
-    }
+    for (const hub of parentsOf(name)) check(hub, name);
+    for (const device of this.directory.namesIn(`${name}.`)) check(name, device);
   }
 
   /** Merges the change into the account's record, and resolves once that is durable at every online broker. */
   async write(name: string, change: AccountChange): Promise<AccountRecord> {
-    const record = this.#changed(name, change);
+    const [[, record]] = this.recordsAfter([[name, change]]) as [[string, AccountRecord]];
     await this.save(name, record);
     return record;
   }
 
   async writeAll(changes: readonly [string, AccountChange][]): Promise<void> {
-    if (changes.length > 0) await this.saveAll(changes.map(([name, change]) => [name, this.#changed(name, change)]));
+    if (changes.length > 0) await this.saveAll(this.recordsAfter(changes));
+  }
+
+  /** The records that the changes would save. Throws USAGE if they are invalid, alone or together. */
+  recordsAfter(changes: readonly [string, AccountChange][]): [string, AccountRecord][] {
+    const batch = new Map(changes.map(([name, change]) => [name, this.#changed(name, change)]));
+    for (const [name, { acl, isRemoved }] of changes) {
+      if (isRemoved || (acl === undefined && this.directory.records.get(name)?.isRemoved === false)) continue;
+      this.#assertLoaded(name);
+      this.#assertSeparate(name, batch);
+    }
+    return [...batch];
   }
 
   #changed(name: string, change: AccountChange): AccountRecord {
+    if (!this.directory.records.has(name)) this.#assertLoaded(name);
     // An edit is dated to when this editor opened, so that it loses to a change made since then.
     const isEdit = !change.isRemoved && this.directory.records.get(name)?.isRemoved === false;
     const atMs = isEdit ? this.#openedMs : this.clock.wallMs();
@@ -80,8 +120,6 @@ export abstract class AccountEditor {
     // Clear a removed account's ACL, so that a later account of the same name inherits no permissions.
     if (record.isRemoved)
       Object.assign(record, { acl: undefined, isImported: undefined, isUnprefixed: undefined, poll: undefined });
-    else if (change.acl !== undefined || this.directory.records.get(name)?.isRemoved !== false)
-      this.#assertSeparate(name, record);
     return record;
   }
 

@@ -1,6 +1,10 @@
 import type { MqttClient } from 'mqtt';
 import { LatticeError } from '../errors/index.ts';
 import { BROKERS_TOPIC } from '../protocol/index.ts';
+import { chunksOf } from '../structures/index.ts';
+
+/** So many filters fit in one packet. */
+const FILTERS_MAX = 1_000;
 
 /**
  * Subscribes and resolves with the retained messages, by topic. MQTT does not mark their end, but a Lattice broker sends them
@@ -22,6 +26,10 @@ export function readRetained(client: MqttClient, filters: readonly string[]): Pr
 }
 
 /** Reads retained messages and then unsubscribes, so that repeated calls stay within the broker's limit on subscriptions. */
-export function readRetainedOnce(client: MqttClient, filters: readonly string[]): Promise<Map<string, Buffer>> {
-  return readRetained(client, filters).finally(() => client.unsubscribe([...filters], () => {}));
+export async function readRetainedOnce(client: MqttClient, filters: readonly string[]): Promise<Map<string, Buffer>> {
+  const messages = new Map<string, Buffer>();
+  for (const some of chunksOf(filters, FILTERS_MAX))
+    for (const message of await readRetained(client, some).finally(() => client.unsubscribe([...some], () => {})))
+      messages.set(...message);
+  return messages;
 }

@@ -1,3 +1,5 @@
+import { getOrCreate } from '../structures/index.ts';
+import { type AccountGroup, groupsOf } from './account-groups.ts';
 import type { AccountRecord } from './account-record.ts';
 import type { Account } from './accounts.ts';
 import { isLockedOut } from './issued-passwords.ts';
@@ -11,6 +13,7 @@ export class AccountDirectory {
   readonly #users: Map<string, Account>;
   readonly #records = new Map<string, AccountRecord>();
   readonly #lockOuts = new Map<string, number>();
+  readonly #groups = new Map<AccountGroup, Set<string>>();
   readonly #listeners: Listener[] = [];
   /** Increases with every accepted record. */
   version = 0;
@@ -32,6 +35,10 @@ export class AccountDirectory {
   /** The cutoffs set by `device lock-out`, by device: passwords created before this time (Unix seconds) are revoked. */
   get lockOuts(): ReadonlyMap<string, number> {
     return this.#lockOuts;
+  }
+
+  namesIn(group: AccountGroup): string[] {
+    return [...(this.#groups.get(group) ?? [])];
   }
 
   /** Whether a device's password is revoked. `issue` is its creation time in Unix seconds, or undefined if it has none. */
@@ -64,6 +71,8 @@ export class AccountDirectory {
     // A built-in user's password is configured with its record's timestamp. That record must still count, since it has the ACL.
     if (record === kept || record.updatedMs < this.updatedMs(username)) return false;
     this.#records.set(username, record);
+    for (const group of kept ? groupsOf(username, kept) : []) this.#groups.get(group)?.delete(username);
+    for (const group of groupsOf(username, record)) getOrCreate(this.#groups, group, () => new Set()).add(username);
     this.version += 1;
     const { isRemoved, updatedMs } = record;
     const { role, scope, passwordHash } = loginOf(record);

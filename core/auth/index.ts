@@ -1,5 +1,6 @@
 export { type AccountChange, changedRecord } from './account-change.ts';
 export { AccountDirectory } from './account-directory.ts';
+export { type AccountGroup, parentsOf } from './account-groups.ts';
 export {
   type AccountRecord,
   ADMIN_USERNAME,

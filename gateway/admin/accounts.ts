@@ -1,5 +1,5 @@
 import type { MqttClient } from 'mqtt';
-import { readAccounts, readKeyUse, writeAccounts } from '../../core/accounts/index.ts';
+import { type AccountSelection, readKeyUse, readSelected, writeAccounts } from '../../core/accounts/index.ts';
 import {
   AccountDirectory,
   type AccountRecord,
@@ -24,10 +24,13 @@ export interface AccountSite {
 }
 
 /** Lists the accounts as the brokers have them, since the gateway's own copy can lag behind a change. */
-export async function listAccounts(site: AccountSite): Promise<Output<typeof ADMIN.accounts, 'response'>> {
+export async function listAccounts(
+  site: AccountSite,
+  selection?: AccountSelection,
+): Promise<Output<typeof ADMIN.accounts, 'response'>> {
   const directory = new AccountDirectory(site.accounts);
   await withBrokers(site, (clients) =>
-    Promise.all(clients.map((client) => readAccounts(client, { ...site, directory }))),
+    Promise.all(clients.map((client) => readSelected(client, { ...site, directory }, selection))),
   );
   return { configured: site.accounts, records: [...directory.records], lockOuts: [...directory.lockOuts] };
 }

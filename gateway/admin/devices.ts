@@ -1,5 +1,5 @@
 import type { MqttClient } from 'mqtt';
-import { AccountEditor, readAccounts, writeAccounts } from '../../core/accounts/index.ts';
+import { AccountEditor, type AccountSelection, readSelected, writeAccounts } from '../../core/accounts/index.ts';
 import { AccountDirectory, type AccountRecord } from '../../core/auth/index.ts';
 import { callDevice } from '../../core/device/calls/index.ts';
 import type { Clock } from '../../core/time/index.ts';
@@ -16,19 +16,31 @@ class BrokerAccounts extends AccountEditor {
   }
 
   protected save(name: string, record: AccountRecord): Promise<void> {
-    return writeAccounts(this.clients, this.#keys, [[name, record]]);
+    return this.saveAll([[name, record]]);
+  }
+
+  protected override saveAll(records: [string, AccountRecord][]): Promise<void> {
+    return writeAccounts(this.clients, this.#keys, records);
+  }
+
+  protected override async read(selection: AccountSelection | undefined): Promise<void> {
+    await this.atEach((client) => readSelected(client, { ...this.#keys, directory: this.directory }, selection));
   }
 }
 
-/** Runs `edit` on the brokers' current accounts. Rejects with UNREACHABLE or the error of `edit`. */
+/**
+ * Runs `edit` on the brokers' current accounts. Without a selection it reads all of them, which takes seconds in a large fleet. Rejects
+ * with UNREACHABLE or the error of `edit`.
+ */
 export function editDevices<T>(
   site: AccountSite,
   clock: Clock,
   edit: (editor: AccountEditor) => Promise<T>,
+  selection?: AccountSelection,
 ): Promise<T> {
   return withBrokers(site, async (clients) => {
     const editor = new BrokerAccounts(site, clients, clock);
-    await Promise.all(clients.map((client) => readAccounts(client, { ...site, directory: editor.directory })));
+    await editor.open(selection);
     return edit(editor);
   });
 }

@@ -29,6 +29,8 @@ const keySummary = z.object({
 export type KeySummary = z.infer<typeof keySummary>;
 
 /** The operations that use the site key. They are not in core/operations, since the console must never forward them. */
+const repeated = <T extends z.ZodType>(item: T) => z.preprocess((each) => [each].flat(), z.array(item)).optional();
+
 export const ADMIN = {
   publicKeys: operation('GET /v1/admin/keys', 'The public keys of artifacts and the audit log.', {
     response: z.object({ artifacts: z.string(), auditRoot: z.string(), keyState: z.string().optional() }),
@@ -84,8 +86,12 @@ export const ADMIN = {
     }),
     response: releaseSchema,
   }),
-  accounts: operation('GET /v1/admin/accounts', 'All account records.', {
+  accounts: operation('GET /v1/admin/accounts', 'All account records, or those that are selected.', {
     access,
+    query: z.object({
+      names: repeated(z.string()).describe('These accounts, and those whose names could clash with them.'),
+      groups: repeated(z.enum(['users', 'polled'])),
+    }),
     response: z.object({
       configured: z.array(accountSchema),
       records: z.array(z.tuple([z.string(), accountRecordSchema])),

@@ -62,7 +62,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
   route(ADMIN.devicePassword, async ({ body }) => ({ password: await keys.devicePassword(body.device, body.issue) }));
   route(ADMIN.deviceCertificate, ({ body }) => admin.issueDeviceCertificate(meshDir, body, clock.wallMs()));
   route(ADMIN.sign, ({ body }) => keys.signRelease(body));
-  route(ADMIN.accounts, () => admin.listAccounts(accountSite()));
+  route(ADMIN.accounts, ({ query }) => admin.listAccounts(accountSite(), (query.names ?? query.groups) && query));
   route(ADMIN.writeAccount, ({ body }, { socket }) => {
     // Exempts this connection from being closed on a password change, since users may be changing their own password.
     authenticator.openLogins.release(socket);

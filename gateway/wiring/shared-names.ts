@@ -58,10 +58,8 @@ export function sharedNames(own: Site): NonNullable<DecodeOptions['sharedName']>
 
   /** The name under which a receiver has already stored the sensor. One shard gets the messages of all receivers about it. */
   function heardAs(account: string, address: string): string | undefined {
-    if (receivers.version !== directory.version) {
-      const all = [...directory.records].filter(([, { isReceiver, role }]) => isReceiver && role === 'device');
-      receivers = { version: directory.version, accounts: all.map(([name]) => name).sort() };
-    }
+    if (receivers.version !== directory.version)
+      receivers = { version: directory.version, accounts: directory.namesIn('receivers').sort() };
     const names = [account, ...receivers.accounts].map((each) => prefixedName(each, address));
     return names.find((name) => own.devices.has(own.devices.nameOf(name)));
   }

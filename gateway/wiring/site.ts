@@ -216,10 +216,12 @@ export class Site {
     return { keys: this.config, directory: this.authenticator.directory };
   }
 
-  /** Like `authority`, with the brokers' accounts, since this gateway's copy lags after it was offline. Rejects with UNREACHABLE. */
+  /** Like `authority`, with the brokers' users, since this gateway's copy lags after it was offline. Rejects with UNREACHABLE. */
   currentAuthority(): Promise<Authority> {
     const { config: keys, deps } = this;
-    return editDevices(adminAccess(keys).accountSite(), deps.clock, async ({ directory }) => ({ keys, directory }));
+    return editDevices(adminAccess(keys).accountSite(), deps.clock, async ({ directory }) => ({ keys, directory }), {
+      groups: ['users'],
+    });
   }
 
   /** Loads the saved state and joins the other gateways. */

@@ -1,4 +1,4 @@
-export { isReserved } from './acl.ts';
+export { isAdmin, isReserved } from './acl.ts';
 export { announcerTest } from './announcers.ts';
 export { looksLikeBridge, separatedTopic } from './bridged-topics.ts';
 export { ClientAuthenticator, connackCodeOf, WrongPasswordError } from './client-authenticator.ts';

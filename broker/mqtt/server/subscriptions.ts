@@ -1,4 +1,7 @@
+import { unescape as unescaped } from 'node:querystring';
 import type { ISubscribePacket, IUnsubscribePacket } from 'mqtt-packet';
+import { groupTopic } from '../../../core/accounts/index.ts';
+import type { AccountGroup, Authenticator } from '../../../core/auth/index.ts';
 import { SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
 import { KEY_OFFER_TOPIC, parseShareFilter } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -14,7 +17,7 @@ import {
   wantsRetained,
 } from '../../persistence/state/index.ts';
 import { accountOf, clientIdOf } from '../../session-migration/index.ts';
-import { topicFault } from '../auth/index.ts';
+import { isAdmin, topicFault } from '../auth/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
 import type { Ingress } from './ingress.ts';
@@ -27,6 +30,7 @@ import type { ThrottledLog } from './throttled-log.ts';
 
 export interface SubscriptionsOptions {
   config: BrokerConfig;
+  authenticator: Pick<Authenticator, 'directory'>;
   store: BrokerStore;
   messageRouter: MessageRouter;
   ingress: Ingress;
@@ -122,6 +126,7 @@ export class Subscriptions {
       if (accepted.has(KEY_OFFER_TOPIC)) this.#options.keyRotation.sendOffer(connection);
       resume?.();
       this.#askForZigbeeNames(connection, accepted);
+      this.#listAccountGroups(connection, accepted);
       // The subscriber has had a newer message on these topics, which is not stored yet.
       for (const topic of this.#options.ingress.retaining.earlyTopics()) existing.delete(topic);
       for (const subscription of withRetained.values()) messageRouter.sendRetained(sender, subscription, existing);
@@ -143,6 +148,18 @@ export class Subscriptions {
     const topic = `${base}/bridge/request/permit_join`;
     if (this.#options.recorder.zigbeePathOf(`${base}/bridge/info`) === 'bridge/info' && permissions?.mayRead(topic))
       sender?.offer(volatileMessage(topic, Buffer.from('{"time":0}')), topic, 0, false);
+  }
+
+  /** Lets a command find the accounts that it needs, since no topic filter can select them. */
+  #listAccountGroups({ identity, sender }: Connection, filters: ReadonlyMap<string, unknown>): void {
+    if (identity === undefined || !isAdmin(identity)) return;
+    const { config, authenticator } = this.#options;
+    const prefix = groupTopic(config.site, '');
+    for (const topic of filters.keys()) {
+      if (!topic.startsWith(prefix) || /[+#]/.test(topic)) continue;
+      const names = authenticator.directory.namesIn(unescaped(topic.slice(prefix.length)) as AccountGroup);
+      sender?.offer({ ...volatileMessage(topic, Buffer.from(JSON.stringify(names))), retain: true }, topic, 0, false);
+    }
   }
 
   unsubscribe(connection: Connection, sender: SessionSender, packet: IUnsubscribePacket): Promise<void> {

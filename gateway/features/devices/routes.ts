@@ -88,28 +88,40 @@ export function deviceRoutes(
       kind,
       httpKind: isHttpKind(kind) ? kind : undefined,
     };
-    const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options));
+    const { issue } = await editDevices(accountSite(), clock, (editor) => addDevice(editor, device, options), {
+      names: [device],
+    });
     return credentials(device, issue, kind);
   });
   route(DEVICES.rotate, async ({ params, body }, request) => {
     const device = ownNameOf(params);
-    return editDevices(accountSite(), clock, async (editor) => {
-      await assertDevice(editor.directory, device);
-      const { httpKind } = editor.directory.records.get(device) ?? {};
-      const { issue } = await rotateDevice(editor, device, { audit: auditOf(request) });
-      return credentials(device, issue, isHttpKind(httpKind) ? httpKind : body.kind);
-    });
+    return editDevices(
+      accountSite(),
+      clock,
+      async (editor) => {
+        await assertDevice(editor.directory, device);
+        const { httpKind } = editor.directory.records.get(device) ?? {};
+        const { issue } = await rotateDevice(editor, device, { audit: auditOf(request) });
+        return credentials(device, issue, isHttpKind(httpKind) ? httpKind : body.kind);
+      },
+      { names: [device] },
+    );
   });
   route(DEVICES.remove, ({ params }, request) => {
     const device = ownNameOf(params);
     if (presentName(device) !== params.device)
       throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${presentName(device)}.`);
-    return editDevices(accountSite(), clock, async (editor) => {
-      // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
-      if (editor.directory.records.get(device)?.role !== 'device') await assertDevice(editor.directory, device);
-      await auditOf(request)({ site, device }, () => removeDevice(editor, device));
-      return { site, device: params.device, isRemoved: true };
-    });
+    return editDevices(
+      accountSite(),
+      clock,
+      async (editor) => {
+        // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
+        if (editor.directory.records.get(device)?.role !== 'device') await assertDevice(editor.directory, device);
+        await auditOf(request)({ site, device }, () => removeDevice(editor, device));
+        return { site, device: params.device, isRemoved: true };
+      },
+      { names: [device] },
+    );
   });
   // Revokes no password, so that the simulator can use the names again.
   route(DEVICES.removeSimulated, ({ body }, request) =>
@@ -163,7 +175,7 @@ export function deviceRoutes(
     try {
       if (!query.isNew) await assertDevice(authenticator.directory, own);
     } catch {
-      await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, own));
+      await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, own), { names: [own] });
     }
     const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
     const log = required(auditLogOf(api), 'agreement');

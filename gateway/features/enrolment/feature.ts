@@ -71,47 +71,52 @@ function routes(app: FastifyInstance, site: Site): void {
     const present = devices.nameOf(login);
     const device = body.name ?? present;
     assertName(device);
-    return editDevices(accountSite(), admin.clock, async (editor) => {
-      const [record, isReplaced] = [editor.directory.records.get(login), isInUse(login, editor.directory)];
-      const isOther = isReplaced && (record?.poll || record?.httpKind || record?.acl?.publish?.length);
-      if (isOther || editor.directory.users.has(login) || devices.ownName(present) !== login)
-        throw new LatticeError('ACCOUNT_EXISTS', `The name ${login} belongs to something that is not this Pi.`);
-      if (isReplaced && !body.replace)
-        throw new LatticeError(
-          'ACCOUNT_EXISTS',
-          `${present} has this serial number. Confirm that this Pi replaces it.`,
-        );
-      const { hubs, roleOf } = accountsOf(editor.directory);
-      const who = { user, hubs, roleOf: (name: string) => (name === login ? 'device' : roleOf(name)) };
-      const rename = (dryRun: boolean) =>
-        device !== present &&
-        features.get(edits)?.service.rename(present, { to: device, dryRun }, { ...who, audit: (start) => start() });
-      // An unusable name must leave the Pi waiting, and an earlier login valid.
-      try {
-        await rename(true);
-      } catch (error) {
-        if (codeOf(error) !== 'ACCOUNT_EXISTS' || who.roleOf(device) === 'user') throw error;
-        const advice = `If this Pi replaces it, approve it without a name, then run \`lattice device merge ${device} ${present} --keep old\`.`;
-        throw new LatticeError('ACCOUNT_EXISTS', `There is already a device named ${device}. ${advice}`);
-      }
-      const audit: Audit = (details, action) =>
-        auditedRequest(admin, request, { ...details, id, name: device, fleet: token.fleet, isReplaced }, action);
-      const { issue } = await (isReplaced
-        ? rotateDevice(editor, login, { audit })
-        : addDevice(editor, login, { acl: mergeGrants({}), audit }));
-      await rename(false);
-      const { label, location = isReplaced ? undefined : token.location } = body;
-      if (label !== undefined || location !== undefined)
-        await changeLabel(
-          required(auditLogOf(admin), 'agreement'),
-          device,
-          { ...(label !== undefined && { label }), ...(location !== undefined && { location }) },
-          { act: DEVICES.label.audit, details: { site: config.site, ...actorOf(request) } },
-          (change) => features.get(alerts)?.service?.writesOfMove(change) ?? [],
-        );
-      // Last, so that the first reading already finds the name and the location.
-      await enrolments(site).decide(id, { issue });
-      return { id, device, ownName: login, isReplaced };
-    });
+    return editDevices(
+      accountSite(),
+      admin.clock,
+      async (editor) => {
+        const [record, isReplaced] = [editor.directory.records.get(login), isInUse(login, editor.directory)];
+        const isOther = isReplaced && (record?.poll || record?.httpKind || record?.acl?.publish?.length);
+        if (isOther || editor.directory.users.has(login) || devices.ownName(present) !== login)
+          throw new LatticeError('ACCOUNT_EXISTS', `The name ${login} belongs to something that is not this Pi.`);
+        if (isReplaced && !body.replace)
+          throw new LatticeError(
+            'ACCOUNT_EXISTS',
+            `${present} has this serial number. Confirm that this Pi replaces it.`,
+          );
+        const { hubs, roleOf } = accountsOf(editor.directory);
+        const who = { user, hubs, roleOf: (name: string) => (name === login ? 'device' : roleOf(name)) };
+        const rename = (dryRun: boolean) =>
+          device !== present &&
+          features.get(edits)?.service.rename(present, { to: device, dryRun }, { ...who, audit: (start) => start() });
+        // An unusable name must leave the Pi waiting, and an earlier login valid.
+        try {
+          await rename(true);
+        } catch (error) {
+          if (codeOf(error) !== 'ACCOUNT_EXISTS' || who.roleOf(device) === 'user') throw error;
+          const advice = `If this Pi replaces it, approve it without a name, then run \`lattice device merge ${device} ${present} --keep old\`.`;
+          throw new LatticeError('ACCOUNT_EXISTS', `There is already a device named ${device}. ${advice}`);
+        }
+        const audit: Audit = (details, action) =>
+          auditedRequest(admin, request, { ...details, id, name: device, fleet: token.fleet, isReplaced }, action);
+        const { issue } = await (isReplaced
+          ? rotateDevice(editor, login, { audit })
+          : addDevice(editor, login, { acl: mergeGrants({}), audit }));
+        await rename(false);
+        const { label, location = isReplaced ? undefined : token.location } = body;
+        if (label !== undefined || location !== undefined)
+          await changeLabel(
+            required(auditLogOf(admin), 'agreement'),
+            device,
+            { ...(label !== undefined && { label }), ...(location !== undefined && { location }) },
+            { act: DEVICES.label.audit, details: { site: config.site, ...actorOf(request) } },
+            (change) => features.get(alerts)?.service?.writesOfMove(change) ?? [],
+          );
+        // Last, so that the first reading already finds the name and the location.
+        await enrolments(site).decide(id, { issue });
+        return { id, device, ownName: login, isReplaced };
+      },
+      { names: [login, present, device, devices.ownName(device)] },
+    );
   });
 }

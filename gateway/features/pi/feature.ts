@@ -87,23 +87,29 @@ function routes(app: FastifyInstance, parts: Site): void {
     // -k skips the checks of CA and date, which a new Pi cannot make. curl still checks the pin, before it sends the token.
     const curl = `curl -fsSk --pinnedpubkey ${shellQuote(pins())}`;
     (await installer()).checkSensors(sensors ?? []);
-    return editDevices(accountSite(), admin.clock, async (editor) => {
-      const record = editor.directory.records.get(login);
-      // A flashed Pi has readings, but no account record.
-      const isNew = editor.directory.users.has(login) || (record ? record.isRemoved : entry === undefined);
-      const isOther = entry
-        ? entry.meta?.manufacturer !== 'lattice-shim'
-        : record?.poll || record?.httpKind || record?.acl?.publish?.length;
-      if (!isNew && isOther) throw new LatticeError('ACCOUNT_EXISTS', `The device ${device} is not a Pi.`);
-      if (devices.nameOf(login) !== device)
-        throw new LatticeError('ACCOUNT_EXISTS', `${device} is now named ${devices.nameOf(login)}.`);
-      const { token, expiresMs } = await auditedRequest(admin, request, { site, device, isNew }, async () => {
-        if (isNew) await addDevice(editor, device, { acl: mergeGrants({}), ownName: login, audit: (_, add) => add() });
-        return tokens().create(login, sensors, user, editor.directory);
-      });
-      const url = `https://${hostPort(host, portOf(own) ?? config.http.port)}/pi/${login}/${token}`;
-      return { device, line: `${curl} ${shellQuote(url)} | sudo sh`, expiresMs, isNew, isLoopback: isLoopback(host) };
-    });
+    return editDevices(
+      accountSite(),
+      admin.clock,
+      async (editor) => {
+        const record = editor.directory.records.get(login);
+        // A flashed Pi has readings, but no account record.
+        const isNew = editor.directory.users.has(login) || (record ? record.isRemoved : entry === undefined);
+        const isOther = entry
+          ? entry.meta?.manufacturer !== 'lattice-shim'
+          : record?.poll || record?.httpKind || record?.acl?.publish?.length;
+        if (!isNew && isOther) throw new LatticeError('ACCOUNT_EXISTS', `The device ${device} is not a Pi.`);
+        if (devices.nameOf(login) !== device)
+          throw new LatticeError('ACCOUNT_EXISTS', `${device} is now named ${devices.nameOf(login)}.`);
+        const { token, expiresMs } = await auditedRequest(admin, request, { site, device, isNew }, async () => {
+          if (isNew)
+            await addDevice(editor, device, { acl: mergeGrants({}), ownName: login, audit: (_, add) => add() });
+          return tokens().create(login, sensors, user, editor.directory);
+        });
+        const url = `https://${hostPort(host, portOf(own) ?? config.http.port)}/pi/${login}/${token}`;
+        return { device, line: `${curl} ${shellQuote(url)} | sudo sh`, expiresMs, isNew, isLoopback: isLoopback(host) };
+      },
+      { names: [login, device], groups: ['users'] },
+    );
   });
   scriptRoute(PI.script, async ({ params }, request) => {
     const { sensors } = await admit(params, request);
@@ -122,10 +128,15 @@ function routes(app: FastifyInstance, parts: Site): void {
     const [files, described] = [await installer(), describe()];
     const audit: Audit = (details, action) => auditedRequest(admin, request, { ...details, from: request.ip }, action);
     // Connects to the brokers first, so that their outage does not use up the token.
-    const { issue } = await editDevices(accountSite(), admin.clock, async (editor) => {
-      await tokens().redeem(login, token, editor.directory);
-      return rotateDevice(editor, login, { audit });
-    });
+    const { issue } = await editDevices(
+      accountSite(),
+      admin.clock,
+      async (editor) => {
+        await tokens().redeem(login, token, editor.directory);
+        return rotateDevice(editor, login, { audit });
+      },
+      { names: [login], groups: ['users'] },
+    );
     // The Pi would download its last OTA release again, in place of the new shim. A failure must not withhold the new password.
     const [{ shadows }, { wanted }] = [parts.fleet, FIRMWARE_TRACK];
     if (shadows?.get(site, login)?.state.desired?.[wanted] !== undefined)

@@ -18,20 +18,28 @@ type Input = { [Part in 'params' | 'body']: Output<typeof POLLING.add, Part> };
 
 export function add(site: Site, input: Input, request: FastifyRequest) {
   const { device } = input.params;
-  return editDevices(adminAccess(site.config).accountSite(), site.admin.clock, async (editor) => {
-    const { polling, moved } = settingsOf(site, editor, input);
-    const details = { ...input.params, ...auditDetails(polling, {}), moved: moved.map(([name]) => name) };
-    const audit: Audit = (_, action) => auditedRequest(site.admin, request, details, action);
-    await addDevice(editor, device, { acl: mergeGrants({}), poll: polling, audit });
-    for (const [name, poll] of moved) await editor.write(name, { role: 'device', isRemoved: false, poll });
-  });
+  return editDevices(
+    adminAccess(site.config).accountSite(),
+    site.admin.clock,
+    async (editor) => {
+      const { polling, moved } = settingsOf(site, editor, input);
+      const details = { ...input.params, ...auditDetails(polling, {}), moved: moved.map(([name]) => name) };
+      const audit: Audit = (_, action) => auditedRequest(site.admin, request, details, action);
+      await addDevice(editor, device, { acl: mergeGrants({}), poll: polling, audit });
+      for (const [name, poll] of moved) await editor.write(name, { role: 'device', isRemoved: false, poll });
+    },
+    { names: [device], groups: ['polled'] },
+  );
 }
 
 /** Polls a device once to test its settings. This is audited, since it makes the gateway connect to an address that the caller chooses. */
 export async function preview(site: Site, input: Input, request: FastifyRequest, service: PollingService) {
   const { config, admin, clock, decoding } = site;
   const accounts = adminAccess(config).accountSite();
-  const { polling } = await editDevices(accounts, admin.clock, async (editor) => settingsOf(site, editor, input));
+  const { polling } = await editDevices(accounts, admin.clock, async (editor) => settingsOf(site, editor, input), {
+    names: [input.params.device],
+    groups: ['polled'],
+  });
   const { poller, settings, node = config.id } = parsePolling(polling);
   if (node !== config.id) throw new LatticeError('USAGE', `node: Choose ${node}, which reads this address.`);
   const details = { ...input.params, ...auditDetails(polling, {}) };

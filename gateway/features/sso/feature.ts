@@ -36,7 +36,7 @@ function serve(app: FastifyInstance, site: Site): void {
   // One edit at a time, so that two first logins cannot choose the same name.
   const inTurn = serial();
   const edit = <T>(work: (editor: AccountEditor) => Promise<T>) =>
-    inTurn(() => editDevices(accountSite(), clock, work));
+    inTurn(() => editDevices(accountSite(), clock, work, { groups: ['users'] }));
   const applySettings = () => edit(async (editor) => reconcile(editor, await read()));
   async function change(request: FastifyRequest, details: Act['details'], next: Next) {
     const act = request.routeOptions.config.operation?.audit as string;

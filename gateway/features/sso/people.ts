@@ -24,7 +24,7 @@ const linkSchema = z.object({
 });
 type Link = z.infer<typeof linkSchema>;
 export type Person = Link & { name: string; unverified?: string[]; hasOverage?: boolean };
-type Editor = Pick<AccountEditor, 'directory' | 'write'>;
+type Editor = Pick<AccountEditor, 'directory' | 'load' | 'write'>;
 
 function peopleOf({ directory }: Editor): { username: string; sso: Link; isRemoved: boolean }[] {
   return [...directory.records].flatMap(([username, { sso, isRemoved }]) => {
@@ -99,6 +99,7 @@ export async function admit(editor: Editor, settings: SsoSettings, person: Perso
   if (known === undefined && people.filter(({ isRemoved }) => !isRemoved).length >= PEOPLE_MAX)
     throw new LatticeError('SSO_FAILED', `A site can have at most ${PEOPLE_MAX} single sign-on users.`);
   const username = known?.username ?? freeName(editor, name);
+  await editor.load(known ? [] : [username]);
   const account = directory.users.get(username);
   if (account && sameAccess(account, access) && isDeepStrictEqual(known?.sso, sso))
     return { username, ...access, updatedMs: directory.updatedMs(username) };

@@ -46,7 +46,9 @@ function serve(
   const edit = <T>(request: FastifyRequest, user: Partial<ListedUser>, work: (editor: AccountEditor) => Promise<T>) => {
     const { username = '', role, scope } = user;
     const details = { username, ...(role && { role, scope: auth.scopeText(scope) }) };
-    return auditedRequest(admin, request, details, () => editDevices(accountSite(), admin.clock, work));
+    return auditedRequest(admin, request, details, () =>
+      editDevices(accountSite(), admin.clock, work, { names: [username], groups: ['users'] }),
+    );
   };
   const assertNew = (editor: AccountEditor, { username, role, scope }: ListedUser): ListedUser => {
     editor.assertAvailable(username);
@@ -83,11 +85,16 @@ function serve(
   };
 
   route(USERS.list, () =>
-    editDevices(accountSite(), clock, async (editor) => {
-      const all = [...editor.directory.users.keys()].map((username) => userOf(editor, username));
-      if (cluster.agreement) all.push(...(await invited(editor).list()));
-      return all.sort((a, b) => a.username.localeCompare(b.username));
-    }),
+    editDevices(
+      accountSite(),
+      clock,
+      async (editor) => {
+        const all = [...editor.directory.users.keys()].map((username) => userOf(editor, username));
+        if (cluster.agreement) all.push(...(await invited(editor).list()));
+        return all.sort((a, b) => a.username.localeCompare(b.username));
+      },
+      { groups: ['users'] },
+    ),
   );
   route(USERS.add, ({ body }, request) => generate(request, body, (editor) => assertNew(editor, body)));
   route(USERS.reset, ({ params }, request) => generate(request, params, (editor) => userOf(editor, params.username)));
@@ -138,7 +145,8 @@ function serve(
     if (caller !== auth.LOGIN_LINK_USER) return setPassword(request, user, password, check);
     // The caller used the console's login link, which needs no account. That is not enough to add an operator, so they must also give the
     // password of the account named `operator`.
-    const add = async () => editDevices(accountSite(), admin.clock, await passwordEdit(request, password, check));
+    const add = async () =>
+      editDevices(accountSite(), admin.clock, await passwordEdit(request, password, check), { names: [username] });
     return confirmedRequest(admin, request, current, add, user);
   });
   route(USERS.recoveryCode, async ({ user }) => ({

@@ -97,7 +97,7 @@ export async function renameLocation(site: Site, rename: Rename, actor: Record<s
   const [{ collections, clock, config, devices }, { from, to, merge, dryRun }] = [site, rename];
   const [accounts, labels] = [adminAccess(config).accountSite(), collections.of(LABELS)];
   const live = site.authenticator.directory;
-  const readAccounts = () => editDevices(accounts, clock, async ({ directory }) => directory);
+  const readAccounts = () => editDevices(accounts, clock, async ({ directory }) => directory, { groups: ['users'] });
   const actOf = (details: object) => ({ act: USES.rename.audit, details: { from, to, ...details, ...actor } });
   const isOld = (location = ''): boolean => location !== to && locationKey(location) === locationKey(from);
 
