@@ -52,7 +52,7 @@ export class AccountCopy {
       'DATA_DAMAGED',
       `The journal or checkpoint in ${dataDir} is damaged, and may have held revocations.`,
       {
-        remedy: `Copy ${ACCOUNTS_FILE} there from a gateway. Or, to accept that removed devices and old passwords may work again, run: ${command}`,
+        remedy: `Copy accounts*.json there from a gateway. Or, to accept that removed devices and old passwords may work again, run: ${command}`,
       },
     );
   }
@@ -74,7 +74,7 @@ export class AccountCopy {
       return true;
     };
     for (const entry of retained.entries()) note(entry);
-    retained.onChange((_, added) => added && !this.#isStopped && note(added) && this.#writer.save());
+    retained.onChange((_, added) => added && !this.#isStopped && note(added) && this.#writer.save(added.topic));
     for (const [topic, payload] of [...(this.#own ?? []), ...this.#others.flatMap((cache) => [...cache])]) {
       // Use another component's cached lock-outs only after data loss: if it was offline, they may since have been lifted.
       const isTrusted = this.#isRecord(topic) || (this.#isLockOut(topic) && (this.#own !== undefined || hasLostState));
@@ -85,8 +85,10 @@ export class AccountCopy {
       retained.merge({ topic, payload, qos: 1, stampMs, stampBroker: this.#scope.id });
       this.#scope.log.warn({ topic }, `restored an account from ${ACCOUNTS_FILE}`);
     }
+    // A later merge of the files needs a message for each of their topics, even for a lock-out that was lifted.
+    for (const [topic, payload] of this.#own ?? []) if (!this.#messages.has(topic)) this.#messages.set(topic, payload);
     const isSaved = ([topic, payload]: [string, Buffer]): boolean => this.#own?.get(topic)?.equals(payload) === true;
-    if (this.#own !== undefined && [...this.#messages].every(isSaved)) this.#writer.repair();
+    if (this.#own !== undefined && [...this.#messages].every(isSaved)) this.#writer.repair(this.#own);
     else this.#writer.save();
     await this.#writer.idle();
   }

@@ -10,7 +10,8 @@ import {
 } from '../net/mqtt/index.ts';
 import { meshTopic, parseMeshTopic } from '../protocol/index.ts';
 import type { Clock } from '../time/index.ts';
-import { AccountCacheWriter, type CachedMessages, cachesOfMesh, readAccountCache } from './cache.ts';
+import { AccountCacheWriter, cachesOfMesh } from './cache.ts';
+import { type CachedMessages, readAccountCache } from './cache-files.ts';
 import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
 import { readRetained } from './retained.ts';
 
@@ -52,7 +53,7 @@ export function followAccounts(options: FollowerOptions) {
   const apply = (topic: string, payload: Buffer): void => {
     if (isStopped || messages.get(topic)?.equals(payload) || !applyAccountMessage(options, topic, payload)) return;
     messages.set(topic, Buffer.from(payload));
-    if (directory.isComplete) writer?.save();
+    if (directory.isComplete) writer?.save(topic);
   };
 
   const login = () => ({

@@ -1,12 +1,6 @@
 export { isReservedName } from '../auth/index.ts';
-export {
-  ACCOUNTS_FILE,
-  AccountCacheWriter,
-  type CachedMessages,
-  cachesOfMesh,
-  markAccountsPending,
-  readAccountCache,
-} from './cache.ts';
+export { AccountCacheWriter, cachesOfMesh, markAccountsPending } from './cache.ts';
+export { ACCOUNTS_FILE, type CachedMessages, readAccountCache } from './cache-files.ts';
 export { certificateExpiryMs, EXPIRY_WARNING_MS } from './certificates.ts';
 export {
   type Audit,

@@ -11,7 +11,7 @@ const LOGS = [
 const SET_ASIDE = /^\d{20}\.log\.set-aside$/;
 
 const PART_FILES: Record<string, RegExp> = {
-  '.': /^(checkpoint|kv-seed|ledger\.key|(accounts|alerts|automations|damage|engine-progress|enrolment|hub-series|hub-usage|kv-copy|login|progress|taken-over|settings|setup|sensor-names|under-way|uplink-progress)\.json)$/,
+  '.': /^(checkpoint|kv-seed|ledger\.key|(accounts(-\d)?|alerts|automations|damage|engine-progress|enrolment|hub-series|hub-usage|kv-copy|login|progress|taken-over|settings|setup|sensor-names|under-way|uplink-progress)\.json)$/,
   consensus: /^snapshot$/,
   'consensus/former': /^snapshot$/,
   state: /^checkpoint$/,
@@ -20,7 +20,7 @@ const PART_FILES: Record<string, RegExp> = {
 const MESH_FILES: Record<string, RegExp> = {
   '.': /^(secrets\.json|engines\.json|mesh\.json|operator\.key)$/,
   config: /^((broker|gateway|store)(-\d+)?|console|shim)\.yaml$/,
-  node: /^(.+\.key|server(-rsa)?\.pem|(node|join|tokens|accounts)\.json)$/,
+  node: /^(.+\.key|server(-rsa)?\.pem|(node|join|tokens|accounts(-\d)?)\.json)$/,
   'audit-pending': /\.json$/,
 };
 /** Matches the suffix that a mirror or an interrupted write adds to a file's name. */
