@@ -1,5 +1,6 @@
 /** What each benchmark measures. Its program is NAME.ts in this folder. */
 export const BENCHMARKS: Record<string, string> = {
+  accounts: 'CPU and bytes of adding and showing one device, among 500 and 50,000',
   aged: 'a site with years of readings, against InfluxDB, 0.4.0 and an empty site',
   automation: "time from a sensor's reading to a plug's command",
   broker: 'one broker under load, against Mosquitto',
