@@ -19,4 +19,4 @@ export { keyUseFilter, keyUseTopic, readKeyUse } from './key-use.ts';
 export { type AccountScope, accountFilters, applyAccountMessage, issuedSinceIn } from './messages.ts';
 export { readAccounts, writeAccounts } from './records.ts';
 export { readRetained, readRetainedOnce } from './retained.ts';
-export { type AccountSelection, groupTopic, NO_ACCOUNTS, readSelected } from './selection.ts';
+export { type AccountSelection, groupTopic, readSelected } from './selection.ts';

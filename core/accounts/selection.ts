@@ -7,14 +7,14 @@ import { type AccountScope, applyAccountMessage } from './messages.ts';
 import { readAccounts } from './records.ts';
 import { readRetainedOnce } from './retained.ts';
 
-/** The accounts that a command needs. A name brings those that could clash with it: `a.b` also selects `a` and `a.b.c`. */
+/**
+ * The accounts that a command needs. A name brings those that could clash with it: `a.b` also selects `a` and `a.b.c`. A command that
+ * learns the names later starts with none, and calls `load`.
+ */
 export interface AccountSelection {
   names?: readonly string[] | undefined;
   groups?: readonly ('users' | 'polled')[] | undefined;
 }
-
-/** For a command that learns the names later, and then calls `load`. */
-export const NO_ACCOUNTS: AccountSelection = {};
 
 /** A broker answers the admin's subscription to this topic with the names in the group. No escaped username begins like this. */
 export function groupTopic(site: string, group: string): string {

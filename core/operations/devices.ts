@@ -213,7 +213,11 @@ export const DEVICES = {
   labels: operation('GET /device-labels', 'Labels and locations of all devices.', {
     ...QUICK_READ,
     scope: 'filter',
-    query: z.object({ revision: z.coerce.number().int().optional(), attributes: z.stringbool().optional() }),
+    query: z.object({
+      revision: z.coerce.number().int().optional(),
+      attributes: z.stringbool().optional(),
+      device: z.string().optional().describe('Only this device.'),
+    }),
     response: protocol.deviceLabelsSchema,
   }),
   batteries: operation('GET /device-batteries', 'The 500 devices with the emptiest batteries, emptiest first.', {

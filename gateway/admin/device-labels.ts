@@ -57,15 +57,18 @@ export function withChange(
 
 export const labelIn = (value?: string): DeviceLabel => shown(recordIn(LABELS, value));
 
-/** Returns all labels, or only the revision if it is still `knownRevision`. Rejects with the KV store's errors. */
+/** Returns all labels or `only` one device's, or just the revision if it is still `knownRevision`. Rejects with the KV store's errors. */
 export async function readLabels(
   deps: CollectionDeps,
   knownRevision?: number,
   hasAttributes = false,
+  only?: string,
 ): Promise<DeviceLabels> {
   const revision = (await deps.group.get(HEAD_KEY))?.modRevision ?? 0;
   if (revision === knownRevision) return { revision };
-  const { records } = await new Collection(LABELS, deps).read();
+  const collection = new Collection(LABELS, deps);
+  const one = only === undefined ? undefined : await collection.get(only);
+  const records = only === undefined ? (await collection.read()).records : new Map(one && [[only, one]]);
   const labels: DeviceLabels['labels'] = Array.from(records, ([device, label]) => [device, shown(label)]);
   if (!hasAttributes) return { revision, labels };
   return {

@@ -25,30 +25,39 @@ export function deviceAdd(
   const httpKind = httpKindOf(kind, options);
   const grantsOf = (name: string) => validGrants(options, kind ? kindGrants(kind, name) : {});
   if (!isLabel(given)) grantsOf(given);
-  return AccountAdmin.run(options, async (admin) => {
-    const device = await newName(admin.endpoints, given, grantsOf);
-    const acl = grantsOf(device);
-    const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
-    const own = await ownName(options, device, true);
-    const kept = admin.directory.records.get(device)?.isRemoved
-      ? ' It has the history, label and location of the removed one, if any.'
-      : '';
-    const issued = await addDevice(admin, device, {
-      acl,
-      ownName: own,
-      kind,
-      httpKind,
-      ...issueOptions(admin, device, options, audited, act),
-    });
-    return credentials(admin, `Added the device ${device}.${kept}${grantLines(acl)}`, { device, kind, ...issued });
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      const device = await newName(admin.endpoints, given, grantsOf);
+      await admin.load([device]);
+      const acl = grantsOf(device);
+      const act = { act: DEVICES.add.audit, details: auditedGrants(acl) };
+      const own = await ownName(options, device, true);
+      const kept = admin.directory.records.get(device)?.isRemoved
+        ? ' It has the history, label and location of the removed one, if any.'
+        : '';
+      const issued = await addDevice(admin, device, {
+        acl,
+        ownName: own,
+        kind,
+        httpKind,
+        ...issueOptions(admin, device, options, audited, act),
+      });
+      return credentials(admin, `Added the device ${device}.${kept}${grantLines(acl)}`, { device, kind, ...issued });
+    },
+    {},
+  );
 }
 
 export function deviceAcl(device: string, options: AclOptions, audited: Audited): Promise<number> {
-  return AccountAdmin.run(options, async (admin) => {
-    await assertDevice(admin, device);
-    return changeAcl(admin, await ownName(options, device), options, audited);
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      await assertDevice(admin, device);
+      return changeAcl(admin, await ownName(options, device), options, audited);
+    },
+    {},
+  );
 }
 
 export function deviceRotate(
@@ -56,22 +65,27 @@ export function deviceRotate(
   options: AccountOptions & CertificateOptions,
   audited: Audited,
 ): Promise<number> {
-  return AccountAdmin.run(options, async (admin) => {
-    await assertDevice(admin, name);
-    const device = await ownName(options, name);
-    const act = { act: DEVICES.rotate.audit, details: {} };
-    const kind = httpKindOf(admin.directory.records.get(device)?.httpKind, options);
-    const issued = await rotateDevice(admin, device, issueOptions(admin, device, options, audited, act));
-    if (kind)
-      return credentials(admin, `${device} has a new URL; the earlier one is revoked.`, { device, kind, ...issued });
-    if (admin.directory.records.get(device)?.poll !== undefined && issued.certificate === undefined)
-      return {
-        json: { site: admin.site, device, isPolled: true },
-        text: `${name} is polled under a new password, which only the site needs; earlier ones are revoked.`,
-      };
-    const headline = `${device} has a new password${issued.certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
-    return credentials(admin, headline, { device, ...issued });
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      await assertDevice(admin, name);
+      const device = await ownName(options, name);
+      await admin.load([device]);
+      const act = { act: DEVICES.rotate.audit, details: {} };
+      const kind = httpKindOf(admin.directory.records.get(device)?.httpKind, options);
+      const issued = await rotateDevice(admin, device, issueOptions(admin, device, options, audited, act));
+      if (kind)
+        return credentials(admin, `${device} has a new URL; the earlier one is revoked.`, { device, kind, ...issued });
+      if (admin.directory.records.get(device)?.poll !== undefined && issued.certificate === undefined)
+        return {
+          json: { site: admin.site, device, isPolled: true },
+          text: `${name} is polled under a new password, which only the site needs; earlier ones are revoked.`,
+        };
+      const headline = `${device} has a new password${issued.certificate ? ' and certificate' : ''}; its earlier passwords and certificates are revoked.`;
+      return credentials(admin, headline, { device, ...issued });
+    },
+    {},
+  );
 }
 
 export function deviceRemove(
@@ -79,22 +93,27 @@ export function deviceRemove(
   options: AccountOptions & { yes: boolean },
   audited: Audited,
 ): Promise<number> {
-  return AccountAdmin.run(options, async (admin) => {
-    if (device.includes('*')) return removeMatching(admin, device, options, audited);
-    const { site } = admin.endpoints;
-    const renamed = await renamedDevices(admin.endpoints);
-    const own = ownNameIn(renamed, device);
-    if ((renamed.get(own) ?? own) !== device)
-      throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${renamed.get(own)}.`);
-    // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
-    if (admin.directory.records.get(own)?.role !== 'device') await assertDevice(admin, device);
-    await warnOfUses(options, { devices: device, remove: 'true' });
-    await confirmRemoval(device, options.yes);
-    await audited(options.data, { act: DEVICES.remove.audit, details: { site, device } }, () =>
-      removeDevice(admin, own),
-    );
-    return { json: { site, device, isRemoved: true }, text: `Removed ${device}. Its history stays in the store.` };
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      if (device.includes('*')) return removeMatching(admin, device, options, audited);
+      const { site } = admin.endpoints;
+      const renamed = await renamedDevices(admin.endpoints);
+      const own = ownNameIn(renamed, device);
+      if ((renamed.get(own) ?? own) !== device)
+        throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${renamed.get(own)}.`);
+      await admin.load([own]);
+      // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
+      if (admin.directory.records.get(own)?.role !== 'device') await assertDevice(admin, device);
+      await warnOfUses(options, { devices: device, remove: 'true' });
+      await confirmRemoval(device, options.yes);
+      await audited(options.data, { act: DEVICES.remove.audit, details: { site, device } }, () =>
+        removeDevice(admin, own),
+      );
+      return { json: { site, device, isRemoved: true }, text: `Removed ${device}. Its history stays in the store.` };
+    },
+    {},
+  );
 }
 
 function httpKindOf(kind: string | undefined, { certificate }: CertificateOptions): HttpKindName | undefined {

@@ -20,6 +20,7 @@ export async function changeAcl(
   options: AclOptions,
   audited: Audited,
 ): Promise<{ json: unknown; text: string }> {
+  await admin.load([username]);
   const { role = 'device', passwordHash } = admin.directory.users.get(username) ?? {};
   const before = admin.directory.records.get(username)?.acl ?? NO_GRANTS;
   const { revoke = [], clear } = options;

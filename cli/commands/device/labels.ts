@@ -3,7 +3,7 @@ import { assertName } from '../../../core/accounts/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
+import { callGateways, type Input } from '../../../core/gateway-client/index.ts';
 import { spanText } from '../../../core/liveness/words.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
@@ -70,11 +70,15 @@ export async function setLabel(device: string, options: SetOptions): Promise<Dev
 export async function withLabels<T extends { device: string }>(
   endpoints: Endpoints,
   devices: Promise<T[]>,
+  query: Input<typeof DEVICES.labels, 'query'> = {},
 ): Promise<(T & DeviceLabel)[]> {
   // Asks all gateways at once, so that the device list is not held up by each in turn when there is no quorum.
-  const requests = endpoints.gateways.map(
-    async (at) => new Map((await callGateways(endpoints, DEVICES.labels, { at })).labels),
-  );
+  const requests = endpoints.gateways.map(async (at) => {
+    const { labels, attributes = [] } = await callGateways(endpoints, DEVICES.labels, { at, query });
+    const all = new Map<string, DeviceSettings>(labels);
+    for (const [device, each] of attributes) all.set(device, { ...all.get(device), attributes: each });
+    return all;
+  });
   const [list, labels] = await Promise.all([devices, Promise.any(requests).catch(() => undefined)]);
   if (labels === undefined) io().stderr.write('Labels and locations are not shown: they need a quorum of gateways.\n');
   return list.map((each) => ({ ...each, ...labels?.get(each.device) }));

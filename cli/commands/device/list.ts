@@ -5,6 +5,7 @@ import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES, type DeviceFilter, isRetired } from '../../../core/operations/devices.ts';
 import {
+  type Attributes,
   type DeviceLabel,
   isProbe,
   meshTopic,
@@ -31,6 +32,7 @@ export interface Device extends LiveDevice, DeviceLabel {
   /** The time of the last imported reading, for a device with no live readings. */
   importedUntilMs?: number;
   poll?: PollState | undefined;
+  attributes?: Attributes;
   /** When its client certificate expires, in ISO 8601. */
   certificateExpiresAt?: string;
 }
@@ -116,10 +118,11 @@ function pollCells(poll: PollState | undefined): string[] {
 
 /** Whether a device is registered or has published. Queries the gateways only as a last resort. */
 export async function isDevice(admin: AccountAdmin, name: string): Promise<boolean> {
+  await admin.load([name]);
   if (admin.directory.users.has(name)) return false;
   if (admin.directory.records.get(name)?.isRemoved === false) return true;
   const retained = await admin.retained([meshTopic(admin.endpoints.site, name, 'meta')]);
-  return retained.some(({ size }) => size > 0) || (await devicesOf(admin)).some(({ device }) => device === name);
+  return retained.some(({ size }) => size > 0) || (await devicesOf(admin, name)).length > 0;
 }
 
 export async function deviceNames(admin: AccountAdmin): Promise<Set<string>> {
@@ -129,7 +132,7 @@ export async function deviceNames(admin: AccountAdmin): Promise<Set<string>> {
 /** Throws USAGE, ACCOUNT_NOT_FOUND. */
 export async function assertDevice(admin: AccountAdmin, name: string): Promise<void> {
   assertName(name);
-  if (!(await isDevice(admin, name)) && !(await withImported(admin)).some(({ device }) => device === name))
+  if (!(await isDevice(admin, name)) && (await withImported(admin, name)).length === 0)
     throw await notFound(admin, name);
 }
 
@@ -139,20 +142,22 @@ export async function notFound({ endpoints }: AccountAdmin, name: string, site?:
   return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
 }
 
-/** Lists the site's devices. If `only` names a device, the live state of the others may be missing. */
-export async function devicesOf({ endpoints, directory }: AccountAdmin, only?: string): Promise<Device[]> {
+/** Lists the site's devices, or `only` one, and loads their accounts. */
+export async function devicesOf(admin: AccountAdmin, only?: string): Promise<Device[]> {
+  const { endpoints, directory } = admin;
   const { site, gateways } = endpoints;
   const asked = renamedDevices(endpoints);
   const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway, only)));
   const lists = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
-  if (lists.length === 0 && only === undefined)
-    io().stderr.write('No gateway responded: readings and unregistered devices are not shown.\n');
+  if (lists.length === 0) io().stderr.write('No gateway responded: readings and unregistered devices are not shown.\n');
   const oldestFirst = lists.flat().sort((a, b) => (a.lastSeenMs ?? 0) - (b.lastSeenMs ?? 0));
   const live = new Map(oldestFirst.filter((each) => each.site === site).map((each) => [each.device, each]));
   const renamed = await asked;
+  await admin.load(only === undefined ? undefined : [ownNameIn(renamed, only)]);
   const accounts = [...directory.records.keys(), ...directory.lockOuts.keys()];
   const names = new Set([...live.keys(), ...accounts.map((own) => renamed.get(own) ?? own)]);
   return [...names].sort().flatMap((device): Device[] => {
+    if (device !== (only ?? device)) return [];
     const own = ownNameIn(renamed, device);
     const record = directory.records.get(own);
     const isRegistered = record?.role === 'device' && !record.isRemoved;
@@ -173,16 +178,13 @@ export async function devicesOf({ endpoints, directory }: AccountAdmin, only?: s
   });
 }
 
-/**
- * Lists the site's devices, with values from imported history for those that have never sent a reading. As a shortcut, returns only the
- * device named `wanted` if that device has sent a reading.
- */
-export async function withImported(admin: AccountAdmin, wanted?: string): Promise<Device[]> {
-  const found = wanted && (await devicesOf(admin, wanted)).find(({ device }) => device === wanted);
-  if (found && found.lastSeenMs !== undefined) return [found];
+/** Like `devicesOf`, with values from imported history for those that have never sent a reading. */
+export async function withImported(admin: AccountAdmin, only?: string): Promise<Device[]> {
+  const found = await devicesOf(admin, only);
+  if (only !== undefined && found[0]?.lastSeenMs !== undefined) return found;
   const { endpoints, directory } = admin;
   const { site } = endpoints;
-  const devices = new Map((await devicesOf(admin)).map((each) => [each.device, each]));
+  const devices = new Map(found.map((each) => [each.device, each]));
   const renamed = await renamedDevices(endpoints);
   const isWanted = (name: string): boolean =>
     devices.get(name)?.lastSeenMs === undefined && !directory.records.get(ownNameIn(renamed, name))?.isRemoved;
@@ -192,7 +194,7 @@ export async function withImported(admin: AccountAdmin, wanted?: string): Promis
     const reader = createReader(target, { clock: systemClock });
     return Promise.resolve(reader.query?.(text) ?? []).finally(() => reader.close());
   };
-  const imported = await importedDevices(query, site, isWanted).catch(() => {
+  const imported = await importedDevices(query, site, isWanted, only).catch(() => {
     if (outputOf(endpoints.store).isEmbedded)
       io().stderr.write('The store did not respond: imported devices are not shown.\n');
     return [];

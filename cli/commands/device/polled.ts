@@ -50,49 +50,54 @@ export async function savePolled(
   if (verb === 'set' || !isLabel(given)) assertName(given);
   if (options.kind !== undefined || options.certificate)
     throw new LatticeError('USAGE', 'A polled device does not log in, so it takes neither --kind nor --certificate.');
-  return AccountAdmin.run(options, async (admin) => {
-    const { site, directory } = admin;
-    const device = await newName(admin.endpoints, given, (name) => [
-      pollingOf(admin, name, options),
-      validGrants(options),
-    ]);
-    const own = await ownName(options, device, verb === 'add');
-    if (verb === 'add') admin.assertAvailable(device);
-    else await assertDevice(admin, device);
-    const record = directory.records.get(own);
-    if (verb === 'set' && (record?.isRemoved !== false || directory.isRevoked(own, record.issue)))
-      throw new LatticeError('USAGE', `${device} has no account, or is locked out: see \`lattice device list\`.`);
-    const { polling, moved } = pollingOf(admin, own, options);
-    const labels =
-      (options.label ?? options.location ?? options.silentAfter) === undefined ? {} : await setLabel(device, options);
-    const audit = <T>(act: string, name: string, poll: Polling, action: () => Promise<T>): Promise<T> =>
-      audited(options.data, { act, details: { site, device: name, ...auditDetails(poll, options) } }, action);
-    const change = (name: string, poll: Polling): Promise<unknown> =>
-      audit(DEVICES.label.audit, name, poll, () => admin.write(name, { role: 'device', isRemoved: false, poll }));
-    const client = await connectClient(options);
-    try {
-      const firstPoll = await watch(client, site, own, directory.updatedMs(own));
-      if (verb === 'set') await change(own, polling);
-      else
-        await addDevice(admin, device, {
-          acl: validGrants(options),
-          ownName: own,
-          poll: polling,
-          audit: (_, action) => audit(DEVICES.add.audit, device, polling, action),
-        });
-      for (const [name, poll] of moved) await change(name, poll);
-      if (io().stderr.isTTY) io().stderr.write('Waiting for the first poll…\n');
-      const { poll, reading } = await firstPoll();
-      const headline = `${verb === 'add' ? 'Added the device' : 'Changed'} ${device}.`;
-      const others = moved.length > 0 ? ` Its node also polls ${moved.map(([name]) => name).join(', ')}.` : '';
-      return {
-        json: { ...labels, site, device, poll, metrics: reading && valuesOf(reading) },
-        text: `${headline}${others} ${resultText(device, { poll, reading })}`,
-      };
-    } finally {
-      client.end(true);
-    }
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      const { site, directory } = admin;
+      const device = await newName(admin.endpoints, given, (name) => [
+        pollingOf(admin, name, options),
+        validGrants(options),
+      ]);
+      const own = await ownName(options, device, verb === 'add');
+      await admin.load([device, own]);
+      if (verb === 'add') admin.assertAvailable(device);
+      else await assertDevice(admin, device);
+      const record = directory.records.get(own);
+      if (verb === 'set' && (record?.isRemoved !== false || directory.isRevoked(own, record.issue)))
+        throw new LatticeError('USAGE', `${device} has no account, or is locked out: see \`lattice device list\`.`);
+      const { polling, moved } = pollingOf(admin, own, options);
+      const labels =
+        (options.label ?? options.location ?? options.silentAfter) === undefined ? {} : await setLabel(device, options);
+      const audit = <T>(act: string, name: string, poll: Polling, action: () => Promise<T>): Promise<T> =>
+        audited(options.data, { act, details: { site, device: name, ...auditDetails(poll, options) } }, action);
+      const change = (name: string, poll: Polling): Promise<unknown> =>
+        audit(DEVICES.label.audit, name, poll, () => admin.write(name, { role: 'device', isRemoved: false, poll }));
+      const client = await connectClient(options);
+      try {
+        const firstPoll = await watch(client, site, own, directory.updatedMs(own));
+        if (verb === 'set') await change(own, polling);
+        else
+          await addDevice(admin, device, {
+            acl: validGrants(options),
+            ownName: own,
+            poll: polling,
+            audit: (_, action) => audit(DEVICES.add.audit, device, polling, action),
+          });
+        for (const [name, poll] of moved) await change(name, poll);
+        if (io().stderr.isTTY) io().stderr.write('Waiting for the first poll…\n');
+        const { poll, reading } = await firstPoll();
+        const headline = `${verb === 'add' ? 'Added the device' : 'Changed'} ${device}.`;
+        const others = moved.length > 0 ? ` Its node also polls ${moved.map(([name]) => name).join(', ')}.` : '';
+        return {
+          json: { ...labels, site, device, poll, metrics: reading && valuesOf(reading) },
+          text: `${headline}${others} ${resultText(device, { poll, reading })}`,
+        };
+      } finally {
+        client.end(true);
+      }
+    },
+    { groups: ['polled'] },
+  );
 }
 
 /** Subscribes, and returns a function that waits for a poll under an account record newer than `revision`. */

@@ -4,7 +4,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { silenceText } from '../../../core/liveness/words.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
-import { SIMULATED_BOOT } from '../../../core/protocol/index.ts';
+import { isMeshName, SIMULATED_BOOT } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
@@ -34,44 +34,54 @@ const UNWATCHED =
   'No alert watches values that are imported or written directly to the store. For live readings: lattice device add NAME --kind influxdb';
 
 export function deviceShow(name: string, options: ListOptions): Promise<number> {
-  return AccountAdmin.run(options, async (admin) => {
-    const asked = renamedDevices(admin.endpoints);
-    const others = await ofOtherSite(admin, options);
-    const device = named(others ?? (await withLabels(admin.endpoints, withImported(admin, name))), name);
-    if (device === undefined)
-      throw (await Promise.all([notFound(admin, name, options.site), pointToOtherSites(options)]))[0];
-    const own = ownNameIn(await asked, device.device);
-    const sections = [
-      table(
-        [...HEADINGS, 'TOPIC'],
-        [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
-      ),
-      ...(await unwatchedNotes(admin, device)),
-      ...(device.overdue ? [oneLine(`No longer arriving: ${device.overdue.join(', ')}.`, 300)] : []),
-      ...(device.certificateExpiresAt
-        ? [`Its client certificate is valid until ${expiryText(device.certificateExpiresAt)}.`]
-        : []),
-      ...(device.silence ? [silenceText(device.silence)] : []),
-      ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
-    ];
-    for (const [headings, rows] of detailsOf(device)) {
-      if (rows.length > 0) sections.push(table(headings, rows));
-    }
-    if (!others) sections.push(...(await assumedUnitNotes(options, device.device)));
-    const all = others ? [] : ((await inputsIfKnown(admin.endpoints))?.unread ?? []);
-    const unread = all.filter(({ account, keys }) => account === own || (keys && own.startsWith(`${account}.`)));
-    sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
-    const params = { site: device.site, device: device.device };
-    const refused = await callSite(options, DEVICES.rejections, { params, timeoutMs: 4_000 }).catch(() => undefined);
-    const oversized = refused?.rejections.filter(({ code }) => code === 'PACKET_TOO_LARGE') ?? [];
-    sections.push(
-      ...oversized.map(({ atMs, reason }) => oneLine(`${ago(atMs, systemClock.wallMs())}: ${reason}`, 600)),
-    );
-    return {
-      json: { ...device, ...(unread.length > 0 && { unread }), ...(oversized.length > 0 && { oversized }) },
-      text: sections.join('\n\n'),
-    };
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      const asked = renamedDevices(admin.endpoints);
+      const others = await ofOtherSite(admin, options);
+      const find = async (device?: string): Promise<Device | undefined> =>
+        named(
+          others ?? (await withLabels(admin.endpoints, withImported(admin, device), { device, attributes: 'true' })),
+          name,
+        );
+      // Only a label needs a search through all devices.
+      const device = (isMeshName(name) ? await find(name) : undefined) ?? (await find());
+      if (device === undefined)
+        throw (await Promise.all([notFound(admin, name, options.site), pointToOtherSites(options)]))[0];
+      const own = ownNameIn(await asked, device.device);
+      const sections = [
+        table(
+          [...HEADINGS, 'TOPIC'],
+          [[...rowOf(device), device.input === undefined ? device.topic : `(${device.input} input)`]],
+        ),
+        ...(await unwatchedNotes(admin, device)),
+        ...(device.overdue ? [oneLine(`No longer arriving: ${device.overdue.join(', ')}.`, 300)] : []),
+        ...(device.certificateExpiresAt
+          ? [`Its client certificate is valid until ${expiryText(device.certificateExpiresAt)}.`]
+          : []),
+        ...(device.silence ? [silenceText(device.silence)] : []),
+        ...(device.poll ? [pollingLines(device.poll, systemClock.wallMs()).join('\n')] : []),
+      ];
+      for (const [headings, rows] of detailsOf(device)) {
+        if (rows.length > 0) sections.push(table(headings, rows));
+      }
+      if (!others) sections.push(...(await assumedUnitNotes(options, device.device)));
+      const all = others ? [] : ((await inputsIfKnown(admin.endpoints))?.unread ?? []);
+      const unread = all.filter(({ account, keys }) => account === own || (keys && own.startsWith(`${account}.`)));
+      sections.push(...(unread.length > 0 ? [unreadTable({ unread, omitted: 0 })] : []));
+      const params = { site: device.site, device: device.device };
+      const refused = await callSite(options, DEVICES.rejections, { params, timeoutMs: 4_000 }).catch(() => undefined);
+      const oversized = refused?.rejections.filter(({ code }) => code === 'PACKET_TOO_LARGE') ?? [];
+      sections.push(
+        ...oversized.map(({ atMs, reason }) => oneLine(`${ago(atMs, systemClock.wallMs())}: ${reason}`, 600)),
+      );
+      return {
+        json: { ...device, ...(unread.length > 0 && { unread }), ...(oversized.length > 0 && { oversized }) },
+        text: sections.join('\n\n'),
+      };
+    },
+    {},
+  );
 }
 
 /** A note on the units that only a name implies. */
@@ -119,6 +129,7 @@ function detailsOf(device: Device): [string[], string[][]][] {
         JSON.stringify(value),
       ]),
     ],
+    [['ATTRIBUTE', 'VALUE'], Object.entries(device.attributes ?? {})],
     [
       ['FIELD', 'COUNT', 'LAST', 'ISSUE'],
       issues.map(({ field, count, lastMs, reason }) => [

@@ -48,7 +48,9 @@ export async function withAccounts(
   command: (accounts: Accounts) => Promise<Result>,
 ): Promise<number> {
   if (options.storeUsername === undefined && outputOf(endpoints.store).isEmbedded)
-    return AccountAdmin.run(options, (admin) => command(siteAccounts(admin, options.data, audited)));
+    return AccountAdmin.run(options, (admin) => command(siteAccounts(admin, options.data, audited)), {
+      groups: ['users'],
+    });
   const accounts =
     options.storeUsername === undefined
       ? await externalAccounts(endpoints, options.data)
@@ -69,6 +71,7 @@ function siteAccounts(admin: AccountAdmin, data: string, audited: Audited): Acco
     isSuitable,
     next: (previous) => generatedLogin(previous, isSuitable),
     async save({ username, password }) {
+      await admin.load([username]);
       const act = { act: isSuitable(username) ? 'user.passwd' : 'user.add', details: { username, role: 'reader' } };
       const passwordHash = await hashPassword(password);
       await audited(data, act, () => admin.write(username, { role: 'reader', passwordHash, isRemoved: false }));

@@ -67,10 +67,14 @@ export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scena
 
 /** A run may end before its devices connect. `fitToSite` has marked those with a dialect. */
 export function markBeforeHistory(data: string, { site, fleets }: Scenario): Promise<void> {
-  return AccountAdmin.use(data, async (admin) => {
-    for (const fleet of fleets)
-      if (site === admin.site && fleet.dialect === 'lattice') await markSimulated(admin, fleet, 'device');
-  });
+  return AccountAdmin.use(
+    data,
+    async (admin) => {
+      for (const fleet of fleets)
+        if (site === admin.site && fleet.dialect === 'lattice') await markSimulated(admin, fleet, 'device');
+    },
+    {},
+  );
 }
 
 /** A gateway drops the mark when a reading without a boot id arrives through another input than `input`. */

@@ -46,13 +46,17 @@ export function userAdd(
   const scope = scopeOf(options);
   // With --subscribe the default role is `client`, since a `reader` can subscribe to everything anyway.
   const { role = acl.subscribe.length > 0 ? 'client' : 'reader' } = options;
-  return AccountAdmin.run(options, async (admin) => {
-    admin.assertAvailable(username);
-    if (await isDevice(admin, username))
-      throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
-    await warnOfLocations(admin.endpoints, scope);
-    return setPassword(admin, 'user.add', { username, role, acl, ...(scope && { scope }) }, options, audited);
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      admin.assertAvailable(username);
+      if (await isDevice(admin, username))
+        throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
+      await warnOfLocations(admin.endpoints, scope);
+      return setPassword(admin, 'user.add', { username, role, acl, ...(scope && { scope }) }, options, audited);
+    },
+    { names: [username] },
+  );
 }
 
 export function userSet(
@@ -63,55 +67,75 @@ export function userSet(
   const [given, { bridge }] = [scopeOf(options), options];
   if (!(given || options.role || options.allDevices || bridge !== undefined))
     throw new LatticeError('USAGE', 'Give --role, --location, --device, --site, --all-devices or --bridge.');
-  return AccountAdmin.run(options, async (admin) => {
-    const before = admin.directory.users.get(userOf(admin, username).username) as Account;
-    const [role, passwordHash] = [options.role ?? before.role, before.passwordHash];
-    const scope = options.allDevices ? undefined : (given ?? before.scope);
-    if (username === admin.endpoints.username)
-      throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}.`);
-    if (admin.directory.records.get(username)?.['sso'])
-      throw new LatticeError('USAGE', `The groups of ${username} decide this at each login; see \`lattice sso\`.`);
-    if (scope && !given && role !== 'staff' && role !== 'reader')
-      throw new LatticeError('USAGE', `The role ${role} cannot be limited to ${scopeText(scope)}. Add --all-devices.`);
-    await warnOfLocations(admin.endpoints, given);
-    const sinceMs = admin.directory.records.get(username)?.bridgeSinceMs;
-    const bridgeSinceMs = bridge === false ? undefined : (sinceMs ?? (bridge && Math.round(admin.clock.wallMs())));
-    const naming = bridge !== undefined && { isUnprefixed: bridge };
-    const details = {
-      username,
-      role,
-      scope: scopeText(scope),
-      ...(bridge !== undefined && { bridge: String(bridge) }),
-    };
-    await audited(options.data, { act: 'user.set', details }, () =>
-      admin.write(username, { role, scope, passwordHash, bridgeSinceMs, isRemoved: false, ...naming }),
-    );
-    return { json: { username, role, scope }, text: `Changed the user ${username} (${accessText({ role, scope })}).` };
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      const before = admin.directory.users.get(userOf(admin, username).username) as Account;
+      const [role, passwordHash] = [options.role ?? before.role, before.passwordHash];
+      const scope = options.allDevices ? undefined : (given ?? before.scope);
+      if (username === admin.endpoints.username)
+        throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}.`);
+      if (admin.directory.records.get(username)?.['sso'])
+        throw new LatticeError('USAGE', `The groups of ${username} decide this at each login; see \`lattice sso\`.`);
+      if (scope && !given && role !== 'staff' && role !== 'reader')
+        throw new LatticeError(
+          'USAGE',
+          `The role ${role} cannot be limited to ${scopeText(scope)}. Add --all-devices.`,
+        );
+      await warnOfLocations(admin.endpoints, given);
+      const sinceMs = admin.directory.records.get(username)?.bridgeSinceMs;
+      const bridgeSinceMs = bridge === false ? undefined : (sinceMs ?? (bridge && Math.round(admin.clock.wallMs())));
+      const naming = bridge !== undefined && { isUnprefixed: bridge };
+      const details = {
+        username,
+        role,
+        scope: scopeText(scope),
+        ...(bridge !== undefined && { bridge: String(bridge) }),
+      };
+      await audited(options.data, { act: 'user.set', details }, () =>
+        admin.write(username, { role, scope, passwordHash, bridgeSinceMs, isRemoved: false, ...naming }),
+      );
+      return {
+        json: { username, role, scope },
+        text: `Changed the user ${username} (${accessText({ role, scope })}).`,
+      };
+    },
+    { names: [username] },
+  );
 }
 
 export function userPasswd(username: string, options: PasswordOptions, audited: Audited): Promise<number> {
-  return AccountAdmin.run(options, (admin) => {
-    // Also restores an `operator` whose account record was removed or demoted through the API.
-    const user =
-      username === 'operator' && admin.directory.records.has(username)
-        ? ({ username, role: username } as const)
-        : userOf(admin, username);
-    return setPassword(admin, 'user.passwd', user, options, audited);
-  });
+  return AccountAdmin.run(
+    options,
+    (admin) => {
+      // Also restores an `operator` whose account record was removed or demoted through the API.
+      const user =
+        username === 'operator' && admin.directory.records.has(username)
+          ? ({ username, role: username } as const)
+          : userOf(admin, username);
+      return setPassword(admin, 'user.passwd', user, options, audited);
+    },
+    { names: [username] },
+  );
 }
 
 export function userAcl(username: string, options: AclOptions, audited: Audited): Promise<number> {
-  return AccountAdmin.run(options, (admin) => changeAcl(admin, userOf(admin, username).username, options, audited));
+  return AccountAdmin.run(options, (admin) => changeAcl(admin, userOf(admin, username).username, options, audited), {
+    names: [username],
+  });
 }
 
 export function userList(options: AccountOptions): Promise<number> {
-  return AccountAdmin.run(options, async ({ directory }) => {
-    const users = [...directory.users.values()].map(({ username, role, scope }) => ({ username, role, scope }));
-    users.sort((a, b) => a.username.localeCompare(b.username));
-    const rows = users.map((user) => [user.username, accessText(user)]);
-    return { json: users, text: table(['USER', 'ROLE'], rows) };
-  });
+  return AccountAdmin.run(
+    options,
+    async ({ directory }) => {
+      const users = [...directory.users.values()].map(({ username, role, scope }) => ({ username, role, scope }));
+      users.sort((a, b) => a.username.localeCompare(b.username));
+      const rows = users.map((user) => [user.username, accessText(user)]);
+      return { json: users, text: table(['USER', 'ROLE'], rows) };
+    },
+    { groups: ['users'] },
+  );
 }
 
 export function userRemove(
@@ -119,20 +143,24 @@ export function userRemove(
   options: AccountOptions & { yes: boolean },
   audited: Audited,
 ): Promise<number> {
-  return AccountAdmin.run(options, async (admin) => {
-    const user = userOf(admin, username);
-    if (username === admin.endpoints.username || username === 'operator') {
-      const instead = `To revoke its password, run: lattice user passwd ${username}.`;
-      throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}. ${instead}`);
-    }
-    await confirmRemoval(username, options.yes);
-    await audited(options.data, { act: 'user.remove', details: user }, async () => {
-      await admin.write(username, { role: user.role, passwordHash: undefined, isRemoved: true });
-      await updateSavedPasswords(resolve(options.data), username, { isRemoved: true });
-    });
-    const advice = user.role === 'operator' ? `\n${OPERATOR_ADVICE}` : '';
-    return { json: { username, isRemoved: true }, text: `Removed the user ${username}.${advice}` };
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      const user = userOf(admin, username);
+      if (username === admin.endpoints.username || username === 'operator') {
+        const instead = `To revoke its password, run: lattice user passwd ${username}.`;
+        throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}. ${instead}`);
+      }
+      await confirmRemoval(username, options.yes);
+      await audited(options.data, { act: 'user.remove', details: user }, async () => {
+        await admin.write(username, { role: user.role, passwordHash: undefined, isRemoved: true });
+        await updateSavedPasswords(resolve(options.data), username, { isRemoved: true });
+      });
+      const advice = user.role === 'operator' ? `\n${OPERATOR_ADVICE}` : '';
+      return { json: { username, isRemoved: true }, text: `Removed the user ${username}.${advice}` };
+    },
+    { names: [username] },
+  );
 }
 
 function userOf({ directory }: AccountAdmin, username: string): Omit<User, 'scope'> {

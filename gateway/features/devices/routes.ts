@@ -184,7 +184,7 @@ export function deviceRoutes(
   route(DEVICES.labels, async ({ query, sees }) => {
     const log = auditLogOf(api);
     const labels: DeviceLabels = log
-      ? await readLabels(log, query.revision, query.attributes)
+      ? await readLabels(log, query.revision, query.attributes, query.device)
       : { revision: 0, labels: [] };
     // Lists the sensors that were replaced by a merge at `atMs`. Omits a name whose login was set later, as a new sensor is using it.
     const replaced = [...names.replaced].filter(([device, atMs]) => {
