@@ -30,14 +30,15 @@ const LINE_PROTOCOL = /^[^\s,={["]+(?:,[^\s=]+=\S+)? [^\s=]+=\S/;
 const usage = (message: string): LatticeError => new LatticeError('USAGE', message);
 
 /** Completes a request with defaults from the rule that it replaces, or else from recent messages. Throws USAGE. */
-export function draftRule(given: RuleRequest, context: DraftContext): InputRule {
+export function draftRule(given: RuleRequest, context: DraftContext, isExact = false): InputRule {
   const fault = patternFault(given.topic);
   if (fault !== undefined) throw usage(`The topic ${fault}.`);
   const former = context.added.find(({ topic }) => filterOf(topic) === filterOf(given.topic));
   const request = withSourceFormat(given, context);
   const isDecoding = (format = former?.format): boolean => format !== 'ignore' && format !== 'refine';
   const isKept = former && former.format !== 'ignore' && isDecoding(request.format) === isDecoding();
-  const parsed = ruleSchema.safeParse(isKept ? merged(former, request) : guessed(request, context));
+  const drafted = isKept ? merged(former, request) : guessed(request, context);
+  const parsed = ruleSchema.safeParse(isExact ? given : drafted);
   if (!parsed.success) throw usage(`The rule is invalid: ${z.prettifyError(parsed.error).replace(/^✖ /, '')}`);
   const rule = parsed.data;
   if (JSON.stringify({ ...rule, codec: '', proto: '' }).length > RULE_CHARS_MAX)

@@ -12,6 +12,7 @@ const answer = { ...ofRule, staff: true, scope: 'filter' } as const;
 const forStaff = { console: true, access: 'operator', staff: true, scope: 'open' } as const;
 const filtered = { console: true, scope: 'filter' } as const;
 const units = z.enum(UNIT_SYSTEMS).optional().describe('Adds `text`, for people, in these units.');
+const silences = z.array(rules.alertSilenceRequestSchema).max(100).optional().describe("Replaces the rule's list.");
 const heartbeat = z.object({ heartbeat: heartbeatSchema.optional() });
 
 const metricAlerts = z.object({
@@ -77,7 +78,7 @@ export const ALERTS = {
   add: operation('POST /alerts/rules', 'Add or replace an alert rule.', {
     ...change,
     audit: 'alert.add',
-    body: rules.alertRuleRequestSchema,
+    body: rules.alertRuleRequestSchema.extend({ silences, recurringSilences: silences }),
   }),
   preview: operation('POST /alerts/preview', 'How often a rule would have fired in the last 7 days.', {
     console: true,

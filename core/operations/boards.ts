@@ -1,6 +1,12 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { boardListSchema, boardSchema, boardItemSchema as item, boardNameSchema as name } from '../protocol/boards.ts';
+import {
+  BOARD_LIMITS,
+  boardListSchema,
+  boardSchema,
+  boardItemSchema as item,
+  boardNameSchema as name,
+} from '../protocol/boards.ts';
 
 const change = { console: true, isSelfAudited: true } as const;
 
@@ -11,10 +17,22 @@ export const BOARDS = {
     query: z.strictObject({ local: z.stringbool().optional().describe("Read this gateway's copy, without a quorum.") }),
     response: boardListSchema,
   }),
-  add: operation('POST /boards', 'Add a board.', {
+  add: operation('POST /boards', 'Add or replace a board.', {
     ...change,
     audit: 'board.add',
-    body: z.strictObject({ name, item: item.optional().describe('Its first pin.') }),
+    body: z.strictObject({
+      name,
+      item: item.optional().describe('Its first pin.'),
+      pins: z
+        .array(boardSchema.shape.pins.element.partial({ isRemoved: true }).strict())
+        .max(BOARD_LIMITS.pins)
+        .optional(),
+      units: boardSchema.shape.units,
+      replace: z
+        .boolean()
+        .optional()
+        .describe('Replaces the pins and units of the board of this name. Its links stay.'),
+    }),
     response: z.object({ id: z.string() }),
   }),
   rename: operation('POST /boards/:id', 'Rename a board.', {

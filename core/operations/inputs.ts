@@ -16,6 +16,7 @@ const addRequestSchema = z.strictObject({
   rule: z.looseObject({ topic: z.string().min(1).max(1_024) }).describe('As in `inputs.rules`. The rest is guessed.'),
   sample: z.string().optional().describe("A payload to use instead of the topic's latest."),
   sampleBase64: z.base64().optional().describe('The same for a binary payload.'),
+  exact: z.boolean().optional().describe('Guesses nothing, and keeps nothing of the former rule.'),
   dryRun: z.boolean().optional(),
 });
 export type AddRequest = z.output<typeof addRequestSchema>;

@@ -63,7 +63,7 @@ export const METRIC_SETTINGS = {
   set: operation(
     'POST /devices/:site/:device/metrics',
     "Change a metric's calibration, valid range, kind, unit or label. An absent option is kept, and null clears one.",
-    { ...change, audit: 'metric.set', body: setRequestSchema },
+    { ...change, audit: 'metric.set', body: setRequestSchema.extend({ formula, maxAgeMs }) },
   ),
   add: operation(
     'POST /devices/:site/:device/metrics/add',

@@ -28,7 +28,7 @@ export const ssoSettingsSchema = z.object({
 export type SsoSettings = z.infer<typeof ssoSettingsSchema>;
 
 const view = ssoSettingsSchema.extend({
-  provider: provider.omit({ clientSecret: true }).optional(),
+  provider: provider.omit({ clientSecret: true }).extend({ hasClientSecret: z.boolean().optional() }).optional(),
   redirectUri: z.string().optional(),
 });
 export type SsoView = z.infer<typeof view>;
@@ -57,7 +57,11 @@ export const SSO = {
       response: z.array(login),
     },
   ),
-  set: operation('POST /sso', 'Check and set the provider.', { ...change, audit: 'sso.set', body: provider }),
+  set: operation('POST /sso', 'Check and set the provider.', {
+    ...change,
+    audit: 'sso.set',
+    body: provider.extend(ssoSettingsSchema.omit({ provider: true }).partial().shape),
+  }),
   remove: operation('DELETE /sso', 'Remove the provider and its users.', { ...change, audit: 'sso.remove' }),
   allow: operation('POST /sso/allow', 'Give a group a role and scope.', { ...change, audit: 'sso.allow', body: rule }),
   disallow: operation('POST /sso/disallow', "End a group's access.", {

@@ -9,3 +9,4 @@ export { type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';
 export { countStore, storeRoutes } from './store.ts';
+export { refuseMasked, writeBack } from './write-back.ts';

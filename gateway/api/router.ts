@@ -4,6 +4,7 @@ import type { Sees } from '../../core/auth/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../core/errors/index.ts';
 import type { Operation, Output, PathParams } from '../../core/gateway-client/index.ts';
 import { checked, type ErrorHandler, sendError } from './errors.ts';
+import { type WriteBack, writtenBack } from './write-back.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -20,7 +21,7 @@ interface Checked<Op extends Operation> {
   sees: Sees | undefined;
 }
 type Handler<Op extends Operation> = (input: Checked<Op>, request: FastifyRequest, reply: FastifyReply) => unknown;
-export type Route = <Op extends Operation>(op: Op, handler: Handler<Op>) => void;
+export type Route = <Op extends Operation>(op: Op, handler: Handler<Op>, writeBack?: WriteBack) => void;
 
 interface RouterOptions {
   /** Throws unless the request may use operations with `admin` access. If it is omitted, all such requests are refused. */
@@ -36,7 +37,7 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
   const { assertAdmin = () => requireOperator({}), invalid, errorHandler = sendError, nestingCode } = options;
   const parse = (schema: z.ZodType | undefined, given: unknown): unknown =>
     schema === undefined ? given : checked(schema, given ?? {}, invalid);
-  return (op, handler) =>
+  return (op, handler, writeBack) =>
     app.route({
       method: op.method,
       url: op.path.slice(app.prefix.length) || '/',
@@ -57,7 +58,9 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
       async handler(request, reply) {
         const [params, query] = [parse(op.params, request.params), parse(op.query, request.query)];
         const { identity, sees } = request;
-        const input = { params, query, body: parse(op.body, request.body), user: identity?.username ?? '', sees };
+        const { body, unchanged } = writeBack ? await writtenBack(writeBack, request, parse) : { body: request.body };
+        if (unchanged) return unchanged;
+        const input = { params, query, body: parse(op.body, body), user: identity?.username ?? '', sees };
         if (op.responseType !== undefined) reply.type(op.responseType);
         return (await handler(input as Checked<typeof op>, request, reply.code(op.status ?? 200))) ?? {};
       },

@@ -205,6 +205,7 @@ export const alertSilenceRequestSchema = z.strictObject({
     .min(1_000, 'must be at least 1 s')
     .max(366 * DAY_MS, 'must be at most a year')
     .optional(),
+  untilMs: z.int().optional().describe('The end, in place of `forMs`.'),
   /** Makes a recurring silence, in place of `forMs`: a daily window in the site's time zone, on `days` (default: all). */
   between: windowSchema.optional(),
   days: daysSchema,

@@ -43,6 +43,7 @@ export type ContactServices = z.output<typeof servicesChangeSchema>;
 
 export const servicesViewSchema = z.object({
   ntfy: z.string(),
+  hasNtfyLogin: z.boolean().optional().describe('`ntfy` omits a login or token. Only for operators.'),
   mail: z.object(mail).optional().describe('Only for operators.'),
   hasMail: z.boolean(),
   hasPushover: z.boolean(),

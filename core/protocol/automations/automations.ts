@@ -53,6 +53,7 @@ export const automationRequestSchema = z.strictObject({
   safe: onOff.default('off'),
   onEnter: actions,
   onLeave: actions,
+  isPaused: z.boolean().optional().describe('Default: as it was. Only `resume` ends a pause.'),
   replace: z.boolean().default(false),
   revision: z
     .string()

@@ -8,6 +8,7 @@ import type { Site } from '../../wiring/index.ts';
 import { invalid } from '../notifications/index.ts';
 import type { AlertService } from './index.ts';
 import { shortWaits } from './setup/silence-limits.ts';
+import { alertWriteBacks, timed, withSilences } from './setup/write-back.ts';
 
 export function alertRoutes(
   app: FastifyInstance,
@@ -24,12 +25,20 @@ export function alertRoutes(
     ...saved,
     warnings: [...saved.warnings, ...shortWaits(service().engine.mirror.rules.get(saved.name), devices)],
   });
+  const back = alertWriteBacks(service, { config, clock });
   route(ALERTS.view, ({ sees, query }, { identity }) => service().view(sees, query.units, identity, query));
   route(ALERTS.active, ({ sees, query }) => service().active(query, sees));
   route(ALERTS.rules, ({ sees }) => service().rules(sees));
   route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
   route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));
-  route(ALERTS.add, ({ body, user }) => service().add(body, user).then(warned));
+  route(
+    ALERTS.add,
+    async ({ body: { silences, recurringSilences, ...body }, user }) => {
+      const lists = { silences: silences?.map((each) => timed(each, clock.wallMs())), recurringSilences };
+      return warned(await withSilences(service(), await service().add(body, user), lists, user));
+    },
+    back.rule,
+  );
   route(ALERTS.preview, async ({ body }, _request, reply) => {
     const { source, readers } = openSource({ ...config, clock });
     try {
@@ -40,14 +49,17 @@ export function alertRoutes(
   });
   route(ALERTS.edit, ({ params, body, user }) => service().edit(params.name, body, user).then(warned));
   route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));
-  route(ALERTS.silence, ({ params, body, user, sees }, { identity }) =>
-    service().silence(params.name, body, user, sees, identity?.role === 'staff'),
+  route(
+    ALERTS.silence,
+    ({ params, body, user, sees }, { identity }) =>
+      service().silence(params.name, timed(body, clock.wallMs()), user, sees, identity?.role === 'staff'),
+    back.silence,
   );
   route(ALERTS.unsilence, ({ params, query, user, sees }) => service().unsilence(params.name, user, query, sees));
   route(ALERTS.ack, ({ params, body, user, sees }) => service().acknowledge(params.name, body, user, sees));
   route(ALERTS.away, ({ params, body, user }) => service().setAway(inPath(params), body.isAway, user));
   route(ALERTS.heartbeat, () => service().heartbeat());
-  route(ALERTS.setHeartbeat, ({ body, user }) => service().setHeartbeat(body, user));
+  route(ALERTS.setHeartbeat, ({ body, user }) => service().setHeartbeat(body, user), back.heartbeat);
   route(ALERTS.removeHeartbeat, ({ user }) => service().removeHeartbeat(user));
   route(ALERTS.testHeartbeat, ({ user }) => service().testHeartbeat(user));
   route(ALERTS.test, ({ params, user }) => service().test(params.name, user));

@@ -3,7 +3,7 @@ import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isMeshName, parseShadowRequest } from '../../../core/protocol/index.ts';
-import { describeDestinations, encryptDestinations } from '../notifications/index.ts';
+import { decryptDestinations, describeDestinations, encryptDestinations } from '../notifications/index.ts';
 import type { Action } from './core/rule.ts';
 
 /** The broker's and the site's own topics, Home Assistant's discovery, and the management of a Zigbee network. */
@@ -50,11 +50,17 @@ export function parseAction(text: string, keys: SiteKeyRing): Action {
   return { kind, device: subject, method, params: objectIn(params ?? '{}') };
 }
 
+/** Like `actionText`, but with a webhook's URL. */
+export function writtenAction(action: Action, keys: SiteKeyRing): string {
+  const [destination] = action.kind === 'webhook' ? decryptDestinations(action.secret, keys) : [];
+  return destination?.channel === 'webhook' ? `webhook ${destination.url}` : actionText(action);
+}
+
 /** Safe to show to read-only users. */
 export function actionText(action: Action): string {
   switch (action.kind) {
     case 'publish':
-      return `publish ${action.topic} ${action.payload}`;
+      return `publish ${/\s/.test(action.topic) ? `"${action.topic}"` : action.topic} ${action.payload}`;
     case 'call':
       return `call ${action.device} ${action.method} ${JSON.stringify(action.params)}`;
     case 'shadow':

@@ -9,6 +9,7 @@ import type { GatewayConfig } from '../../config.ts';
 import { openSource } from '../../history/index.ts';
 import type { AutomationService } from './index.ts';
 import { scopedView } from './views.ts';
+import { automationWriteBack } from './write-back.ts';
 
 export function automationRoutes(
   app: FastifyInstance,
@@ -23,7 +24,7 @@ export function automationRoutes(
   };
   route(AUTOMATIONS.view, () => service().view());
   route(AUTOMATIONS.history, ({ query }) => service().history(query));
-  route(AUTOMATIONS.add, ({ body, user }) => service().add(body, user));
+  route(AUTOMATIONS.add, ({ body, user }) => service().add(body, user), automationWriteBack(service));
   route(AUTOMATIONS.switches, () => service().switches());
   route(AUTOMATIONS.preview, async ({ body, user }, _request, reply) => {
     const { source, readers } = openSource({ ...config, clock });

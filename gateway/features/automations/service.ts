@@ -21,7 +21,7 @@ import {
   selectorText,
 } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
-import { actionText, checkTopic, parseAction, refuse } from './actions.ts';
+import { actionText, checkTopic, parseAction, refuse, writtenAction } from './actions.ts';
 import { checkRule, checkSensors, conflictOf, timeFlags } from './checks.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
@@ -140,7 +140,7 @@ export class AutomationService {
       target,
       onEnter: old?.onEnter ?? onEnter,
       onLeave: old?.onLeave ?? onLeave,
-      isPaused: false,
+      isPaused: request.isPaused ?? false,
       holdsStates: old ? old.holdsStates : true,
       ...(old?.formerNames && { formerNames: old.formerNames }),
       createdBy: by,
@@ -156,6 +156,18 @@ export class AutomationService {
     checkRule(rule, timeZone);
     if (requireSensors) checkSensors(rule, directory);
     return rule;
+  }
+
+  /** An automation as the KV store has it, and its actions as they were written, which includes their secrets. */
+  async stored(name: string) {
+    const { book, engine, keys } = this.#options;
+    const rule = (await book.rules()).find((each) => each.name === name);
+    return (
+      rule && {
+        view: ruleView(engine, rule, []),
+        written: (key: 'onEnter' | 'onLeave', at: number) => writtenAction(rule[key][at]!, keys),
+      }
+    );
   }
 
   async preview(request: Request, by: string, store: Pick<ReplayOptions, 'source' | 'isCancelled'>) {
@@ -183,7 +195,9 @@ export class AutomationService {
             ? `The automation ${rule.name} exists. Add --replace to change it.${kept}`
             : conflictOf(rule, others, directory);
         if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);
-        Object.assign(rule, { isPaused: old?.isPaused ?? false, label: rule.label ?? old?.label });
+        if (old?.isPaused && request.isPaused === false)
+          refuse(`isPaused: ${old.name} is paused. Resume it first, or leave out isPaused.`);
+        Object.assign(rule, { isPaused: request.isPaused ?? old?.isPaused ?? false, label: rule.label ?? old?.label });
         return others.length < AUTOMATIONS_MAX
           ? rule
           : refuse(`A site can have at most ${AUTOMATIONS_MAX} automations.`);

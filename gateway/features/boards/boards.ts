@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { type Authority, issuerOf, isVoid, keyIdOf, tokenIdOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Output } from '../../../core/gateway-client/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import type { Revocable } from '../../../core/operations/tokens.ts';
 import {
@@ -83,14 +84,26 @@ export class Boards {
     };
   }
 
-  async add(name: string, item: BoardItem | undefined, actor: Actor): Promise<{ id: string }> {
-    const board = {
-      id: randomBytes(6).toString('hex'),
-      name,
-      pins: item ? withPin([], await this.#newPin(item)) : [],
-      links: [],
+  async add(
+    { name, item, pins = [], units, replace }: Output<typeof BOARDS.add, 'body'>,
+    actor: Actor,
+  ): Promise<{ id: string }> {
+    const known = replace
+      ? [...(await this.records.read()).records.values()].find((each) => each.name === name)
+      : undefined;
+    const board: Stored = { id: known?.id ?? randomBytes(6).toString('hex'), name, units, pins: [], links: [] };
+    for (const pin of item ? [{ item, isRemoved: false }, ...pins] : pins) {
+      // A removed device's pin must not pass to the next device of that name.
+      const kept = pin.isRemoved ? known?.pins[indexOf(known.pins, pin.item)] : undefined;
+      board.pins = withPin(board.pins, kept ?? (await this.#newPin(pin.item)));
+    }
+    const details = {
+      ...item,
+      ...(pins[0] && { pins: pins.map((pin) => pin.item) }),
+      ...(units && { units }),
+      ...actor,
     };
-    await this.#change(board.id, BOARDS.add.audit, { ...item, ...actor }, (same) => same, board);
+    await this.#change(board.id, BOARDS.add.audit, details, (old) => ({ ...old, units, pins: board.pins }), board);
     return { id: board.id };
   }
 

@@ -1,10 +1,10 @@
 import { seesSite } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
-import { visibleBoards } from '../../../core/protocol/boards.ts';
+import { boardSchema, visibleBoards } from '../../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
 import { untilDone } from '../../../core/time/index.ts';
-import { actorOf, adminAccess, assertConsole, type Route, router } from '../../api/index.ts';
+import { actorOf, adminAccess, assertConsole, type Route, refuseMasked, router, writeBack } from '../../api/index.ts';
 import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
 import { Boards } from './boards.ts';
 
@@ -52,7 +52,15 @@ function serve(route: Route, all: () => Boards, gateway: Site): void {
     const list = await all().list(query.local);
     return { ...list, boards: visibleBoards(list.boards, sees, (site) => seesSite(identity?.scope, site, own)) };
   });
-  route(BOARDS.add, ({ body }, request) => all().add(body.name, body.item, actorOf(request)));
+  const board = writeBack({
+    view: boardSchema,
+    stored: async ({ name }) => (await all().list()).boards.find((each) => each.name === name),
+    bodyOf: (body, { links = [] }, stored) =>
+      links.every(({ hash }) => stored?.links.some((each) => each.hash === hash))
+        ? body
+        : refuseMasked('links', 'Leave them out, and create new links here.'),
+  });
+  route(BOARDS.add, ({ body }, request) => all().add(body, actorOf(request)), board);
   route(BOARDS.rename, ({ params, body }, request) => all().rename(params.id, body.name, actorOf(request)));
   route(BOARDS.units, ({ params, body }, request) =>
     all().setUnits(params.id, body.units ?? undefined, actorOf(request)),

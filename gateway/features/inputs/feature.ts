@@ -9,9 +9,10 @@ import {
   sourceOf,
   withRules,
 } from '../../../core/inputs/index.ts';
+import { hasDigest } from '../../../core/inputs/sources.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { INPUTS } from '../../../core/operations/inputs.ts';
-import { auditedRequest, type Route, router } from '../../api/index.ts';
+import { auditedRequest, type Route, router, writeBack } from '../../api/index.ts';
 import { inputProblems } from '../../devices/registry/index.ts';
 import { watchOffDelays } from '../../pipeline/ingest/index.ts';
 import { type Feature, type Site, trialName } from '../../wiring/index.ts';
@@ -88,11 +89,23 @@ function serve(route: Route, site: Site): void {
     };
   route(INPUTS.sources, (_, request) => inputs.list(userOf(request), true));
   route(INPUTS.list, (_, request) => inputs.list(userOf(request)));
-  route(INPUTS.add, ({ body }, request) => {
-    // Stores the device's login name, which a rename does not change, so that the rule still applies after later renames.
-    if (typeof body.rule['device'] === 'string') body.rule['device'] = site.devices.ownName(body.rule['device']);
-    return inputs.add(userOf(request), body, auditOf(request));
+  const added = writeBack({
+    view: INPUTS.list.response.shape.rules.element,
+    stored: async ({ rule }, request) =>
+      (await inputs.list(userOf(request), rule && !hasDigest(rule))).rules.find(
+        (each) => each.rule.topic === rule?.topic,
+      ),
+    bodyOf: (body, { rule, yields }) => ({ exact: true, ...body, rule: { yields, ...rule } }),
   });
+  route(
+    INPUTS.add,
+    ({ body }, request) => {
+      // Stores the device's login name, which a rename does not change, so that the rule still applies after later renames.
+      if (typeof body.rule['device'] === 'string') body.rule['device'] = site.devices.ownName(body.rule['device']);
+      return inputs.add(userOf(request), body, auditOf(request));
+    },
+    added,
+  );
   route(INPUTS.remove, ({ body }, request) => inputs.remove(userOf(request), body.topic, auditOf(request)));
   route(DEVICES.storedName, ({ query: q }) => ({ device: site.devices.nameOf(trialName(site, q.device, q.account)) }));
   route(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {

@@ -26,6 +26,7 @@ import { jsonBytes, needsUpgrade, sourceOf, withoutSource } from '../../../core/
 import type { AddRequest, AddResult, InputsView } from '../../../core/operations/inputs.ts';
 import { filterMatches, type InputMessage, type InputsQuery } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import { refuseMasked } from '../../api/write-back.ts';
 import type { FeedClient } from '../../pipeline/feed/index.ts';
 
 export interface SiteInputsOptions {
@@ -82,6 +83,12 @@ export class SiteInputs {
     const isWhole = (each: UnreadTopic): boolean => bytesOf(each).length < UNREAD_LIMITS.sampleBytesMax;
     const others = rulesOf(site).filter(({ topic }) => filterOf(topic) !== filter);
     const former = rulesOf(site).find(({ topic }) => filterOf(topic) === filter);
+    for (const key of ['codec', 'proto'] as const)
+      if (String(request.rule[key]).startsWith('sha256:'))
+        request.rule[key] =
+          former && withoutSource(former)[key] === request.rule[key]
+            ? former[key]
+            : refuseMasked(key, 'Read the rule from /inputs/sources.');
     const { codec, proto, format } = { ...former, ...request.rule };
     const isBinary = Boolean(codec ?? proto) || BINARY_FORMATS.includes(format as string);
     if (isBinary) site = { ...(await this.#gather({ user, sampled, pattern: request.rule.topic })), rules: site.rules };
@@ -95,7 +102,7 @@ export class SiteInputs {
       if (!isBinary || !(isFrame || seen.some(isSampled)))
         seen = [...messages, ...seen.filter((each) => !isSampled(each))];
     }
-    const rule = draftRule(request.rule, { config, added: rulesOf(site), seen, fieldsOf });
+    const rule = draftRule(request.rule, { config, added: rulesOf(site), seen, fieldsOf }, request.exact);
     // A site that has such a rule was upgraded before, so a node that is offline need not prevent a correction.
     const isFirst = needsUpgrade(rule) && !rulesOf(site).some(needsUpgrade);
     const older = isFirst ? [...site.older, ...(await this.#options.olderGateways())].join(', ') : '';

@@ -1,7 +1,8 @@
+import { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { timeMsOf } from '../../../core/history/index.ts';
-import { NOTES, type Note } from '../../../core/operations/notes.ts';
-import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
+import { NOTES, type Note, noteSchema } from '../../../core/operations/notes.ts';
+import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
 import { devicesIn } from '../../edits/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
@@ -41,14 +42,26 @@ function serve(route: Route, site: Site): void {
     const found = records?.notes(query) ?? (sees?.(query.device) === false ? [] : notesOf(site)?.list(query));
     return (await found)?.filter(({ isFormer }) => !isFormer) ?? [];
   });
-  route(NOTES.add, async ({ body: { device, text, at = 'now' }, sees }, request) => {
-    if (sees?.(device) === false || !(await exists(device)))
-      throw new LatticeError('USAGE', (!sees && devices.warning([device])) || 'None of your devices has that name.');
-    const createdAtMs = Math.floor(clock.wallMs());
-    const atMs = timeMsOf('--at', at, settings.current.timeZone, createdAtMs);
-    if (atMs > createdAtMs + AHEAD_MS_MAX) throw new LatticeError('USAGE', '--at must not be in the future.');
-    return all().add({ device, atMs, text, createdAtMs }, actorOf(request));
+  const note = writeBack({
+    view: noteSchema.extend({ atMs: z.int().min(-8e15).max(8e15) }),
+    stored: async ({ device = '', atMs, text }, { sees }) =>
+      (sees?.(device) === false ? [] : await all().list({ device })).find(
+        (each) => each.atMs === atMs && each.text === text && !each.isFormer,
+      ),
+    bodyOf: (body, { atMs }) => ({ at: atMs === undefined ? undefined : new Date(atMs).toISOString(), ...body }),
   });
+  route(
+    NOTES.add,
+    async ({ body: { device, text, at = 'now' }, sees }, request) => {
+      if (sees?.(device) === false || !(await exists(device)))
+        throw new LatticeError('USAGE', (!sees && devices.warning([device])) || 'None of your devices has that name.');
+      const createdAtMs = Math.floor(clock.wallMs());
+      const atMs = timeMsOf('--at', at, settings.current.timeZone, createdAtMs);
+      if (atMs > createdAtMs + AHEAD_MS_MAX) throw new LatticeError('USAGE', '--at must not be in the future.');
+      return all().add({ device, atMs, text, createdAtMs }, actorOf(request));
+    },
+    note,
+  );
   route(NOTES.remove, ({ params, sees, user }, request) => {
     const isAllowed = ({ device, by }: Note) =>
       sees?.(device) !== false && (by === user || request.identity?.role === 'operator');

@@ -3,7 +3,7 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../../core/report/index.ts';
-import { actorOf, adminAccess, auditLogOf, router } from '../../api/index.ts';
+import { actorOf, adminAccess, auditLogOf, router, writeBack } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
@@ -68,14 +68,23 @@ function start(site: Site): Running {
       const route = router(app);
       route(REPORTS.mails, () => all().list());
       route(REPORTS.removeMail, ({ params }, request) => all().remove(params.id, actorOf(request)));
-      route(REPORTS.addMail, async ({ body: { contact, ...subject } }, request) => {
-        if (subject.site === config.site) delete subject.site;
-        // Refuses an e-mail that could never be sent.
-        await reportOf(site, subject);
-        addressOf(site, contact);
-        // Saves the units too, so that the given limits keep their meaning when the site's units change.
-        await all().add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
+      const mail = writeBack({
+        view: REPORTS.mails.response.element,
+        under: 'subject',
+        stored: async ({ id }) => (await all().list()).find((each) => each.id === id),
       });
+      route(
+        REPORTS.addMail,
+        async ({ body: { contact, ...subject } }, request) => {
+          if (subject.site === config.site) delete subject.site;
+          // Refuses an e-mail that could never be sent.
+          await reportOf(site, subject);
+          addressOf(site, contact);
+          // Saves the units too, so that the given limits keep their meaning when the site's units change.
+          await all().add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
+        },
+        mail,
+      );
     },
     findings: () => [
       ...(runner?.problems ?? []),

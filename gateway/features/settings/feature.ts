@@ -7,7 +7,7 @@ import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { createReader, hasPolicies, outputOf } from '../../../core/store-client/index.ts';
 import { DAY_MS, OnDemandTimer } from '../../../core/time/index.ts';
 import { VERSION } from '../../../core/version.ts';
-import { actorOf, adminAccess, auditLogOf, type Route, router } from '../../api/index.ts';
+import { actorOf, adminAccess, auditLogOf, type Route, router, writeBack } from '../../api/index.ts';
 import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../../settings/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { checklist } from '../checklist/feature.ts';
@@ -68,13 +68,17 @@ function serve(route: Route, site: Site): void {
       return { ...settings.view(), state: 'saved' };
     }
   });
-  route(SETTINGS.set, async ({ body }, request) => {
-    await assertApplies(body);
-    const log = adminAccess(config).required(auditLogOf(site.admin), 'agreement');
-    const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request));
-    if (body.timeZone !== undefined) await site.cluster.leaderTasks?.backups?.setTimeZone(view.settings.timeZone);
-    return view;
-  });
+  route(
+    SETTINGS.set,
+    async ({ body }, request) => {
+      await assertApplies(body);
+      const log = adminAccess(config).required(auditLogOf(site.admin), 'agreement');
+      const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request));
+      if (body.timeZone !== undefined) await site.cluster.leaderTasks?.backups?.setTimeZone(view.settings.timeZone);
+      return view;
+    },
+    writeBack({ view: SETTINGS.get.response, under: 'saved' }),
+  );
   route(SETTINGS.preview, async ({ body }) => {
     await assertApplies(body);
     const days = checkChange(settings.view(await settings.read()), body);

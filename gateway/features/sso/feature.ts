@@ -4,7 +4,7 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SSO, SSO_CALLBACK_PATH, type SsoSettings, type SsoView } from '../../../core/operations/sso.ts';
 import { serial } from '../../../core/structures/index.ts';
 import { editDevices } from '../../admin/index.ts';
-import { actorOf, adminAccess, auditedRequest, router } from '../../api/index.ts';
+import { actorOf, adminAccess, auditedRequest, refuseMasked, router, writeBack } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { SIGN_ON } from './collection.ts';
@@ -20,6 +20,12 @@ export const sso: Feature = { name: 'sso', start: (site) => ({ routes: (app) => 
 function refuse(reason: string): never {
   throw new LatticeError('USAGE', reason);
 }
+function checkGroups(groups: SsoSettings['groups']): void {
+  if (groups.some(({ role, scope }) => role === 'operator' && scope))
+    refuse('An operator sees everything; use the role staff or reader.');
+  if (groups.length > GROUPS_MAX) refuse(`At most ${GROUPS_MAX} groups can have access.`);
+  if (new Set(groups.map(({ group }) => group)).size < groups.length) refuse('A group is listed twice.');
+}
 const configured = (settings?: SsoSettings): SsoSettings =>
   settings ?? refuse('No provider is set; see `lattice sso set`.');
 
@@ -30,8 +36,23 @@ function serve(app: FastifyInstance, site: Site): void {
   const read = () => site.collections.of(SIGN_ON).get();
   const redirectUri = () => site.settings.current.publicUrl?.concat(SSO_CALLBACK_PATH);
   const callback = () => redirectUri() ?? refuse('Single sign-on needs `lattice site set --public-url URL` first.');
-  const view = async (): Promise<SsoView> =>
-    SSO.show.response.parse({ groups: [], ...(await read()), redirectUri: redirectUri() });
+  const view = async (): Promise<SsoView> => {
+    const saved = await read();
+    const provider = saved && { ...saved.provider, hasClientSecret: saved.provider.clientSecret ? true : undefined };
+    return SSO.show.response.parse({ groups: [], ...saved, provider, redirectUri: redirectUri() });
+  };
+  const shown = writeBack({
+    view: SSO.show.response.extend(SSO.show.response.shape.provider.unwrap().shape),
+    under: 'provider',
+    stored: async () => (await read()) && view(),
+    async bodyOf(body, { issuer, clientId, hasClientSecret }) {
+      if (!hasClientSecret || 'clientSecret' in body) return body;
+      // The saved secret is never sent to another provider.
+      const known = (await read())?.provider;
+      const isKept = known?.clientSecret && known.issuer === issuer && known.clientId === clientId;
+      return { ...body, clientSecret: isKept ? known.clientSecret : refuseMasked('clientSecret') };
+    },
+  });
 
   // One edit at a time, so that two first logins cannot choose the same name.
   const inTurn = serial();
@@ -58,24 +79,31 @@ function serve(app: FastifyInstance, site: Site): void {
 
   route(SSO.show, view);
   route(SSO.logins, async () => logins.list());
-  route(SSO.set, async ({ body: provider }, request) => {
-    callback();
-    await discover(provider);
-    const { issuer, clientId, groupsClaim } = provider;
-    return change(request, { issuer, clientId, groupsClaim }, (old) =>
-      old && old.provider.issuer !== issuer
-        ? refuse(
-            `The provider is ${old.provider.issuer}. To replace it and its users, run \`lattice sso remove\` first.`,
-          )
-        : { ...old, provider, groups: old?.groups ?? [] },
-    );
-  });
+  route(
+    SSO.set,
+    async ({ body: { groups, pathGroups, ...provider } }, request) => {
+      if (groups) checkGroups(groups);
+      callback();
+      await discover(provider);
+      const { issuer, clientId, groupsClaim } = provider;
+      return change(
+        request,
+        { issuer, clientId, groupsClaim, ...(groups && { groups: JSON.stringify(groups) }) },
+        (old) =>
+          old && old.provider.issuer !== issuer
+            ? refuse(
+                `The provider is ${old.provider.issuer}. To replace it and its users, run \`lattice sso remove\` first.`,
+              )
+            : { ...old, provider, groups: groups ?? old?.groups ?? [], ...((groups ?? pathGroups) && { pathGroups }) },
+      );
+    },
+    shown,
+  );
   route(SSO.remove, (_input, request) => change(request, {}, () => undefined));
   route(SSO.allow, ({ body }, request) =>
     change(request, { group: body.group, role: body.role, ...body.scope }, (old) => {
       const others = configured(old).groups.filter(({ group }) => group !== body.group);
-      if (body.role === 'operator' && body.scope) refuse('An operator sees everything; use the role staff or reader.');
-      if (others.length >= GROUPS_MAX) refuse(`At most ${GROUPS_MAX} groups can have access.`);
+      checkGroups([...others, body]);
       // A group in `pathGroups` also matches the provider's `/NAME` form. Only this group is added: groups saved by an older release keep
       // needing an exact match, so that an upgrade admits nobody new.
       const pathGroups = [...new Set(old?.pathGroups).add(body.group)].filter((group) => !group.includes('/'));

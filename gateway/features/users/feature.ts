@@ -5,7 +5,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints, saveBuiltInUser, updateBuiltInUser } from '../../../core/local-mesh/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { type BuiltInChange, editDevices, shareBuiltInUser } from '../../admin/index.ts';
-import { adminAccess, assertConsole, auditedRequest, confirmedRequest, router } from '../../api/index.ts';
+import { adminAccess, assertConsole, auditedRequest, confirmedRequest, router, writeBack } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { SESSIONS, storeSessions } from './console-sessions.ts';
 import { INVITATIONS, invitations } from './invitations.ts';
@@ -84,7 +84,7 @@ function serve(
     return { ...(await setPassword(request, user, password, check)), password };
   };
 
-  route(USERS.list, () =>
+  const list = () =>
     editDevices(
       accountSite(),
       clock,
@@ -94,16 +94,26 @@ function serve(
         return all.sort((a, b) => a.username.localeCompare(b.username));
       },
       { groups: ['users'] },
-    ),
-  );
-  route(USERS.add, ({ body }, request) => generate(request, body, (editor) => assertNew(editor, body)));
+    );
+  const listed = writeBack({
+    view: USERS.list.response.element,
+    stored: async ({ username }, { params }) =>
+      (await list()).find((each) => each.username === (Object(params).username ?? username)),
+    bodyOf: (body, { isSso }, stored) =>
+      isSso && !stored?.isSso ? refuse('isSso: this user is added by logging in through single sign-on.') : body,
+  });
+  route(USERS.list, list);
+  route(USERS.add, ({ body }, request) => generate(request, body, (editor) => assertNew(editor, body)), listed);
   route(USERS.reset, ({ params }, request) => generate(request, params, (editor) => userOf(editor, params.username)));
-  route(USERS.set, ({ params: { username }, body: { role, scope } }, request) =>
-    edit(request, { username, role, scope }, async (editor) => {
-      if (userOf(editor, username).isSso) refuse(`The groups of ${username} at the sign-on provider decide this.`);
-      const passwordHash = editor.directory.users.get(username)?.passwordHash;
-      await editor.write(username, { role, scope, passwordHash, isRemoved: false });
-    }),
+  route(
+    USERS.set,
+    ({ params: { username }, body: { role, scope } }, request) =>
+      edit(request, { username, role, scope }, async (editor) => {
+        if (userOf(editor, username).isSso) refuse(`The groups of ${username} at the sign-on provider decide this.`);
+        const passwordHash = editor.directory.users.get(username)?.passwordHash;
+        await editor.write(username, { role, scope, passwordHash, isRemoved: false });
+      }),
+    listed,
   );
   route(USERS.remove, ({ params: { username }, user }, request) => {
     if (username === 'operator' || username === user) refuse('You cannot remove yourself or the user operator.');
@@ -112,8 +122,10 @@ function serve(
       await saveBuiltIn(username, { isRemoved: true });
     });
   });
-  route(USERS.invite, ({ body, user }, request) =>
-    edit(request, body, (editor) => invited(editor).create(assertNew(editor, body), user)),
+  route(
+    USERS.invite,
+    ({ body, user }, request) => edit(request, body, (editor) => invited(editor).create(assertNew(editor, body), user)),
+    listed,
   );
   route(USERS.withdraw, async ({ params }, request) => {
     await edit(request, params, async (editor) => (await invited(editor).find(params.username, null)).take());

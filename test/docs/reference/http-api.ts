@@ -13,7 +13,7 @@ logins 429 with \`Retry-After\`. Errors are JSON, with an [error code](errors.md
 
     curl -u reader http://127.0.0.1:${APIS.gateway.port}/devices
 
-The tables list query parameters and top-level body fields; \`?\` marks optional ones. The OpenAPI 3.1 files add types, headers
+A record that you read can be [written back](../api.md). The tables list query parameters and top-level body fields; \`?\` marks optional ones. The OpenAPI 3.1 files add types, headers
 and responses. Addresses are the defaults of \`lattice up\`.`;
 
 const PATH_PARAMETER = /\{(\w+)\}/g;

@@ -273,5 +273,6 @@ export const NO_NAMES = [
   'POST /users',
   'POST /users/x',
   'POST /invitations',
+  'POST /sso',
   'POST /sso/allow',
 ];

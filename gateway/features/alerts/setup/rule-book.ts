@@ -185,7 +185,7 @@ export class RuleBook {
       );
     const nowMs = Math.floor(this.#options.clock.wallMs());
     const note = { ...target, by, ...(reason !== undefined && { reason }) };
-    const once = { ...note, sinceMs: nowMs, untilMs: nowMs + (forMs ?? 0) };
+    const once = { ...note, sinceMs: nowMs, untilMs: request.untilMs ?? nowMs + (forMs ?? 0) };
     const recurring = between && { ...note, between, ...(days && { days }) };
     const details = plain({ ...(recurring || once), devices });
     return this.#change(name, { act: ALERTS.silence.audit, details }, async (known, draft) => {

@@ -43,7 +43,7 @@ export type Action =
 
 /** An automation in the KV store. */
 export interface Rule
-  extends Omit<Request, 'replace' | 'revision' | 'requireSensors' | 'switch' | 'onEnter' | 'onLeave'> {
+  extends Omit<Request, 'replace' | 'revision' | 'requireSensors' | 'switch' | 'isPaused' | 'onEnter' | 'onLeave'> {
   /** Changes with every edit, pause and resume. */
   id: string;
   target?: Target | undefined;

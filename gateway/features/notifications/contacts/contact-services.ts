@@ -16,9 +16,13 @@ const PUSHOVER_FALLBACK = 'priority=1&message=An+alarm+has+started+or+ended.+Ope
 
 export const ntfyServerOf = ({ ntfy }: ContactServices): string => shownServer(ntfy ?? NTFY_SERVER);
 
+/** Whether a server's URL has a part that `shownServer` omits. */
+export const hasLogin = (url?: string | null): boolean => /@|\?./.test(url ?? '');
+
 export function servicesView(services: ContactServices, isOperator: boolean): ServicesView {
   const { mail, pushover, allowsStaff = false } = services;
-  const view = { ntfy: ntfyServerOf(services), hasMail: !!mail, hasPushover: !!pushover, allowsStaff };
+  const login = isOperator && hasLogin(services.ntfy) && { hasNtfyLogin: true };
+  const view = { ntfy: ntfyServerOf(services), ...login, hasMail: !!mail, hasPushover: !!pushover, allowsStaff };
   if (!mail || !isOperator) return view;
   const { password: _password, ...shown } = mail;
   return { ...view, mail: shown };
