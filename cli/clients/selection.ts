@@ -1,10 +1,29 @@
+import { resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
 import { count, oneLine } from '../../core/command/output.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { loadEndpoints } from '../../core/local-mesh/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
+import { parseTerm } from '../../core/protocol/devices/selector.ts';
 import { callSite } from './gateway-api.ts';
 
 const NAMED_MAX = 10;
+
+/** Like `selectedDevices`, for a command that also takes name patterns and sites. Throws USAGE. */
+export async function selectedAmong(
+  options: { data: string },
+  where: string[],
+  patterns: string[] = [],
+  sites: string[] = [],
+) {
+  const own = loadEndpoints(resolve(options.data)).site;
+  if (sites.some((site) => site !== own))
+    throw new LatticeError('USAGE', `A selector knows only the devices of ${own}. Run the command at each site.`);
+  if (patterns.length > 0 && where.map(parseTerm).some((term) => term?.key === 'name' && !term.isNegated))
+    throw new LatticeError('USAGE', 'Give names either as patterns or with --where name=, not both.');
+  const terms = [...patterns.map((pattern) => `name=${pattern}`), ...where];
+  return { ...(await selectedDevices(options, terms)), terms };
+}
 
 /** The present names of the devices that a bulk change applies to. Shows their count. Throws ACCOUNT_NOT_FOUND if there is none. */
 export async function selectedDevices(

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import * as artifacts from '../device/artifacts/manifest.ts';
 import { APP_PREFIX } from '../device/updates/tracks.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
+import { whereSchema } from '../protocol/devices/device-labels.ts';
 
 const { artifactNameSchema: name, releaseSchema } = artifacts;
 const version = z.union([z.literal('newest'), z.coerce.number().int().min(1).max(artifacts.ARTIFACT_VERSION_MAX)]);
@@ -100,7 +101,8 @@ export const ROLLOUTS = {
     body: z.strictObject({
       name,
       version: artifacts.artifactVersionSchema.exactOptional(),
-      devices: z.array(pattern).min(1).max(1_000),
+      devices: z.array(pattern).min(1).max(1_000).exactOptional().describe("Default with `where`: this site's."),
+      where: whereSchema.min(1).exactOptional(),
       first: z.array(device).max(1_000).default([]),
       waves: z.array(wave).max(20),
       failingMax: z.number().min(0).max(1),

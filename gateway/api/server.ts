@@ -20,6 +20,7 @@ import type { RequestAudit } from './request-audit.ts';
 import { router } from './router.ts';
 import { applyScopes } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
+import { matchingShadowsRoute } from './shadows-matching.ts';
 
 /** The services behind the HTTP API. The options `fleet` and `shadows` are absent on a gateway that runs without consensus. */
 export interface ApiOptions extends ClusterApi, CoordinationApi, DeviceListApi {
@@ -34,6 +35,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi, DeviceListApi {
   fillMetrics?: (registry: Registry) => void;
   fleet?: Fleet | undefined;
   shadows?: ShadowsApi | undefined;
+  matching?: (where: string[]) => Promise<{ site: string; devices: string[] }>;
   delivery?: DeliveryApi;
   trace?: { rejections(inquiry: Inquiry): Promise<DeviceRejections>; trace(inquiry: Inquiry): Promise<TraceView> };
   allowedOrigins?: () => readonly string[] | undefined;
@@ -80,6 +82,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   if (runQuery !== undefined) route(GATEWAY.query, ({ query }) => runQuery(query.q));
   if (fleet !== undefined) fleetRoutes(app, fleet);
   if (shadows !== undefined) shadowRoutes(app, shadows, options.device);
+  matchingShadowsRoute(app, options);
   if (delivery !== undefined) deliveryRoutes(route, delivery);
   clusterRoutes(route, options);
   void app.register(coordinationRoutes(options), { prefix: COORDINATION_PATH });

@@ -63,6 +63,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     },
     fleet: cluster.sites && renamedFleet(cluster.sites, site),
     shadows: fleet.shadows && renamedShadows(fleet.shadows, site),
+    matching: async (where) => ({ site: config.site, devices: await devices.matching(where) }),
     time: cluster.timeService(),
     shards: site.shards?.service,
     delivery: readings.delivery,

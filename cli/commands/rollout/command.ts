@@ -1,6 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { factor, meshOptions, whole } from '../../../core/command/options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+import { whereOption } from '../../arguments/where.ts';
 
 const load = () => import('./rollouts.ts');
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
@@ -17,6 +18,7 @@ function wavesOf(text: string): { share?: number; count?: number }[] {
 
 function waveOptions(command: Command): Command {
   return command
+    .addOption(whereOption())
     .option('--site <name>', 'site; repeatable (default: from the data folder)', gather)
     .option('--first <device>', 'canary device to update first; repeatable', gather)
     .addOption(
@@ -32,7 +34,7 @@ function addDeployCommand(program: Command): void {
   const deploy = meshOptions(program.command('deploy'))
     .description('send a device program to Pis in a rollout')
     .argument('[file]', 'module with `export default defineDevice({ … })`')
-    .requiredOption('--device <pattern>', 'device name or * pattern; repeatable', gather)
+    .option('--device <pattern>', 'device name or * pattern; repeatable', gather)
     .option('--include <path>', 'also send this file or folder; repeatable', gather)
     .option('--name <name>', 'name of the program (default: from the file)')
     .option('--remove', 'stop the program on the devices, instead of sending one')
@@ -48,6 +50,7 @@ Exit code 1 if the rollout halted or a device failed.
 Examples:
   $ lattice deploy greenhouse.ts --device 'gh-*'
   $ lattice deploy greenhouse.ts --device gh-1 --include tables --no-wait
+  $ lattice deploy greenhouse.ts --where location=Nursery
   $ lattice deploy --remove --device gh-1`)
     .run(async (options, file) => (await import('./deploy.ts')).deploy({ ...options, file }));
 }
@@ -74,6 +77,7 @@ reconnect. A rollout survives leader failover. Recorded in the audit log.
 
 Examples:
   $ lattice rollout start shim@7 --device 'pump-*' --waves 2,25%
+  $ lattice rollout start shim --where 'location=Store 01' --where 'firmware!=0.7.*'
   $ lattice rollout start shim --first kitchen --failing-max 0
   $ lattice rollout start shim --site north --site south`)
     .run(async (options, artifact) => (await load()).startRollout({ ...options, artifact }));

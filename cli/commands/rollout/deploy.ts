@@ -14,6 +14,7 @@ import { isMeshName } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { mayRunApps } from '../../../gateway/devices/rollouts/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import { selectedAmong } from '../../clients/selection.ts';
 import { shutdownSignal } from '../../clients/site.ts';
 import { publishArtifact } from '../artifact/artifacts.ts';
 import { collectProgram } from '../deploy/collect.ts';
@@ -21,7 +22,6 @@ import { atSites, beginRollout, type StartOptions, textOf } from './rollouts.ts'
 
 interface DeployOptions extends Omit<StartOptions, 'artifact'> {
   file?: string;
-  device: string[];
   include?: string[];
   name?: string;
   remove?: boolean;
@@ -39,6 +39,7 @@ export async function deploy(options: DeployOptions): Promise<number> {
   const { file, include = [] } = options;
   if ((file === undefined) !== (options.remove === true))
     throw new LatticeError('USAGE', 'Specify either a file or --remove.');
+  if (!options.device && !options.where) throw new LatticeError('USAGE', 'Specify --device, --where or both.');
   const name = options.name ?? (file === undefined ? 'none' : nameOf(file));
   if (!isMeshName(name) || name.length > NAME_LENGTH_MAX)
     throw new LatticeError(
@@ -78,15 +79,18 @@ function nameOf(file: string): string {
 /** The platforms of the selected Pis. Throws USAGE if a name or pattern selects none. */
 async function platformsOf(options: DeployOptions): Promise<Map<string, string>> {
   const platforms = new Map<string, string>();
-  for (const pattern of atSites(options, options.device)) {
+  const { where, device: patterns } = options;
+  const selected = where && new Set((await selectedAmong(options, where, patterns, options.site)).devices);
+  let hasAny = false;
+  for (const pattern of atSites(options, patterns ?? ['*'])) {
     const listed = await callSite(options, DEVICES.list, {
       query: pattern.includes('*') ? { all: true } : { only: pattern },
     });
     const matching = listed.filter(
       ({ site, device }) => !pattern.includes('*') || matchesPattern(pattern, `${site}/${device}`),
     );
-    const pis = matching.filter(({ meta }) => mayRunApps(meta));
-    if (pis.length === 0) {
+    const pis = matching.filter(({ device, meta }) => mayRunApps(meta) && selected?.has(device) !== false);
+    if (pis.length === 0 && !selected) {
       const why =
         matching.length === 0 ? 'no device that has connected' : 'no device with the shim, which runs programs';
       throw new LatticeError('USAGE', `${pattern} matches ${why}. See \`lattice device list\`.`);
@@ -94,9 +98,11 @@ async function platformsOf(options: DeployOptions): Promise<Map<string, string>>
     // A whole site's rollout omits the Pis that would refuse.
     const omitted = pattern.endsWith('/*') ? pis.filter(({ meta }) => !meta?.runsApps) : [];
     for (const { device } of omitted) say(`Omitted ${device}: its shim is too old, or has updates off.`);
+    hasAny ||= pis.length > omitted.length;
     for (const { device, meta } of pis.filter((one) => !omitted.includes(one)))
       if (/^\w+ \w+$/.test(meta?.model ?? '')) platforms.set(meta?.model as string, device);
   }
+  if (selected && !hasAny) throw new LatticeError('USAGE', 'None of these devices has a shim that runs programs.');
   return platforms;
 }
 

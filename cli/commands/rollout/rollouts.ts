@@ -7,6 +7,7 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { plainName, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { callAudited } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import { selectedAmong } from '../../clients/selection.ts';
 import { printJson } from '../../clients/site.ts';
 import { partsOf } from '../artifact/artifacts.ts';
 
@@ -18,6 +19,7 @@ interface Options {
 export interface StartOptions extends Options {
   artifact: string;
   device?: string[];
+  where?: string[];
   site?: string[];
   first?: string[];
   waves: { share?: number; count?: number }[];
@@ -28,6 +30,7 @@ export interface StartOptions extends Options {
 
 /** Throws ARTIFACT_UNKNOWN, ROLLOUT_BUSY, UNREACHABLE and the gateway's errors. */
 export async function startRollout(options: StartOptions): Promise<number> {
+  if (options.where) await selectedAmong(options, options.where, options.device, options.site);
   print(options.json, await beginRollout(options));
   return EXIT.ok;
 }
@@ -38,10 +41,11 @@ export function atSites({ data, site }: Pick<StartOptions, 'data' | 'site'>, nam
 }
 
 export function beginRollout(options: StartOptions): Promise<RolloutView> {
-  const { device = ['*'], first = [], waves, failingMax, patienceS } = options;
+  const { device = ['*'], where, first = [], waves, failingMax, patienceS } = options;
   const body = {
     ...partsOf(options.artifact),
     devices: atSites(options, device),
+    ...(where && { where }),
     first: atSites(options, first),
     waves,
     failingMax: failingMax / 100,

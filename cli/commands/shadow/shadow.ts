@@ -40,13 +40,18 @@ export async function shadowGet(options: ShadowOptions, device: string): Promise
   return found.conflicts === undefined ? EXIT.ok : EXIT.failed;
 }
 
-/** `pairs` alternate settings and values. Throws USAGE, UNREACHABLE and the gateway's errors. */
-export async function shadowSet(options: ShadowOptions, device: string, pairs: string[]): Promise<number> {
+/** `pairs` alternate settings and values. Throws USAGE. */
+export function updateOf(pairs: string[]) {
   if (pairs.length % 2 !== 0) throw new LatticeError('USAGE', 'Settings and values come in pairs: SETTING VALUE.');
   const desired: [string, ReturnType<typeof parsedValue>][] = [];
   for (let at = 0; at < pairs.length; at += 2)
     desired.push([pairs[at] as string, parsedValue(pairs[at + 1] as string)]);
-  const body = { state: { desired: Object.fromEntries(desired) } };
+  return { state: { desired: Object.fromEntries(desired) } };
+}
+
+/** Throws USAGE, UNREACHABLE and the gateway's errors. */
+export async function shadowSet(options: ShadowOptions, device: string, pairs: string[]): Promise<number> {
+  const body = updateOf(pairs);
   const { params } = ofDevice(options, device);
   const document = await callSite(options, SHADOWS.update, { params, body });
   if (options.json) print(options, document);

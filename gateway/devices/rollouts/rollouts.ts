@@ -27,6 +27,9 @@ export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'a
   artifacts: Pick<Artifacts, 'get'>;
   /** The devices of all sites, as `site/device` under their present names. */
   devices: () => Iterable<string>;
+  site: string;
+  /** The present names of this site's devices that a selector matches. */
+  matching: (where: string[]) => Promise<string[]>;
   /** Convert between a device's present name and its own name: the one that it publishes under, and that plans and shadows use. */
   ownName: (device: string) => string;
   nameOf: (ownName: string) => string;
@@ -40,8 +43,10 @@ export interface RolloutRequest {
   /** Default: the newest. */
   version?: number;
   /** `site/device` names, or patterns with `*`. `site/*` selects only the devices that accept the artifact. */
-  devices: string[];
-  /** Canary devices, updated first and in this order. Each must be in `devices`. */
+  devices?: string[];
+  /** Limits `devices`, which then must be of this site, and default to all of it. */
+  where?: string[];
+  /** Canary devices, updated first and in this order, even if they are not selected. */
   first: string[];
   /** How many devices are updated by the end of each wave, as a share or a count. A final wave with all devices is added. */
   waves: { share?: number; count?: number }[];
@@ -108,13 +113,16 @@ export class Rollouts {
    * ROLLOUT_BUSY, COORDINATION_REJECTED if no or too many devices match, or a transaction error.
    */
   async begin(request: RolloutRequest, by: string): Promise<RolloutView> {
-    const { group, artifacts, clock, ownName } = this.#options;
+    const { group, artifacts, clock, ownName, site } = this.#options;
+    const { where, devices: patterns = where && [`${site}/*`] } = request;
+    if (patterns === undefined) throw new LatticeError('COORDINATION_REJECTED', 'Give devices, where, or both.');
     const artifact = await artifacts.get(request.name, request.version);
     if (artifact === undefined)
       throw new LatticeError('ARTIFACT_UNKNOWN', `There is no such release of ${request.name}.`);
     const { name, version } = artifact.manifest;
     const first = [...new Set(request.first.map(ownName))];
-    const devices = shuffled([...this.#chosen(request.devices, name)], {
+    const chosen = where ? await this.#chosenWhere(patterns, where, name) : this.#chosen(patterns, name);
+    const devices = shuffled([...chosen], {
       first,
       isOffline: this.#options.isOffline,
       seed: `${name}@${version}`,
@@ -133,7 +141,7 @@ export class Rollouts {
       waves: planWaves(devices.length, [...(first.length === 0 ? [] : [{ count: first.length }]), ...request.waves]),
       failingMax: request.failingMax,
       patienceMs: request.patienceMs,
-      isForAll: request.devices.every(isWholeSite),
+      isForAll: patterns.every(isWholeSite),
     });
     return this.#viewOf(plan.id);
   }
@@ -172,6 +180,18 @@ export class Rollouts {
       if (matching.some((pattern) => !isWholeSite(pattern) || canUpdate(own, artifact))) chosen.add(own);
     }
     return chosen;
+  }
+
+  async #chosenWhere(patterns: readonly string[], where: string[], artifact: string): Promise<string[]> {
+    const { site, matching, ownName } = this.#options;
+    const other = patterns.find((pattern) => !pattern.startsWith(`${site}/`));
+    if (other !== undefined)
+      throw new LatticeError('COORDINATION_REJECTED', `A selector knows only the devices of ${site}, not ${other}.`);
+    const [named, names] = [this.#chosen(patterns, artifact), await matching(where)];
+    const chosen = names.map((name) => ownName(`${site}/${name}`)).filter((own) => named.has(own));
+    if (chosen.length > 0) return chosen;
+    const why = `No device matches ${[...patterns, ...where].join(' ')} and accepts ${plainName(artifact)}.`;
+    throw new LatticeError('COORDINATION_REJECTED', why);
   }
 
   /** Publishes the release's record to the devices' sites. Their gateways fetch the artifact's chunks themselves. */

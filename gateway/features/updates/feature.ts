@@ -76,6 +76,8 @@ async function start({
     canUpdate: (device, artifact) => canUpdate(evidenceOf(device), artifact),
     mayRunApps: (device) => mayRunApps(evidenceOf(device).meta),
     devices: () => devices.ofAllSites().map((entry) => `${entry.site}/${entry.device}`),
+    site,
+    matching: (where) => devices.matching(where),
     nameOf,
     ownName: renamed(devices.ownName),
   });

@@ -116,6 +116,7 @@ GET /devices/:site/:device/rejections reader console
 POST /devices/:site/:device/trace reader
 GET /devices/:site/:device/shadow reader console
 POST /devices/:site/:device/shadow operator console fleet.desired.set
+POST /shadows operator console fleet.desired.set
 POST /devices/:site/:device/shadow/settle operator console fleet.desired.set
 POST /v1/fleet/changes operator fleet.desired.set
 GET /v1/fleet/desired/:site/:device reader console

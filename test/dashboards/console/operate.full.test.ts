@@ -101,6 +101,8 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await page.reload();
     await press(named('button', 'Edit shadow'));
     await type('Desired state', '{"target": -18}');
+    await type('Make the same change on devices with', 'name=freez*');
+    await page.getByText('Matches 1 now: freezer').waitFor();
     await press(named('button', 'Save'));
     await page.locator('#shadow tr', { hasText: 'target-18Not applied yet' }).waitFor();
     await press(named('button', 'Call'));

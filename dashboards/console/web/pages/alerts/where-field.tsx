@@ -9,14 +9,20 @@ const LABEL = 'Only those with';
 const NAMED_MAX = 3;
 
 /** Throws a FieldError. */
-export function termsOf(text: string): string[] {
+export function termsOf(text: string, label = LABEL): string[] {
   const terms = splitTerms(text);
-  if (!terms.every(parseTerm)) throw new FieldError(LABEL, 'Write an attribute and its value, such as type=freezer.');
+  if (!terms.every(parseTerm)) throw new FieldError(label, 'Write an attribute and its value, such as type=freezer.');
   return terms;
 }
 
 /** Chooses devices by attribute, model or firmware, and shows which ones match at present. */
-export function WhereField({ value, onInput }: { value: string; onInput: (value: string) => void }) {
+export function WhereField(props: {
+  value: string;
+  onInput: (value: string) => void;
+  label?: string;
+  placeholder?: string;
+}) {
+  const { value, onInput, label = LABEL, placeholder = 'anything' } = props;
   const where = splitTerms(useDebounced(value, 300));
   const isValid = where.length > 0 && where.every(parseTerm);
   const { data } = useGateway(DEVICES.matching, isValid ? { query: { where } } : undefined);
@@ -25,5 +31,5 @@ export function WhereField({ value, onInput }: { value: string; onInput: (value:
   const hint = !names
     ? 'An attribute, model or firmware, such as type=freezer.'
     : `Matches ${count(names.length)} now${examples && `: ${examples}`}${names.length > NAMED_MAX ? ', …' : ''}`;
-  return <TextField label={LABEL} name="where" placeholder="anything" {...{ hint, value, onInput }} />;
+  return <TextField name="where" {...{ label, placeholder, hint, value, onInput }} />;
 }

@@ -5,12 +5,15 @@ import type { ShadowDocument } from '../../../../../core/protocol/shadow/documen
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
 import { useResource } from '../../hooks.ts';
+import { FieldError } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
+import { termsOf, WhereField } from '../alerts/where-field.tsx';
 import { jsonObjectOf, patchBetween } from './json-object.ts';
 
 type Shadow = Pick<ShadowDocument, 'state' | 'version' | 'waiting' | 'conflicts' | 'warning'>;
 
 const REFRESH_MS = 5_000;
+const OTHERS = 'Make the same change on devices with';
 
 /** Shows nothing for a device that gives no sign of supporting shadows and has no settings in one. */
 export function ShadowCard({ params, isSupported }: { params: DeviceParams; isSupported: boolean }) {
@@ -79,11 +82,16 @@ function EditDialog(props: { params: DeviceParams; shadow: Shadow; onSaved: () =
     version,
   } = props.shadow;
   const [text, setText] = useState(JSON.stringify(before, null, 2));
+  const [others, setOthers] = useState('');
   const save = async (): Promise<void> => {
     const desired = patchBetween(before, jsonObjectOf('The desired state', text));
+    const [state, where] = [{ desired }, termsOf(others, OTHERS)];
+    if (where.length > 0 && Object.keys(desired).length === 0) throw new FieldError(OTHERS, 'Change a setting first.');
+    if (where.length > 0) await gateway(SHADOWS.updateMatching, { body: { state, where, dryRun: true } });
     // Sends the shadow's version, so that a concurrent change is not overwritten.
     if (Object.keys(desired).length > 0)
-      await gateway(SHADOWS.update, { params: props.params, body: { state: { desired }, version } });
+      await gateway(SHADOWS.update, { params: props.params, body: { state, version } });
+    if (where.length > 0) await gateway(SHADOWS.updateMatching, { body: { state, where } });
     props.onSaved();
   };
   return (
@@ -95,6 +103,7 @@ function EditDialog(props: { params: DeviceParams; shadow: Shadow; onSaved: () =
         value={text}
         onInput={setText}
       />
+      <WhereField label={OTHERS} placeholder="no others" value={others} onInput={setOthers} />
     </FormDialog>
   );
 }

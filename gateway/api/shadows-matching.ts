@@ -1,0 +1,32 @@
+import type { FastifyInstance } from 'fastify';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { CHANGE_DEVICES_MAX, SHADOWS } from '../../core/operations/desired-state.ts';
+import { parseShadowRequest } from '../../core/protocol/index.ts';
+import { router } from './router.ts';
+import type { ApiOptions } from './server.ts';
+import { assertReadsCalibration } from './shadow-calibration.ts';
+
+/** Changes the shadows of the devices that a selector matches, a transaction for each batch. Repeating a request is harmless. */
+export function matchingShadowsRoute(
+  app: FastifyInstance,
+  { fleet, shadows, matching, device: entryOf }: ApiOptions,
+): void {
+  if (!fleet || !shadows || !matching) return;
+  router(app)(SHADOWS.updateMatching, async ({ body: { where, state, dryRun }, user }) => {
+    parseShadowRequest({ state });
+    const { site, devices } = await matching(where);
+    if (devices.length === 0) throw new LatticeError('USAGE', `No device matches ${where.join(' ')}.`);
+    for (const device of devices)
+      assertReadsCalibration(entryOf(site, device), state.desired, shadows.get(site, device)?.state.reported);
+    for (let at = 0; !dryRun && at < devices.length; at += CHANGE_DEVICES_MAX) {
+      const batch = devices
+        .slice(at, at + CHANGE_DEVICES_MAX)
+        .map((device) => ({ site, device, settings: state.desired }));
+      await fleet.rollOut(batch, user).catch((cause: unknown) => {
+        const reason = `Stopped after ${at} of ${devices.length} devices, at ${devices[at]}. ${messageOf(cause)}`;
+        throw new LatticeError(codeOf(cause), reason, { cause });
+      });
+    }
+    return { site, devices };
+  });
+}
