@@ -1,6 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { CHANGE_DEVICES_MAX, SHADOWS } from '../../../core/operations/desired-state.ts';
+import { ROLLOUTS } from '../../../core/operations/updates.ts';
 import { eventually } from '../../support/eventually.ts';
 import { startSite } from '../../support/in-process/index.ts';
 import { lattice } from '../../support/mesh.ts';
@@ -45,6 +48,13 @@ it('selects devices for shadows, rollouts and deploy', async () => {
   await refused('rollout start shim --where location=none --first pi-1', 'No device matches location=none');
   await refused('rollout start shim --where name=plug', 'and accepts shim');
   await refused('rollout start shim --where name=plug --device pi-*', 'not both');
+  const start = (more: object) =>
+    callGateways(node.endpoints, ROLLOUTS.start, {
+      body: { name: 'shim', waves: [], failingMax: 0, patienceMs: 1_000, ...more },
+    });
+  await expect(start({})).rejects.toThrow('Give devices, where');
+  await expect(start({ where: ['location=none'], first: ['home/pi-1'] })).rejects.toThrow('No device matches');
+  await expect(start({ where: ['location=cold'], devices: ['north/*'] })).rejects.toThrow('only the devices of home');
   await refused(`deploy ${file}`, '--device, --where');
   await refused(`deploy ${file} --where name=plug`, 'has a shim that runs programs');
   // The plug cannot take either, and the renamed Pi is asked under its own name.
@@ -57,4 +67,15 @@ it('selects devices for shadows, rollouts and deploy', async () => {
     expect(JSON.parse(stdout).waves).toMatchObject([{ devices: 2 }]);
     await eventually(async () => expect((await node.json('shadow get pi-two')).state.desired).toHaveProperty(setting));
   }
+}, 120_000);
+
+it('changes more shadows than fit one transaction [full]', async () => {
+  const { node } = await startSite();
+  const set = (where: string[]) =>
+    callGateways(node.endpoints, SHADOWS.updateMatching, { body: { where, state: { desired: { mode: 'eco' } } } });
+  await expect(set(['name=pi-*'])).rejects.toThrow('No device matches');
+  for (let at = 0; at <= CHANGE_DEVICES_MAX; at++) await node.cli(`pub mesh/v1/home/pi-${at}/state {"n":1}`);
+  await eventually(async () => expect((await set(['name=pi-*'])).devices).toHaveLength(CHANGE_DEVICES_MAX + 1));
+  const all = await eventually(() => node.json('shadow get pi-*'));
+  expect(all.filter(({ shadow }) => shadow.version === 1)).toHaveLength(CHANGE_DEVICES_MAX + 1);
 }, 120_000);

@@ -40,7 +40,7 @@ async function open(...pinned: string[]) {
   const directory = new AccountDirectory([{ username: 'ada', role: 'operator', passwordHash: '' }]);
   const authority = { keys: { siteKey: 'first' }, directory };
   const boards = new Boards({ ...log, devices, authority });
-  const { id } = await boards.add('Cold room', undefined, ADA);
+  const { id } = await boards.add({ name: 'Cold room' }, ADA);
   for (const device of pinned) await boards.pin(id, tile(device), ADA);
   const first = async () => (await boards.list()).boards[0]!;
   const pins = async () => (await first()).pins.map(({ item, isRemoved }) => item.device + (isRemoved ? ' gone' : ''));
@@ -101,7 +101,7 @@ it('applies all of the changes that operators make at once', async () => {
     boards.unpin(id, tile('a'), ADA),
   ]);
   expect([await first(), await pins()]).toMatchObject([{ name: 'Freezer', links: [] }, ['b']]);
-  const added = await Promise.allSettled(['Shed', 'shed'].map((name) => boards.add(name, undefined, ADA)));
+  const added = await Promise.allSettled(['Shed', 'shed'].map((name) => boards.add({ name }, ADA)));
   expect(added.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
   await Promise.allSettled([boards.remove(id, ADA), boards.pin(id, tile('c'), ADA)]);
   expect((await boards.list()).boards.map((board) => board.id)).not.toContain(id);
@@ -112,8 +112,8 @@ it('limits boards, pins and links', async () => {
   await expect(boards.pin(id, tile('more'), ADA)).rejects.toThrow('at most 48 pins');
   for (let at = 0; at < BOARD_LIMITS.links; at++) await boards.link(id, 'hall', ADA);
   await expect(boards.link(id, 'hall', ADA)).rejects.toThrow('at most 10 links');
-  for (let at = 1; at < BOARD_LIMITS.boards; at++) await boards.add(`b${at}`, undefined, ADA);
-  await expect(boards.add('more', undefined, ADA)).rejects.toThrow('at most 50 boards');
+  for (let at = 1; at < BOARD_LIMITS.boards; at++) await boards.add({ name: `b${at}` }, ADA);
+  await expect(boards.add({ name: 'more' }, ADA)).rejects.toThrow('at most 50 boards');
   await boards.rename(id, 'Still possible', ADA);
 });
 
