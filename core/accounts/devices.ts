@@ -15,33 +15,48 @@ export interface IssueOptions<C extends Certificate> {
   certify?: (issue: number) => Promise<C | undefined>;
 }
 
+/** New credentials replace a device's certificate. */
+const ISSUED = { role: 'device', isRemoved: false, certificate: undefined, certificateExpiry: undefined } as const;
+
 /** Returns an issue number (a credential's creation time, in Unix seconds) above all of the device's earlier ones. */
 function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, device: string): number {
   return Math.max(nowS(clock), records.get(device)?.issue ?? 0, lockOuts.get(device) ?? 0) + 1;
 }
 
+type NewDevice = Partial<AccountChange> & { acl: Grants; ownName?: string; kind?: string | undefined };
+
 /**
- * Creates a device account. Resolves with its password's issue number (creation time in Unix seconds), which is high enough to
- * escape earlier revocations. Throws USAGE, ACCOUNT_EXISTS.
+ * The change that creates a device account. Its password's issue number (creation time in Unix seconds) is `atS`, or higher to escape
+ * earlier revocations. Throws USAGE, ACCOUNT_EXISTS.
  */
-export function addDevice<C extends Certificate>(
-  editor: AccountEditor,
-  device: string,
-  options: IssueOptions<C> & Partial<AccountChange> & { acl: Grants; ownName?: string; kind?: string | undefined },
-) {
+export function additionOf(editor: AccountEditor, device: string, options: NewDevice, atS = nowS(editor.clock)) {
   editor.assertAvailable(device);
   // The two would share one history, and commands for this name would go to the renamed device's login.
   if ((options.ownName ?? device) !== device)
     throw new LatticeError('ACCOUNT_EXISTS', `${options.ownName} has been renamed to ${device}.`);
   const { records, lockOuts } = editor.directory;
-  const issue = Math.max(nowS(editor.clock), records.get(device)?.issuedSince ?? 0, lockOuts.get(device) ?? 0);
-  const isReceiver = options.kind === 'openmqttgateway' || undefined;
-  return issueCredentials(
-    editor,
-    device,
-    { issue, acl: options.acl, httpKind: options.httpKind, poll: options.poll, isReceiver },
-    options,
+  const issue = Math.max(atS, records.get(device)?.issuedSince ?? 0, lockOuts.get(device) ?? 0);
+  const { acl, httpKind, poll, kind } = options;
+  return { ...ISSUED, issue, acl, httpKind, poll, isReceiver: kind === 'openmqttgateway' || undefined };
+}
+
+/** Creates a device account, and resolves with its password's issue number. Throws like `additionOf`. */
+export function addDevice<C extends Certificate>(
+  editor: AccountEditor,
+  device: string,
+  options: IssueOptions<C> & NewDevice,
+) {
+  return issueCredentials(editor, device, additionOf(editor, device, options), options);
+}
+
+/** Like `rotateDevice`, without certificates. Resolves with the issue number of each device. */
+export async function rotateDevices(editor: AccountEditor, devices: readonly string[]): Promise<number[]> {
+  const issues = devices.map((device) => nextIssue(editor, device));
+  await editor.writeAll(
+    devices.map((device, at) => [device, { ...ISSUED, issue: issues[at], issuedSince: issues[at] }]),
   );
+  await untilIssue(editor.clock, Math.max(0, ...issues));
+  return issues;
 }
 
 /** Issues new credentials for the device, and revokes its earlier passwords and certificates. */
@@ -62,7 +77,7 @@ async function issueCredentials<C extends Certificate>(
   await audit(details, async () => {
     const certificateExpiry = certificate && { issue, atMs: certificate.expiresMs };
     const certified = { certificate: certificate?.fingerprint, certificateExpiry };
-    await editor.write(device, { role: 'device', isRemoved: false, ...certified, ...change });
+    await editor.write(device, { ...ISSUED, ...change, ...certified });
     await untilIssue(editor.clock, issue);
   });
   return { issue, certificate };

@@ -5,12 +5,14 @@ export { certificateExpiryMs, EXPIRY_WARNING_MS } from './certificates.ts';
 export {
   type Audit,
   addDevice,
+  additionOf,
   forgetDevices,
   type IssueOptions,
   publishRemovals,
   removeDevice,
   revokeDevices,
   rotateDevice,
+  rotateDevices,
   untilIssue,
 } from './devices.ts';
 export { AccountEditor, assertName } from './editor.ts';

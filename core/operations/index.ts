@@ -7,6 +7,7 @@ import { BOARDS } from './boards.ts';
 import { CLIENTS } from './clients.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
+import { DEVICE_BATCHES } from './device-batches.ts';
 import { DEVICES } from './devices.ts';
 import { EDITS } from './edits.ts';
 import { METERS } from './energy.ts';
@@ -39,6 +40,7 @@ const AREAS = [
   GATEWAY,
   DEVICES,
   TOTALS,
+  DEVICE_BATCHES,
   PI,
   ENROLMENT,
   POLLING,

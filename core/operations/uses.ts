@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { deviceLabelSchema } from '../protocol/index.ts';
+import { deviceLabelSchema, whereQuerySchema } from '../protocol/index.ts';
 
 const location = deviceLabelSchema.shape.location.unwrap();
 const named = location.min(1, 'must not be empty');
@@ -14,6 +14,7 @@ export const USES = {
     console: true,
     query: z.strictObject({
       devices: z.string().optional().describe('Names or patterns, separated by spaces.'),
+      where: whereQuerySchema,
       metric: z.string().optional(),
       contact: z.string().optional(),
       remove: z.stringbool().optional().describe('Warn of the effect of removing it.'),

@@ -1,5 +1,7 @@
+import { type AccountRecord, type Grants, mergeGrants } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import {
+  CONVENTIONS,
   type Convention,
   descriptorOf,
   HTTP_KINDS,
@@ -9,6 +11,7 @@ import {
   type Login,
 } from '../../core/inputs/index.ts';
 import { hostPort } from '../../core/net/index.ts';
+import type { RowKind } from '../../core/operations/device-batches.ts';
 
 /** Matches topic trees that many devices share, so that no device name may grant one of them whole. */
 const SHARED_TREE =
@@ -28,6 +31,18 @@ export function kindGrants(
   const shared = named(publish.filter((filter) => filter.includes('%u'))).find((filter) => SHARED_TREE.test(filter));
   if (shared !== undefined) throw new LatticeError('USAGE', `Choose another name: other devices use ${shared}.`);
   return { publish: named(publish), subscribe: named(subscribe) };
+}
+
+export const grantsOfRow = (kind: RowKind | undefined, device: string): Grants =>
+  mergeGrants(kind === undefined || kind === 'lattice' || kind === 'none' ? {} : kindGrants(kind, device));
+
+/** An account does not store its kind, so this finds the firmware whose topics it may use. A polled device has no login of its own. */
+export function kindOfAccount(name: string, record: AccountRecord | undefined): RowKind {
+  if (record?.role !== 'device' || record.isRemoved || record.poll !== undefined) return 'none';
+  if (isHttpKind(record.httpKind)) return record.httpKind;
+  const isGranted = (kind: Convention): boolean =>
+    descriptorOf(kind).publish.every((filter) => record.acl?.publish?.includes(filter.replace('%u', () => name)));
+  return CONVENTIONS.find(isGranted) ?? 'lattice';
 }
 
 /** The MQTT settings to enter in a firmware: as bare lines (`settings`), and with instructions (`text`). */

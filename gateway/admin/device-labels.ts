@@ -81,7 +81,23 @@ export async function readLabels(
 /** Returns further writes to commit together with a change of location. */
 export type WritesOfMove = (change: { device: string; before: DeviceFacts; after: DeviceFacts }) => Operation[];
 
-/** The audit entry has the resulting label and location, and the attributes that the change names. */
+/** The outcome of a change. Its audit entry has the resulting label and location, and the attributes that the change names. */
+export function labelChange(
+  device: string,
+  known: DeviceSettings | undefined,
+  change: DeviceSettings,
+  writesOfMove: WritesOfMove,
+) {
+  const after = withChange(known, change);
+  const limit = change.silentAfterMs !== undefined && { silentAfterMs: change.silentAfterMs ?? 'auto' };
+  const [from, to] = [factsIn(known), factsIn(after)];
+  return {
+    after: Object.keys(after).length > 0 ? after : undefined,
+    entry: { device, ...shown(after), ...limit, ...attributesOf(change) },
+    writes: isDeepStrictEqual(from, to) ? [] : writesOfMove({ device, before: from, after: to }),
+  };
+}
+
 export async function changeLabel(
   deps: CollectionDeps,
   device: string,
@@ -90,12 +106,10 @@ export async function changeLabel(
   writesOfMove: WritesOfMove = () => [],
 ) {
   const saved = await new Collection(LABELS, deps).change(device, undefined, (known, draft) => {
-    const after = withChange(known, change);
-    const limit = change.silentAfterMs !== undefined && { silentAfterMs: change.silentAfterMs ?? 'auto' };
-    draft.act = { act, details: { ...details, device, ...shown(after), ...limit, ...attributesOf(change) } };
-    const [from, to] = [factsIn(known), factsIn(after)];
-    if (!isDeepStrictEqual(from, to)) draft.writes.push(...writesOfMove({ device, before: from, after: to }));
-    return Object.keys(after).length > 0 ? after : undefined;
+    const { after, entry, writes } = labelChange(device, known, change, writesOfMove);
+    draft.act = { act, details: { ...details, ...entry } };
+    draft.writes.push(...writes);
+    return after;
   });
   const { silentAfterMs, attributes } = (saved ?? {}) as DeviceSettings;
   return { ...shown(saved), silentAfterMs, attributes };

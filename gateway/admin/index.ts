@@ -3,12 +3,22 @@ export { type BuiltInChange, shareBuiltInUser } from './built-in-users.ts';
 export { adminConfigSchema } from './config.ts';
 export { describeSite } from './describe.ts';
 export { issueDeviceCertificate } from './device-certificates.ts';
-export { kindGrants } from './device-kinds.ts';
-export { changeLabel, LABELS, LABELS_PREFIX, labelIn, readLabels, type WritesOfMove } from './device-labels.ts';
-export { deviceSettings } from './device-settings.ts';
+export { readDeviceFile } from './device-file.ts';
+export { grantsOfRow, kindGrants, kindOfAccount } from './device-kinds.ts';
+export {
+  changeLabel,
+  LABELS,
+  LABELS_PREFIX,
+  labelIn,
+  readLabels,
+  type WritesOfMove,
+  withChange,
+} from './device-labels.ts';
+export { brokerAddresses, deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
 export { httpSettings } from './http-settings.ts';
 export { summarizeKeys } from './key-status.ts';
+export { changeLabels } from './label-batches.ts';
 export { LabelMirror } from './label-mirror.ts';
 export { tagOf, writeLabelPoints } from './label-points.ts';
 export { localSiteKeys, releaseFor } from './site-keys.ts';

@@ -52,8 +52,13 @@ export function failureOf(act: string, sequence: number | undefined, error: unkn
  * Writes a request's audit event before the operation runs. Resolves with a function that records a failure, or undefined on a
  * gateway without consensus.
  */
-export async function beginAudit(parts: AuditParts, request: FastifyRequest, details: Act['details']) {
-  const [log, act] = [auditLogOf(parts), request.routeOptions.config.operation?.audit];
+export async function beginAudit(
+  parts: AuditParts,
+  request: FastifyRequest,
+  details: Act['details'],
+  act = request.routeOptions.config.operation?.audit,
+) {
+  const log = auditLogOf(parts);
   if (log === undefined || act === undefined) return undefined;
   const who = actorOf(request);
   const entered = await auditedTransaction(log, { act, details: { ...details, ...who } });
@@ -69,8 +74,9 @@ export async function auditedRequest<T>(
   request: FastifyRequest,
   details: Act['details'],
   action: () => Promise<T>,
+  act?: string,
 ): Promise<T> {
-  const auditFailure = await beginAudit(parts, request, details);
+  const auditFailure = await beginAudit(parts, request, details, act);
   return action().catch(async (error: unknown) => {
     await auditFailure?.(error);
     throw error;

@@ -17,6 +17,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['device set plug --location Shed', /Shed/],
   ['location rename Shed Barn', /Barn/],
   ['location list', /Barn +1/],
+  ['device import nothing.csv', /nothing\.csv/, 2],
+  ['device set plu* --attribute type=plug --yes', /Changed 1 of 1/],
   ['device rotate plug', /new password/],
   ['device lock-out plug', /locked out/],
   ['device show plug', /locked-out/],

@@ -3,9 +3,10 @@ import { meshOptions, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../../../core/inputs/index.ts';
 import { DEVICE_STATES } from '../../../core/protocol/devices/selector.ts';
-import { defineAcl, withGrants, yesOption } from '../../arguments/account-options.ts';
+import { defineAcl, withGrants } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { batteryLimit, whereOption } from '../../arguments/where.ts';
+import { addDeviceImportCommand, attributeOption, isBulk, loginsOption, withSelector } from './bulk-options.ts';
 import type { Audited } from './lock-out.ts';
 import { hasPollOptions, withPolling, withSetup } from './poll-options.ts';
 
@@ -61,6 +62,7 @@ Examples:
     if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('add', name, options, audited);
     return (await import('./accounts.ts')).deviceAdd(name, options, audited);
   });
+  addDeviceImportCommand(device);
   defineAcl(device, 'plug').run(async (options, name) =>
     (await import('./accounts.ts')).deviceAcl(name, options, audited),
   );
@@ -70,23 +72,32 @@ Examples:
     .addOption(whereOption())
     .addOption(new Option('--state <state>', 'only devices in this state').choices(DEVICE_STATES))
     .option('--battery <low|percent>', 'only devices whose battery is low, or below this charge', batteryLimit)
+    .addOption(new Option('--csv', 'print the columns that `device import` reads').conflicts(['json', 'site']))
     .details(`
 Examples:
   $ lattice device list
   $ lattice device list --where type=freezer --where 'location=Store 01'
   $ lattice device list --where 'firmware!=1.2.*' --state online
-  $ lattice device list --battery 30`)
-    .run(async (options) => (await import('./list.ts')).deviceList(options));
+  $ lattice device list --battery 30
+  $ lattice device list --csv > devices.csv`)
+    .run(async (options) =>
+      options.csv
+        ? (await import('./list-csv.ts')).deviceListCsv(options)
+        : (await import('./list.ts')).deviceList(options),
+    );
   meshOptions(device.command('show <name>'))
     .description("show a device's account and latest values")
     .option('--site <name>', 'a site whose readings arrive over a bridge (default: this site)')
     .details('\nExample:\n  $ lattice device show kitchen')
     .run(async (options, name) => (await import('./show.ts')).deviceShow(name, options));
-  const set = meshOptions(device.command('set <name>'))
-    .description("set a device's label, location and silence limit, how it is polled, or a Pi's sensors and inputs")
+  const set = withSelector(meshOptions(device.command('set [name]')))
+    .description(
+      "set a device's label, location, attributes and silence limit, how it is polled, or a Pi's sensors and inputs",
+    )
     .details(`
 The label and location are shown in the console and by device list. An empty text removes one, or all headers.
 Polling settings that are not given stay as they are.
+With a pattern or --where, it sets the location, attributes or silence limit of all matching devices, and asks first.
 
 For a Raspberry Pi, the options add sensors and inputs, or change those of the same name; all others stay. --serial,
 --command, --modbus, --map and the GPIO options are repeatable, and take NAME= as in \`lattice flash\`. The change is
@@ -97,6 +108,8 @@ Examples:
   $ lattice device set kitchen --label 'Freezer 2' --location Cellar
   $ lattice device set kitchen --location ''
   $ lattice device set kitchen --silent-after 1h
+  $ lattice device set kitchen --attribute type=freezer --attribute max=-15
+  $ lattice device set 'fr-*' --where 'location=Store 01' --attribute max=-18
   $ lattice device set pool --away
   $ lattice device set meter --every 1m --map meter.yaml
   $ lattice device set shed --sensors dht22@17 --reboot
@@ -106,6 +119,7 @@ Examples:
   $ lattice device set shed --inputs`)
     .option('--label <text>', 'display name, up to 100 characters')
     .option('--location <text>', 'where the device is, up to 100 characters')
+    .addOption(attributeOption())
     .option('--silent-after <duration>', 'how long it may send nothing: 10s to 30d, or auto for the learned limit')
     .option('--away', 'put it away for the season: no rule reports its silence, until it reports again')
     .option('--no-away', 'expect its readings again');
@@ -115,6 +129,11 @@ Examples:
   for (const [key, values] of Object.entries(repeated)) set.on(`option:${key}`, (value: string) => values.push(value));
   set.run(async (options, name) => {
     const setup = await import('./setup.ts');
+    if (isBulk(name, options)) {
+      if ((options.label ?? options.away) !== undefined || hasPollOptions(options) || setup.hasPiOptions(options))
+        throw new LatticeError('USAGE', 'Several devices take only --location, --attribute and --silent-after.');
+      return (await import('./bulk.ts')).setMatching(name, options);
+    }
     if (options.away !== undefined)
       return (await import('./labels.ts')).setAway(
         name,
@@ -126,31 +145,47 @@ Examples:
     if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('set', name, options, audited);
     return (await import('./labels.ts')).deviceSet(name, options);
   });
-  withCertificate(meshOptions(device.command('rotate <name>')))
+  withSelector(withCertificate(meshOptions(device.command('rotate [name]'))))
     .description('issue a new password or upload URL, and revoke the earlier passwords and certificates')
-    .details(
-      '\nThe device is disconnected; its persistent session is kept.\n\nExamples:\n  $ lattice device rotate kitchen\n  $ lattice device rotate meter --certificate',
-    )
-    .run(async (options, name) => (await import('./accounts.ts')).deviceRotate(name, options, audited));
-  meshOptions(device.command('remove [name]'))
+    .details(`
+The device is disconnected; its persistent session is kept.
+With a pattern or --where, it shows the count, asks, and writes the new logins to a private file.
+
+Examples:
+  $ lattice device rotate kitchen
+  $ lattice device rotate meter --certificate
+  $ lattice device rotate --where 'location=Store 01' --logins store-01.csv`)
+    .addOption(loginsOption().conflicts(['certificate', 'validDays', 'out']))
+    .run(async (options, name) => {
+      if (!isBulk(name, options) && options.logins === undefined)
+        return (await import('./accounts.ts')).deviceRotate(name, options, audited);
+      if (options.certificate || (options.validDays ?? options.out) !== undefined)
+        throw new LatticeError(
+          'USAGE',
+          'Certificates are issued for one device at a time. For passwords, use --logins.',
+        );
+      return (await import('./bulk.ts')).rotateMatching(name, options);
+    });
+  withSelector(meshOptions(device.command('remove [name]')))
     .description("revoke a device's access and clear its live state")
     .details(`
 Closes its connections and deletes its sessions, retained messages and Home Assistant discovery.
-Its history, shadow, label and location are kept. A pattern with * lists the matching devices, and asks first.
+Its history, shadow, label and location are kept. With a pattern or --where, it shows the count, and asks first.
 
 Examples:
   $ lattice device remove kitchen --yes
   $ lattice device remove 'test-*'
+  $ lattice device remove --where 'location=Store 07'
   $ lattice device remove --simulated`)
     .option('--simulated', 'instead of a name: all devices that `lattice sim` left behind', false)
     .option('--delete-history', 'with --simulated: also delete their readings', false)
-    .addOption(yesOption())
     .run(async (options, name) => {
-      if (options.simulated === (name !== undefined))
-        throw new LatticeError('USAGE', "Give a device's name, or --simulated.");
+      if (options.simulated === ((name ?? options.where) !== undefined))
+        throw new LatticeError('USAGE', "Give a device's name, a pattern or --where, or else --simulated.");
       if (options.deleteHistory && !options.simulated)
         throw new LatticeError('USAGE', '--delete-history needs --simulated; see `lattice data delete`.');
       if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options);
+      if (isBulk(name, options)) return (await import('./bulk-access.ts')).removeMatching(name, options, audited);
       return (await import('./accounts.ts')).deviceRemove(name, options, audited);
     });
 }

@@ -14,7 +14,6 @@ import { type DeviceCredentials, describeCredentials } from './credentials.ts';
 import { newName } from './labels.ts';
 import { assertDevice } from './list.ts';
 import type { Audited } from './lock-out.ts';
-import { removeMatching } from './remove-matching.ts';
 
 export function deviceAdd(
   given: string,
@@ -96,7 +95,6 @@ export function deviceRemove(
   return AccountAdmin.run(
     options,
     async (admin) => {
-      if (device.includes('*')) return removeMatching(admin, device, options, audited);
       const { site } = admin.endpoints;
       const renamed = await renamedDevices(admin.endpoints);
       const own = ownNameIn(renamed, device);

@@ -3,6 +3,7 @@ import { connectionOptions, jsonOption, meshOptions, whole } from '../../../core
 import type { Command } from '../../arguments/lattice-command.ts';
 import { addSwitchCommand } from '../automation/command.ts';
 import { addDeviceAccountCommands } from './account-commands.ts';
+import { isBulk, withSelector } from './bulk-options.ts';
 import type { Audited } from './lock-out.ts';
 import { addDeviceMoveCommands } from './move-commands.ts';
 
@@ -52,7 +53,7 @@ Examples:
   $ lattice device logs gh-1 --follow --lines 10`)
     .run(async (options, name) => (await import('./logs.ts')).deviceLogs(name, options));
 
-  meshOptions(device.command('lock-out <device>'))
+  withSelector(meshOptions(device.command('lock-out [device]')))
     .description('disconnect a lost device and block its passwords')
     .option('--site <name>', 'site of the device (default: from the data folder)')
     .option(
@@ -63,12 +64,14 @@ Examples:
     .addOption(new Option('--undo', 'lift the lock-out').default(false).conflicts('issuedSince'))
     .details(`
 Offline brokers apply the lock-out when they reconnect. To restore access, write a new card with \`lattice flash\` or
-use --undo. Recorded in the audit log.
+use --undo. Recorded in the audit log. With a pattern or --where, it shows the count, and asks first.
 
 Examples:
   $ lattice device lock-out kitchen
-  $ lattice device lock-out kitchen --undo`)
+  $ lattice device lock-out kitchen --undo
+  $ lattice device lock-out --where 'location=Store 07'`)
     .run(async (options, name) => {
+      if (isBulk(name, options)) return (await import('./bulk-access.ts')).lockOutMatching(name, options, audited);
       const { deviceLockOut } = await import('./lock-out.ts');
       return deviceLockOut(name, options, audited);
     });

@@ -9,12 +9,20 @@ import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { isLabel } from '../../../core/protocol/devices/device-labels.ts';
-import { type DeviceLabel, type DeviceSettings, deviceSettingsSchema } from '../../../core/protocol/index.ts';
+import {
+  attributeKeySchema,
+  type DeviceLabel,
+  type DeviceSettings,
+  deviceSettingsSchema,
+} from '../../../core/protocol/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 
-export type SetOptions = AccountOptions & DeviceLabel & { silentAfter?: string };
+export type SetOptions = AccountOptions & DeviceLabel & { silentAfter?: string; attribute?: Record<string, string> };
+
+export const hasSettings = ({ label, location, silentAfter, attribute }: SetOptions): boolean =>
+  (label ?? location ?? silentAfter ?? attribute) !== undefined;
 
 /**
  * Returns the name for a new device: `text` itself, or if `text` is a display label such as "Cold room", a name derived from it. `check`
@@ -31,7 +39,9 @@ export async function deviceSet(device: string, options: SetOptions): Promise<nu
   const set = await setLabel(device, options);
   const text = `${device}\n  Label       ${set.label ?? '-'}\n  Location    ${set.location ?? '-'}`;
   const limit = set.silentAfterMs ? `after ${spanText(set.silentAfterMs)}` : options.silentAfter;
-  return printResult(options.json, set, limit ? `${text}\n  Silent      ${limit}` : text);
+  const attributes = Object.entries(set.attributes ?? {}).map(([key, value]) => `${key}=${value}`);
+  const more = [limit && `Silent      ${limit}`, attributes[0] && `Attributes  ${attributes.join(', ')}`];
+  return printResult(options.json, set, [text, ...more].filter(Boolean).join('\n  '));
 }
 
 export async function setAway(
@@ -40,7 +50,7 @@ export async function setAway(
   hasOthers: boolean,
 ): Promise<number> {
   assertName(device);
-  if (hasOthers || (options.label ?? options.location ?? options.silentAfter) !== undefined)
+  if (hasOthers || hasSettings(options))
     throw new LatticeError('USAGE', 'Give --away or --no-away without other settings.');
   const endpoints = loadEndpoints(resolve(options.data));
   const call = { params: { site: endpoints.site, device }, body: { isAway: options.away } };
@@ -50,17 +60,28 @@ export async function setAway(
   return printResult(options.json, await callGateways(endpoints, ALERTS.away, call), text);
 }
 
-export async function setLabel(device: string, options: SetOptions): Promise<DeviceSettings> {
-  assertName(device);
-  const { label, location, silentAfter } = options;
-  if ((label ?? location ?? silentAfter) === undefined)
-    throw new LatticeError('USAGE', 'Give --label, --location, --silent-after or a polling option.');
-  const body: DeviceSettings = { label, location };
+/** The change that the options describe. Throws USAGE. */
+export function settingsIn(options: SetOptions): DeviceSettings {
+  const { label, location, silentAfter, attribute: attributes } = options;
+  if (!hasSettings(options))
+    throw new LatticeError('USAGE', 'Give --label, --location, --attribute, --silent-after or a polling option.');
+  for (const key of Object.keys(attributes ?? {})) {
+    const fault = attributeKeySchema.safeParse(key).error?.issues[0];
+    if (fault) throw new LatticeError('USAGE', `The attribute name ${JSON.stringify(key)} ${fault.message}.`);
+  }
+  const body: DeviceSettings = { label, location, attributes };
   if (silentAfter !== undefined) body.silentAfterMs = silentAfter === 'auto' ? null : durationMs(silentAfter);
   const issue = deviceSettingsSchema.safeParse(body).error?.issues[0];
   if (issue?.path[0] === 'silentAfterMs')
     throw new LatticeError('USAGE', `--silent-after ${issue.message}, such as 90m or 2h, or auto.`);
-  if (issue !== undefined) throw new LatticeError('USAGE', `--${issue.path.join()} ${issue.message}.`);
+  if (issue !== undefined)
+    throw new LatticeError('USAGE', `--${issue.path.join(' ').replace('attributes', 'attribute')} ${issue.message}.`);
+  return body;
+}
+
+export async function setLabel(device: string, options: SetOptions): Promise<DeviceSettings> {
+  assertName(device);
+  const [body, { location }] = [settingsIn(options), options];
   const endpoints = loadEndpoints(resolve(options.data));
   const params = { site: endpoints.site, device };
   if (location !== undefined) await warnOfUses(options, { devices: device, moveTo: location });

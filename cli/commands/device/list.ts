@@ -142,22 +142,23 @@ export async function notFound({ endpoints }: AccountAdmin, name: string, site?:
   return new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(name)}.`);
 }
 
-/** Lists the site's devices, or `only` one, and loads their accounts. */
-export async function devicesOf(admin: AccountAdmin, only?: string): Promise<Device[]> {
+/** Lists the site's devices, or `only` some, and loads their accounts. */
+export async function devicesOf(admin: AccountAdmin, only?: string | string[]): Promise<Device[]> {
+  const some = typeof only === 'string' ? [only] : only;
   const { endpoints, directory } = admin;
   const { site, gateways } = endpoints;
   const asked = renamedDevices(endpoints);
-  const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway, only)));
+  const results = await Promise.allSettled(gateways.map((gateway) => gatewayDevices(endpoints, gateway, some?.join())));
   const lists = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
   if (lists.length === 0) io().stderr.write('No gateway responded: readings and unregistered devices are not shown.\n');
   const oldestFirst = lists.flat().sort((a, b) => (a.lastSeenMs ?? 0) - (b.lastSeenMs ?? 0));
   const live = new Map(oldestFirst.filter((each) => each.site === site).map((each) => [each.device, each]));
   const renamed = await asked;
-  await admin.load(only === undefined ? undefined : [ownNameIn(renamed, only)]);
+  await admin.load(some?.map((device) => ownNameIn(renamed, device)));
   const accounts = [...directory.records.keys(), ...directory.lockOuts.keys()];
   const names = new Set([...live.keys(), ...accounts.map((own) => renamed.get(own) ?? own)]);
   return [...names].sort().flatMap((device): Device[] => {
-    if (device !== (only ?? device)) return [];
+    if (some?.includes(device) === false) return [];
     const own = ownNameIn(renamed, device);
     const record = directory.records.get(own);
     const isRegistered = record?.role === 'device' && !record.isRemoved;

@@ -22,7 +22,7 @@ import { ownName } from '../../clients/device-names.ts';
 import { connectClient, subscribe } from '../../clients/mqtt.ts';
 import { pollingText } from '../../views/polling.ts';
 import { valueRows } from '../../views/value-rows.ts';
-import { newName, type SetOptions, setLabel } from './labels.ts';
+import { hasSettings, newName, type SetOptions, setLabel } from './labels.ts';
 import { assertDevice } from './list.ts';
 import type { Audited } from './lock-out.ts';
 
@@ -66,8 +66,7 @@ export async function savePolled(
       if (verb === 'set' && (record?.isRemoved !== false || directory.isRevoked(own, record.issue)))
         throw new LatticeError('USAGE', `${device} has no account, or is locked out: see \`lattice device list\`.`);
       const { polling, moved } = pollingOf(admin, own, options);
-      const labels =
-        (options.label ?? options.location ?? options.silentAfter) === undefined ? {} : await setLabel(device, options);
+      const labels = hasSettings(options) ? await setLabel(device, options) : {};
       const audit = <T>(act: string, name: string, poll: Polling, action: () => Promise<T>): Promise<T> =>
         audited(options.data, { act, details: { site, device: name, ...auditDetails(poll, options) } }, action);
       const change = (name: string, poll: Polling): Promise<unknown> =>

@@ -13,7 +13,7 @@ import { DEVICES } from '../../../core/operations/devices.ts';
 import { PI, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { changeOf } from '../../../firmware-shim/flash/plan/change.ts';
-import { type SetOptions, setLabel } from './labels.ts';
+import { hasSettings, type SetOptions, setLabel } from './labels.ts';
 
 const POLL_MS = 250;
 /** A Pi decides within `updates.withinMs`, by default ten minutes. */
@@ -54,8 +54,7 @@ export async function setPi(device: string, options: Options): Promise<number> {
   if (options.key !== undefined && !existsSync(options.key))
     throw new LatticeError('USAGE', `${options.key} does not exist. \`lattice artifact key FILE\` creates a key.`);
   let setup = await read();
-  const labels =
-    (options.label ?? options.location ?? options.silentAfter) === undefined ? {} : await setLabel(device, options);
+  const labels = hasSettings(options) ? await setLabel(device, options) : {};
   let changes = setup.changes.filter(({ version }) => version >= setup.since);
   if (wanted && change) {
     const key = options.key && (await loadOrCreateSigningKey(resolve(options.key), { isMirrored: false }));

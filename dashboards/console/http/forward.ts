@@ -6,6 +6,7 @@ import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../core/errors/
 import { errorSchema, WARNING_HEADER } from '../../../core/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { IMPORT } from '../../../core/operations/adding.ts';
+import { DEVICE_BATCHES } from '../../../core/operations/device-batches.ts';
 import { isForConsole } from '../../../core/operations/index.ts';
 import { INPUTS } from '../../../core/operations/inputs.ts';
 import { RECOVERY } from '../../../core/operations/recovery.ts';
@@ -62,7 +63,13 @@ export function forwardRoutes(gateways: Pick<GatewayClient, 'send'>): FastifyPlu
       },
     };
     scope.route(route);
-    for (const { path, bodyLimit } of [IMPORT.file, INPUTS.add, RECOVERY.uploadPart])
+    for (const { path, bodyLimit } of [
+      IMPORT.file,
+      DEVICE_BATCHES.read,
+      DEVICE_BATCHES.apply,
+      INPUTS.add,
+      RECOVERY.uploadPart,
+    ])
       scope.route({ ...route, method: 'POST', url: PREFIX + path, bodyLimit });
   };
 }

@@ -1,11 +1,12 @@
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
-import { writeLabelPoints } from '../../admin/index.ts';
+import { type WritesOfMove, writeLabelPoints } from '../../admin/index.ts';
 import { actorOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { listBatteries } from '../alerts/index.ts';
+import { batchRoutes } from './batch-routes.ts';
 import { filterDevices } from './filter.ts';
 import { warnOfNames } from './name-warnings.ts';
 import { reserveName } from './new-name.ts';
@@ -47,13 +48,15 @@ function start(parts: Site): Running {
         if (imports === 'taken' || imported.length === 0) return warning;
         return `${imported[0]} has only imported history, which alerts, automations and formulas ignore. ${warning}`.trim();
       });
+      const writesOfMove: WritesOfMove = (change) => parts.features.get(alerts)?.service?.writesOfMove(change) ?? [];
+      batchRoutes(app, parts, writesOfMove);
       deviceRoutes(
         app,
         admin,
         async (device) => devices.entry(device) !== undefined || (await importedAmong(parts, [device])).length > 0,
         fleet.names,
         devices.entries,
-        (change) => parts.features.get(alerts)?.service?.writesOfMove(change) ?? [],
+        writesOfMove,
       );
       router(app, adminAccess(config))(DEVICES.reserve, ({ body }, request) =>
         reserveName(parts, body, actorOf(request)),

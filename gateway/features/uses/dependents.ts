@@ -69,7 +69,8 @@ export async function findUses(site: Site, query: Output<typeof USES.find, 'quer
       const logins = Array.from(authenticator.directory.records.keys(), (own) => devices.nameOf(own));
       return [...devices.names(), ...logins.filter(devices.hasLogin)].filter((name) => !isProbe(name));
     });
-  const asked = query.devices?.split(' ').flatMap((each) => matching(each)) ?? [];
+  const named = query.devices?.split(' ').flatMap((each) => matching(each)) ?? [];
+  const asked = query.where ? await devices.matching(query.where) : named;
   const chosen = new Set(asked);
 
   const covers = (ref: Ref, device: string, location?: string, isField = (_: string) => true): boolean => {

@@ -87,6 +87,10 @@ POST /devices/:site/:device/call operator console device.call
 GET /devices/:site/:device/logs operator console
 POST /devices/:site/:device/label operator console device.set
 POST /device-names admin console device.set
+GET /device-rows reader console
+POST /device-rows operator console device.add
+POST /device-rows/read operator console
+POST /device-passwords admin console device.rotate
 GET /device-alarms reader console
 GET /device-batteries reader console
 GET /device-locations reader console

@@ -164,6 +164,8 @@ const CONSOLE: Api = {
     'GET /api/gateway/*': { summary: 'A gateway route, as the logged-in user.', query: forwardQuery },
     'POST /api/gateway/*': { summary: 'The same for a change. Routes with secrets get 403.', query: forwardQuery },
     'POST /api/gateway/data/import': { summary: 'The same for an import, which takes a larger body.' },
+    'POST /api/gateway/device-rows': { summary: 'The same for a batch of devices.' },
+    'POST /api/gateway/device-rows/read': { summary: 'The same for a file of devices.' },
     'POST /api/gateway/inputs/add': { summary: 'The same for a rule with a codec.' },
     'POST /api/gateway/restore/upload/part': { summary: 'The same for a part of a backup file.' },
     'DELETE /api/gateway/*': { summary: 'The same for a removal.', query: forwardQuery },

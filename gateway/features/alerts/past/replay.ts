@@ -33,7 +33,10 @@ export type Details = Partial<
   Texts &
     Names &
     Selector & { days: string[]; untilMs: number; hysteresis: number; keepsFrom: boolean; attributes: Attributes }
->;
+> & {
+  /** In the entry of a batch, the change of each device. */
+  each?: Details[];
+};
 export type Change = { atMs: number; act: string; details: Details };
 export type Version = Omit<Recorded<'rule'>, 'selector'> & Pick<Rule, 'when' | 'until' | 'condition' | 'selector'>;
 type Terms = Pick<Version, 'when' | 'until' | 'label' | 'selector'>;
@@ -168,7 +171,7 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
     [atMs, by] = [step.atMs, 'act' in step ? step.details.by : step.by];
     silenced = silenced.filter(({ toMs }) => toMs > atMs);
     try {
-      if ('act' in step) apply(step);
+      if ('act' in step) for (const details of step.details.each ?? [step.details]) apply({ ...step, details });
       else move(step);
     } catch {
       // The step cannot be replayed, as with a condition that only a newer release can parse. The rule is unknown until its next change.

@@ -10,6 +10,7 @@ import { SwitchCard } from '../automations/switch.tsx';
 import { UnfinishedEdits } from '../explore/edit-history.tsx';
 import { Inputs } from '../topics/inputs.tsx';
 import { DeviceActions } from './actions.tsx';
+import { DeviceAttributes } from './attributes.tsx';
 import { CallCard } from './call.tsx';
 import { kindOf } from './credentials.tsx';
 import { HistoryCard } from './history.tsx';
@@ -127,6 +128,7 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
               ['Last reading', <Ago key="ago" atMs={lastSeenMs ?? row?.importedUntilMs ?? null} />],
             ]}
           />
+          <DeviceAttributes params={params} />
           {entry && <SilenceSetting entry={entry} onSaved={reload} />}
           {isOperator && <UsedBy key={row?.area} devices={name} />}
           {poll && <p>{`Read every ${exactDuration(poll.everyMs)} from ${poll.source}`}</p>}

@@ -11,10 +11,12 @@ import { linesOf, nameFor, PreviewForm } from './preview-form.tsx';
 
 type Series = ImportResult['series'][number];
 
-function base64Of(file: File): Promise<string> {
+export function uploadOf(file: File | undefined): Promise<{ name: string; contentBase64: string }> {
+  if (file === undefined || file.size > UPLOAD_MB_MAX * 1e6)
+    throw new FieldError('File', `Choose a file of up to ${UPLOAD_MB_MAX} MB.`);
   return new Promise((resolve, reject) => {
     const reader = new FileReader();
-    reader.onload = () => resolve(String(reader.result).split(',')[1] ?? '');
+    reader.onload = () => resolve({ name: file.name, contentBase64: String(reader.result).split(',')[1] ?? '' });
     reader.onerror = () => reject(new FieldError('File', 'The file has changed or moved. Choose it again.'));
     reader.readAsDataURL(file);
   });
@@ -42,11 +44,9 @@ export function ImportFile() {
     Highest: (each) => extreme(each, 'max'),
   }).map(([label, cell]) => ({ label, cell }));
   const send = async (dryRun: boolean) => {
-    const { file, typed } = input;
-    if (file === undefined || file.size > UPLOAD_MB_MAX * 1e6)
-      throw new FieldError('File', `Choose a file of up to ${UPLOAD_MB_MAX} MB.`);
+    const [upload, { typed }] = [await uploadOf(input.file), input];
     const given = Object.entries(typed).flatMap(([key, text]) => (text ? [[key, optionOf(key, text)]] : []));
-    const body = { name: file.name, contentBase64: await base64Of(file), options: Object.fromEntries(given), dryRun };
+    const body = { ...upload, options: Object.fromEntries(given), dryRun };
     const { question, series, kinds, units = [], notes, isPartial } = await gateway(IMPORT.file, { body });
     if (question) {
       setAsked([...new Set([...asked, ...question.fields])]);

@@ -5,9 +5,10 @@ import { useSite } from '../../site.ts';
 import { AddDevice } from './add.tsx';
 import { DevicePage } from './device.tsx';
 import { DeviceHealth } from './health.tsx';
+import { ImportDevices } from './import-devices.tsx';
 import { DeviceList } from './list.tsx';
 import { SiteDevicePage } from './site-device.tsx';
-import { ADD_DEVICE_URL, HEALTH_URL } from './urls.ts';
+import { ADD_DEVICE_URL, HEALTH_URL, IMPORT_URL } from './urls.ts';
 
 export function DevicesPage() {
   const { pathname } = useUrl();
@@ -17,6 +18,7 @@ export function DevicesPage() {
   if (name === '') return <DeviceList />;
   if (connected) return <SiteDevicePage key={name} site={connected} name={name} />;
   if (pathname === HEALTH_URL) return <DeviceHealth />;
+  if (pathname === IMPORT_URL) return <ImportDevices />;
   if (site === undefined) return <Empty title="Loading…" />;
   if (pathname === ADD_DEVICE_URL) return <AddDevice site={site} />;
   if (/^[\w.-]{1,64}$/.test(name)) return <DevicePage key={name} site={site} name={name} />;

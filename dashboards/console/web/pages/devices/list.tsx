@@ -8,11 +8,12 @@ import { useDevices, useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
 import { atSite, useSite } from '../../site.ts';
+import { BulkActions } from './bulk-actions.tsx';
 import { LabelDialog } from './label-dialog.tsx';
 import { OtherSites } from './other-sites.tsx';
 import { StateBadge, Values } from './row-parts.tsx';
-import { useDeviceSearch } from './search.tsx';
-import { ADD_DEVICE_URL, HEALTH_URL } from './urls.ts';
+import { useDeviceSearch, whereOf } from './search.tsx';
+import { ADD_DEVICE_URL, HEALTH_URL, IMPORT_URL } from './urls.ts';
 import { WaitingPis } from './waiting.tsx';
 
 const PAGE_ROWS = 50;
@@ -67,6 +68,9 @@ export function DeviceList() {
           Remove simulated devices
         </button>
       )}
+      <a class="quiet" href={IMPORT_URL}>
+        Import devices
+      </a>
       <a class="primary" href={ADD_DEVICE_URL}>
         Add a device
       </a>
@@ -144,6 +148,9 @@ export function DeviceList() {
               Edit selected
             </button>
           </div>
+        )}
+        {isOperator && !isLoading && matched > 0 && (selected || query.includes('=')) && (
+          <BulkActions where={show === 'all' && battery === undefined ? whereOf(query) : undefined} shown={matched} />
         )}
         <Table
           label="Devices"

@@ -14,10 +14,10 @@ import { Card, ErrorMessage, SelectField } from '../../components/index.ts';
 import { runExport } from '../../export.ts';
 import { count } from '../../format.ts';
 import { useAction } from '../../hooks.ts';
+import { saveCsv } from '../../save-file.ts';
 import { useSite } from '../../site.ts';
 import type { View } from './view.ts';
 
-const REVOKE_MS = 60_000;
 /** Over a longer range than this, a download of costs has daily rather than hourly rows, unless the user chooses the interval. */
 const HOURLY_MS_MAX = 3 * 86_400_000;
 const ROWS = [
@@ -92,11 +92,7 @@ export function DownloadButton({ view, known, every, cost }: DownloadProps & { e
     const warnings = await runExport(request, onEvent).finally(() => setStatus(''));
     setStatus([rows === 0 ? 'No readings in this time range.' : `Saved ${count(rows)} rows.`, ...warnings].join(' '));
     if (rows === 0) return;
-    const link = document.createElement('a');
-    link.href = URL.createObjectURL(new Blob([BYTE_ORDER_MARK, encoder?.head ?? '', ...parts], { type: 'text/csv' }));
-    link.download = `${site ?? 'lattice'}-${request.from.slice(0, 10)}.csv`;
-    link.click();
-    setTimeout(() => URL.revokeObjectURL(link.href), REVOKE_MS);
+    saveCsv(`${site ?? 'lattice'}-${request.from.slice(0, 10)}.csv`, [BYTE_ORDER_MARK, encoder?.head ?? '', ...parts]);
   };
   return (
     <>

@@ -1,0 +1,57 @@
+import { io } from '../../../core/command/io.ts';
+import { count, oneLine, printResult, table } from '../../../core/command/output.ts';
+import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
+import {
+  applyFile,
+  BATCH_ROWS_MAX,
+  changesText,
+  previewFile,
+  type SendBatch,
+  totalsText,
+} from '../../../core/operations/device-batches.text.ts';
+import { DEVICE_BATCHES, type DeviceLogin } from '../../../core/operations/device-batches.ts';
+import { readDeviceFile } from '../../../gateway/admin/device-file.ts';
+import type { AccountOptions } from '../../clients/account-admin.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import { progressLines } from '../../views/progress-lines.ts';
+import { withLoginFile } from './login-file.ts';
+
+type ImportOptions = AccountOptions & { dryRun: boolean; logins?: string; encoding?: string };
+
+export async function deviceImport(path: string, options: ImportOptions): Promise<number> {
+  const { dryRun, json, encoding } = options;
+  const source = openTextFile(path, { encoding, unreadable: 'USAGE' });
+  const file = await readDeviceFile(source);
+  for (const warning of file.warnings) printWarning(warning);
+  const send: SendBatch = (body) => callSite(options, DEVICE_BATCHES.apply, { body });
+  const { outcomes, ...summary } = await previewFile(file, send, progressLines('Compared'));
+  const { added, problems } = summary;
+  const devices = outcomes.filter(({ action }) => action === 'add' || action === 'update');
+  const result = { dryRun, ...summary, warnings: file.warnings, devices };
+  if (problems.length > 0) {
+    if (json) printResult(json, result, '');
+    for (const { line, message } of problems) io().stderr.write(`Line ${line}: ${oneLine(message, 600)}\n`);
+    throw source.report.error(
+      `${count(problems.length)} bad ${problems.length === 1 ? 'row' : 'rows'}; nothing was changed`,
+    );
+  }
+  if (dryRun) {
+    const rows = devices.map((each) => [each.device, each.action, changesText(each)]);
+    const total = totalsText(summary, true);
+    return printResult(
+      json,
+      result,
+      rows.length > 0 ? `${table(['DEVICE', 'ACTION', 'CHANGES'], rows)}\n\n${total}` : total,
+    );
+  }
+  for (const [note, some] of Map.groupBy(devices, ({ note }) => note))
+    if (note) printWarning(`${oneLine(some.map(({ device }) => device).join(', '), 200)}: ${note}`);
+  const apply = (save: (logins: DeviceLogin[]) => unknown): Promise<void> =>
+    applyFile(file, outcomes, send, { save, savedAtOnce: BATCH_ROWS_MAX, progress: progressLines('Imported') });
+  // An import that adds no device needs no writable folder.
+  const loginsFile = await (added > 0
+    ? withLoginFile(options.logins, apply)
+    : apply((logins) => withLoginFile(options.logins, (save) => save(logins))));
+  const logins = loginsFile ? ` The new logins are in ${loginsFile}.` : '';
+  return printResult(json, { ...result, loginsFile }, totalsText(summary, false) + logins);
+}

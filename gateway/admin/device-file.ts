@@ -1,0 +1,88 @@
+import { parentsOf } from '../../core/auth/index.ts';
+import { readHeadedList, type TextFile } from '../../core/data-files/index.ts';
+import { unguarded } from '../../core/history/text-formats.ts';
+import { type BatchRow, type DeviceFile, deviceRowSchema } from '../../core/operations/device-batches.ts';
+import { attributeKeySchema } from '../../core/protocol/index.ts';
+import { grantsOfRow } from './device-kinds.ts';
+
+const ROWS_MAX = 200_000;
+const DEVICE_HEADINGS = ['device', 'device_id', 'device_name', 'name'];
+const FIELDS = ['device', 'kind', 'label', 'location'];
+const DECIMAL_COMMA = /^-?\d+,\d+$/;
+/** The comma may also separate thousands. */
+const GROUPED = /^-?[1-9]\d{0,2},\d{3}$/;
+
+const keyOf = (heading: string): string =>
+  heading
+    .normalize()
+    .toLowerCase()
+    .replace(/[\s-]+/g, '_');
+
+/** Reads a CSV file of devices. A bad row becomes a problem. Throws FILE_INVALID if the file has no usable header. */
+export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
+  const { report } = file;
+  const rankOf = (heading: string): number => DEVICE_HEADINGS.indexOf(keyOf(heading));
+  const list = await readHeadedList(file, rankOf);
+  if (list === undefined) throw report.error('no header row with a column named "device" was found');
+  const { header, keyColumn, separator } = list;
+  const keys = header.cells.map(keyOf).with(keyColumn, 'device');
+  if (keys.includes('password'))
+    throw report.error(
+      'the column "password" would become an attribute that every user can read; delete it',
+      header.line,
+    );
+  for (const [at, key] of keys.entries()) {
+    const fault = FIELDS.includes(key) ? undefined : attributeKeySchema.safeParse(key).error?.issues[0]?.message;
+    const reason = keys.indexOf(key) < at ? 'occurs twice' : fault;
+    if (key && reason) throw report.error(`the heading "${header.cells[at]}" ${reason}; rename it`, header.line);
+  }
+  const numberIn = (cell: string, line: number): string => {
+    if (!DECIMAL_COMMA.test(cell)) return cell;
+    // A file with commas between its cells is not from a spreadsheet that writes decimal commas.
+    const isNumber = separator !== ',' && !GROUPED.test(cell);
+    report.warn(isNumber ? 'read a decimal comma as a point' : 'kept as text; write a number as 1234.5', line, cell);
+    return isNumber ? cell.replace(',', '.') : cell;
+  };
+
+  const found = new Map<string, { row: BatchRow; line: number }>();
+  const problems: DeviceFile['problems'] = [];
+  const read = (cells: string[], line: number): string | undefined => {
+    const stray = cells.find((cell, at) => cell !== '' && !keys[at]);
+    if (stray !== undefined) return `${JSON.stringify(stray)} is in a column without a heading.`;
+    const named = keys.flatMap((key, at) => (key ? [[key, unguarded(cells[at] ?? '', separator)] as const] : []));
+    const { kind, ...fields } = Object.fromEntries(named.filter(([key]) => FIELDS.includes(key)));
+    const others = named.flatMap(([key, cell]) => (FIELDS.includes(key) ? [] : [[key, numberIn(cell, line)]]));
+    const attributes = others.length > 0 ? Object.fromEntries(others) : undefined;
+    const { data: row, error } = deviceRowSchema.safeParse({
+      ...fields,
+      kind: kind?.toLowerCase() || undefined,
+      attributes,
+    });
+    const cellOf = (key: unknown): string => JSON.stringify(cells[keys.indexOf(String(key))]?.slice(0, 70) ?? '');
+    if (error)
+      return error.issues
+        .map(({ path, message }) => `${String(path.at(-1))} ${cellOf(path.at(-1))} ${message}.`)
+        .join(' ');
+    const first = found.get(row.device);
+    if (first === undefined) found.set(row.device, { row, line });
+    else if (JSON.stringify(first.row) === JSON.stringify(row)) report.warn('skipped a repeated row', line, row.device);
+    else return `${row.device} is also on line ${first.line}, with other values.`;
+    return undefined;
+  };
+  for await (const records of list.records)
+    for (const { cells, line } of records) {
+      if (found.size + problems.length >= ROWS_MAX) throw report.error(`the file has over ${ROWS_MAX} rows; split it`);
+      const message = read(cells, line);
+      if (message !== undefined) problems.push({ line, message });
+    }
+
+  // The site cannot tell that a device is behind a hub that this file adds.
+  for (const { row, line } of found.values()) {
+    const hub = parentsOf(row.device).find((name) => grantsOfRow(found.get(name)?.row.kind, '_').publish.length > 0);
+    if (hub !== undefined) row.kind ??= 'none';
+    if (hub !== undefined && row.kind !== 'none')
+      problems.push({ line, message: `${row.device} is behind ${hub}, and can have no login. Leave its kind empty.` });
+  }
+  const all = [...found.values()];
+  return { rows: all.map(({ row }) => row), lines: all.map(({ line }) => line), problems, warnings: report.warnings };
+}

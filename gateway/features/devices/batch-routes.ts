@@ -1,0 +1,167 @@
+import type { FastifyInstance } from 'fastify';
+import { type AccountEditor, rotateDevices, untilIssue } from '../../../core/accounts/index.ts';
+import { type AccountChange, issuedPassword } from '../../../core/auth/index.ts';
+import { openTextFile } from '../../../core/data-files/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { isHttpKind } from '../../../core/inputs/index.ts';
+import { DEVICE_BATCHES, type DeviceLogin, type RowKind } from '../../../core/operations/device-batches.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import type { DeviceLabel, DeviceSettings } from '../../../core/protocol/index.ts';
+import { chunksOf } from '../../../core/structures/index.ts';
+import {
+  brokerAddresses,
+  changeLabels,
+  editDevices,
+  httpSettings,
+  kindOfAccount,
+  LABELS,
+  readDeviceFile,
+  type WritesOfMove,
+} from '../../admin/index.ts';
+import { actorOf, auditedRequest, auditLogOf } from '../../api/audit.ts';
+import { adminAccess, router } from '../../api/index.ts';
+import { Collection } from '../../collections/index.ts';
+import type { Site } from '../../wiring/index.ts';
+import { filterDevices } from './filter.ts';
+import { planRow, type RowPlan } from './row-plan.ts';
+
+const READS_AT_ONCE = 100;
+
+/** The routes that read and change many devices at once. */
+export function batchRoutes(app: FastifyInstance, parts: Site, writesOfMove: WritesOfMove): void {
+  const { config, clock, admin, devices, authenticator } = parts;
+  const { site, siteKey } = config;
+  const { required, assertAdmin, describe, accountSite } = adminAccess(config);
+  const route = router(app, { assertAdmin });
+  const auditLog = () => required(auditLogOf(admin), 'agreement');
+  /** Reads the KV store, since the mirror may lack a change that was just made. */
+  const settingsOf = async (names: readonly string[]): Promise<(DeviceSettings | undefined)[]> => {
+    const [labels, found] = [new Collection(LABELS, auditLog()), [] as (DeviceSettings | undefined)[]];
+    for (const some of chunksOf(names, READS_AT_ONCE))
+      found.push(...(await Promise.all(some.map((device) => labels.get(device)))));
+    return found;
+  };
+  const accountsOf = (names: string[]) => ({ names: names.map((device) => devices.ownName(device)) });
+  const loginMaker = () => {
+    const endpoints = describe();
+    const { url } = brokerAddresses(endpoints);
+    return (
+      device: string,
+      kind: RowKind,
+      issue: number,
+      { label = '', location = '' }: DeviceLabel = {},
+    ): DeviceLogin => {
+      const username = devices.ownName(device);
+      const login = { url, password: issuedPassword(siteKey, username, issue) };
+      const shown = isHttpKind(kind) ? httpSettings(endpoints, { ...login, device: username, kind }) : login;
+      return { device, kind, label, location, username, password: shown.password, url: shown.url };
+    };
+  };
+
+  route(DEVICE_BATCHES.rows, async ({ query: { device, ...filter }, sees }) => {
+    const isSeen = (name: string): boolean => sees?.(name) !== false;
+    const names = device === undefined ? await filterDevices(parts, filter, sees) : [device].filter(isSeen);
+    const rows = (await settingsOf(names)).map(({ label, location, attributes } = {}, at) => {
+      const [device, own] = [names[at] as string, devices.ownName(names[at] as string)];
+      return {
+        device,
+        kind: kindOfAccount(own, authenticator.directory.records.get(own)),
+        label,
+        location,
+        attributes,
+      };
+    });
+    return { rows };
+  });
+
+  route(DEVICE_BATCHES.read, ({ body: { name, contentBase64 } }) =>
+    readDeviceFile(openTextFile(name, { bytes: Buffer.from(contentBase64, 'base64'), unreadable: 'FILE_INVALID' })),
+  );
+
+  route(DEVICE_BATCHES.apply, async ({ body: { rows, dryRun, loginsOnly, ...body } }, request) => {
+    const names = rows.map(({ device }) => device);
+    const nowS = Math.floor(clock.wallMs() / 1_000);
+    const issue = Math.min(body.issue ?? nowS, nowS);
+    const apply = async (editor?: AccountEditor) => {
+      const known = await settingsOf(names);
+      const sources = { ...parts, directory: editor?.directory ?? authenticator.directory, editor, issue };
+      const plans = rows.map((row, at): RowPlan => {
+        try {
+          if (names.indexOf(row.device) < at) throw new LatticeError('USAGE', `${row.device} occurs twice.`);
+          return planRow(sources, row, known[at]);
+        } catch (error) {
+          if (!(error instanceof LatticeError)) throw error;
+          return { outcome: { device: row.device, action: 'invalid', changes: [], note: error.message } };
+        }
+      });
+      const outcomes = plans.map(({ outcome }) => outcome);
+      if (dryRun) return { outcomes, logins: [], issue };
+      const invalid = outcomes.find(({ action }) => action === 'invalid');
+      if (invalid) throw new LatticeError('USAGE', `${invalid.device}: ${invalid.note}`);
+
+      const accounts = plans.flatMap(({ outcome, account, settings }, at) =>
+        account
+          ? { ...outcome, ...account, kind: outcome.changes[0]?.to as RowKind, label: settings ?? known[at] }
+          : [],
+      );
+      const { added = [], changed = [] } = Object.groupBy(accounts, (each) => (each.hasNewLogin ? 'added' : 'changed'));
+      const audited = async (act: string, some: typeof accounts, action: () => Promise<unknown>): Promise<void> => {
+        const details = { site, devices: some.map(({ name }) => name), kinds: some.map(({ kind }) => kind) };
+        if (some.length > 0) await auditedRequest(admin, request, details, action, act);
+      };
+      const write = (act: string, some: typeof accounts) =>
+        audited(act, some, async () =>
+          editor?.writeAll(some.map(({ name, change }): [string, AccountChange] => [name, change])),
+        );
+      if (loginsOnly) await audited('device.password', added, async () => {});
+      else {
+        // Labels come first, so that rules and scopes cover a device from its first reading.
+        const labels = rows.flatMap(({ device, kind: _, ...change }, at) =>
+          plans[at]?.settings ? { device, change, location: plans[at].settings.location } : [],
+        );
+        const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
+        await changeLabels(auditLog(), labels, act, writesOfMove);
+        await write(DEVICES.add.audit, added);
+        await write('device.acl', changed);
+        await untilIssue(clock, Math.max(0, ...added.map(({ change }) => change.issue ?? 0)));
+      }
+      const loginOf = added.length > 0 ? loginMaker() : undefined;
+      const logins = added.map(({ device, kind, change, label }) => loginOf?.(device, kind, change.issue ?? 0, label));
+      return { outcomes, logins, issue };
+    };
+    if (rows.every(({ kind }) => kind === 'none')) return apply();
+    assertAdmin(request);
+    return editDevices(accountSite(), clock, apply, accountsOf(names));
+  });
+
+  route(DEVICE_BATCHES.rotate, ({ body }, request) =>
+    editDevices(
+      accountSite(),
+      clock,
+      async (editor) => {
+        const { records, users } = editor.directory;
+        const hasLogin = (device: string): boolean => {
+          const [own, entry] = [devices.ownName(device), devices.entry(device)];
+          // A device on Lattice's own topics may have a derived password, and no record.
+          const isKnown = records.get(own)?.isRemoved === false || (entry !== undefined && entry.input === undefined);
+          return isKnown && !users.has(own) && devices.nameOf(own) === device;
+        };
+        const { rotated = [], skipped = [] } = Object.groupBy(new Set(body.devices), (device) =>
+          hasLogin(device) ? 'rotated' : 'skipped',
+        );
+        if (rotated.length === 0) return { logins: [], skipped };
+        const [owns, loginOf] = [rotated.map((device) => devices.ownName(device)), loginMaker()];
+        await devices.labels.load();
+        const issues = await auditedRequest(admin, request, { site, devices: owns }, () => rotateDevices(editor, owns));
+        const logins = rotated.flatMap((device, at) => {
+          const [own, label] = [devices.ownName(device), devices.labels.labelOf(device)];
+          const record = records.get(own);
+          const kind = record?.isRemoved === false ? kindOfAccount(own, record) : 'lattice';
+          return kind === 'none' ? [] : loginOf(device, kind, issues[at] as number, label);
+        });
+        return { logins, skipped };
+      },
+      accountsOf(body.devices),
+    ),
+  );
+}
