@@ -67,10 +67,10 @@ export async function applyFile(
   }
 }
 
-export function totalsText(totals: Record<'added' | 'updated' | 'unchanged', number>, isDryRun: boolean): string {
-  const [added, updated, unchanged] = [totals.added, totals.updated, totals.unchanged].map((n) =>
-    n.toLocaleString('en'),
-  );
+type Totals = Record<'added' | 'updated' | 'unchanged', number>;
+
+export function totalsText(totals: Totals, isDryRun: boolean, count: (value: number) => string): string {
+  const [added, updated, unchanged] = [count(totals.added), count(totals.updated), count(totals.unchanged)];
   const changed = isDryRun ? `Would add ${added} and update ${updated}` : `Added ${added} and updated ${updated}`;
   return `${changed}; ${unchanged} unchanged.`;
 }

@@ -1,5 +1,6 @@
 import { parentsOf } from '../../core/auth/index.ts';
-import { readHeadedList, type TextFile } from '../../core/data-files/index.ts';
+import { parseNumber, readHeadedList, type TextFile } from '../../core/data-files/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
 import { unguarded } from '../../core/history/text-formats.ts';
 import { type BatchRow, type DeviceFile, deviceRowSchema } from '../../core/operations/device-batches.ts';
 import { attributeKeySchema } from '../../core/protocol/index.ts';
@@ -8,9 +9,9 @@ import { grantsOfRow } from './device-kinds.ts';
 const ROWS_MAX = 200_000;
 const DEVICE_HEADINGS = ['device', 'device_id', 'device_name', 'name'];
 const FIELDS = ['device', 'kind', 'label', 'location'];
-const DECIMAL_COMMA = /^-?\d+,\d+$/;
+const DECIMAL_COMMA = /^[-−+]?\d+,\d+$/;
 /** The comma may also separate thousands. */
-const GROUPED = /^-?[1-9]\d{0,2},\d{3}$/;
+const GROUPED = /^[-−+]?[1-9]\d{0,2},\d{3}$/;
 
 const keyOf = (heading: string): string =>
   heading
@@ -18,30 +19,36 @@ const keyOf = (heading: string): string =>
     .toLowerCase()
     .replace(/[\s-]+/g, '_');
 
+export const deviceFileError = ({ report }: TextFile, reason: string, line?: number): LatticeError =>
+  new LatticeError('FILE_INVALID', report.error(reason, line).message, { remedy: 'See docs/device-import.md.' });
+
 /** Reads a CSV file of devices. A bad row becomes a problem. Throws FILE_INVALID if the file has no usable header. */
 export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
   const { report } = file;
   const rankOf = (heading: string): number => DEVICE_HEADINGS.indexOf(keyOf(heading));
   const list = await readHeadedList(file, rankOf);
-  if (list === undefined) throw report.error('no header row with a column named "device" was found');
+  if (list === undefined) throw deviceFileError(file, 'no header row with a column named "device" was found');
   const { header, keyColumn, separator } = list;
   const keys = header.cells.map(keyOf).with(keyColumn, 'device');
   if (keys.includes('password'))
-    throw report.error(
+    throw deviceFileError(
+      file,
       'the column "password" would become an attribute that every user can read; delete it',
       header.line,
     );
   for (const [at, key] of keys.entries()) {
     const fault = FIELDS.includes(key) ? undefined : attributeKeySchema.safeParse(key).error?.issues[0]?.message;
     const reason = keys.indexOf(key) < at ? 'occurs twice' : fault;
-    if (key && reason) throw report.error(`the heading "${header.cells[at]}" ${reason}; rename it`, header.line);
+    if (key && reason)
+      throw deviceFileError(file, `the heading "${header.cells[at]}" ${reason}; rename it`, header.line);
   }
   const numberIn = (cell: string, line: number): string => {
-    if (!DECIMAL_COMMA.test(cell)) return cell;
     // A file with commas between its cells is not from a spreadsheet that writes decimal commas.
-    const isNumber = separator !== ',' && !GROUPED.test(cell);
-    report.warn(isNumber ? 'read a decimal comma as a point' : 'kept as text; write a number as 1234.5', line, cell);
-    return isNumber ? cell.replace(',', '.') : cell;
+    const hasComma = separator !== ',' && DECIMAL_COMMA.test(cell) && !GROUPED.test(cell);
+    if (hasComma) report.warn('read a decimal comma as a point', line, cell);
+    else if (Number.isNaN(Number(cell.replace('−', '-'))) && parseNumber(cell))
+      report.warn('kept as text; write a limit as a plain number, such as -1234.5', line, cell);
+    return hasComma ? cell.replace(',', '.') : cell;
   };
 
   const found = new Map<string, { row: BatchRow; line: number }>();
@@ -63,6 +70,9 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
       return error.issues
         .map(({ path, message }) => `${String(path.at(-1))} ${cellOf(path.at(-1))} ${message}.`)
         .join(' ');
+    if (!kind && /^(?:totals?|sum)$/i.test(row.device)) return 'This looks like a total. Delete it, or give it a kind.';
+    const odd = cells.find((cell) => /[^\S ]/.test(cell));
+    if (odd) report.warn('kept a no-break or other special space, which a typed selector will not match', line, odd);
     const first = found.get(row.device);
     if (first === undefined) found.set(row.device, { row, line });
     else if (JSON.stringify(first.row) === JSON.stringify(row)) report.warn('skipped a repeated row', line, row.device);
@@ -71,7 +81,8 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
   };
   for await (const records of list.records)
     for (const { cells, line } of records) {
-      if (found.size + problems.length >= ROWS_MAX) throw report.error(`the file has over ${ROWS_MAX} rows; split it`);
+      if (found.size + problems.length >= ROWS_MAX)
+        throw deviceFileError(file, `the file has over ${ROWS_MAX} rows; split it`);
       const message = read(cells, line);
       if (message !== undefined) problems.push({ line, message });
     }

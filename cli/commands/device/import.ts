@@ -10,7 +10,7 @@ import {
   totalsText,
 } from '../../../core/operations/device-batches.text.ts';
 import { DEVICE_BATCHES, type DeviceLogin } from '../../../core/operations/device-batches.ts';
-import { readDeviceFile } from '../../../gateway/admin/device-file.ts';
+import { deviceFileError, readDeviceFile } from '../../../gateway/admin/device-file.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { progressLines } from '../../views/progress-lines.ts';
@@ -31,13 +31,14 @@ export async function deviceImport(path: string, options: ImportOptions): Promis
   if (problems.length > 0) {
     if (json) printResult(json, result, '');
     for (const { line, message } of problems) io().stderr.write(`Line ${line}: ${oneLine(message, 600)}\n`);
-    throw source.report.error(
+    throw deviceFileError(
+      source,
       `${count(problems.length)} bad ${problems.length === 1 ? 'row' : 'rows'}; nothing was changed`,
     );
   }
   if (dryRun) {
     const rows = devices.map((each) => [each.device, each.action, changesText(each)]);
-    const total = totalsText(summary, true);
+    const total = totalsText(summary, true, count);
     return printResult(
       json,
       result,
@@ -53,5 +54,5 @@ export async function deviceImport(path: string, options: ImportOptions): Promis
     ? withLoginFile(options.logins, apply)
     : apply((logins) => withLoginFile(options.logins, (save) => save(logins))));
   const logins = loginsFile ? ` The new logins are in ${loginsFile}.` : '';
-  return printResult(json, { ...result, loginsFile }, totalsText(summary, false) + logins);
+  return printResult(json, { ...result, loginsFile }, totalsText(summary, false, count) + logins);
 }

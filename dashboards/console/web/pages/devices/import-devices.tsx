@@ -45,7 +45,7 @@ export function ImportDevices() {
     const rows = outcomes.filter(({ action }) => action !== 'unchanged');
     const view = (
       <>
-        <p>{totalsText(totals, dryRun)}</p>
+        <p>{totalsText(totals, dryRun, count)}</p>
         <SavedLogins logins={logins} />
         <Table label="Changes" columns={COLUMNS} rows={rows} rowKey={({ device }) => device} pageSize={20} empty="" />
       </>

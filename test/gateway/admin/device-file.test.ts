@@ -1,0 +1,41 @@
+import { expect, it } from 'vitest';
+import { openTextFile } from '../../../core/data-files/index.ts';
+import { devicesCsv } from '../../../core/operations/device-batches.text.ts';
+import { readDeviceFile } from '../../../gateway/admin/device-file.ts';
+
+const read = (text: string, encoding: BufferEncoding = 'utf8') =>
+  readDeviceFile(openTextFile('d.csv', { bytes: Buffer.from(text, encoding), unreadable: 'FILE_INVALID' }));
+
+it.each<[string, BufferEncoding?]>([
+  ['device,location,max_temp\na,Küche,-15.5'],
+  ['Shops\r\n\r\nDevice ID;Location;Max temp;\r\n a ;Küche;-15,5;\r\n;;;\r\na;Küche;-15,5;\r\n', 'latin1'],
+  ['\ufeffMax-Temp\tName\tlocation\n-15.5\ta\t"Küche"\n', 'utf16le'],
+])('reads %j', async (text, encoding) => {
+  const rows = [{ device: 'a', location: 'Küche', attributes: { max_temp: '-15.5' } }];
+  expect(await read(text, encoding)).toMatchObject({ rows, problems: [] });
+});
+
+it.each([
+  ['device;max\na;1,500', 'line 2: kept as text'],
+  ['device,max\na,(15)', 'line 2: kept as text'],
+  ['device,location\na,Store\u00a001', 'line 2: kept a no-break'],
+  ['device,max\na,1\nTotal,1', 'looks like a total'],
+  ['device,password\na,secret', 'every user can read'],
+  ['device,max,MAX\na,1,2', 'occurs twice'],
+  ['device,model\na,x', 'is reserved'],
+  ['device,kind\nhub,zigbee2mqtt\nhub.lamp,tasmota', 'is behind hub'],
+])('names what is doubtful in %j', async (text, message) => {
+  expect(await read(text).then(JSON.stringify, String)).toContain(message);
+});
+
+it('reads back every text that an export writes', async () => {
+  const texts = ['=1+1', "'=1", "''+x", "'", '-15', '-1e3', '- x', '@a', 'a;=b', 'a,"b"', '1,5', '# é', 'sep=;'];
+  const rows = texts.map((text, at) => ({
+    device: `-d${at}`,
+    kind: 'none' as const,
+    label: text,
+    location: '',
+    attributes: { a: text },
+  }));
+  expect((await read(devicesCsv(rows))).rows).toEqual(rows);
+});
