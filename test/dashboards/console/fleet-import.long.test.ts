@@ -102,24 +102,11 @@ describeWithPeers('a fleet from a file', ['chromium'], () => {
     expect(await codes([...rotated, logins[SHOP - 1]!, logins[2 * SHOP]!])).toEqual([0]);
     expect(await codes([logins[SHOP]!, logins[2 * SHOP - 1]!])).not.toContain(0);
 
-    await click('Set location or attributes');
-    await page.getByLabel('Attributes', { exact: true }).fill('Region=north');
-    await audit('bulk change');
-    await click('Save');
-    await page.locator('dialog').waitFor({ state: 'detached' });
-    await page.goto(`${url}/devices/d-${SHOP}`);
-    await shows('Attributes: type=freezer, max=-15, region=north');
-    await click('Edit attributes');
-    await page.getByLabel('Attributes', { exact: true }).fill('type=freezer\nmax=-18');
-    await click('Save');
-    await page.getByText('Attributes: type=freezer, max=-18', { exact: true }).waitFor();
-
     const { password } = await node.json('user add ada --role staff --location', 'Store 02');
     const ada = await eventually(() => logIn(node, { username: 'ada', password }));
     const read = async (path: string) => (await ada.send('GET', `/api${path}`)).body;
     expect(await read('/gateway/device-totals')).toMatchObject({ total: SHOP, alarm: 0, locationCount: 1 });
     expect(await read('/gateway/device-names?where=type=freezer')).toHaveProperty('devices.length', SHOP / 2);
-    expect(await read('/gateway/device-names?where=region=north')).toHaveProperty('devices.length', SHOP - 1);
     expect(await read('/gateway/device-rows')).toHaveProperty('rows.length', SHOP);
     for (const query of [`device=d-${WARM}`, 'where=location=Store+03'])
       expect(await read(`/gateway/device-rows?${query}`)).toEqual({ rows: [] });
@@ -132,5 +119,19 @@ describeWithPeers('a fleet from a file', ['chromium'], () => {
     };
     for (const [path, body] of Object.entries(changes))
       expect(await ada.send('POST', `/api/gateway/${path}`, body)).toMatchObject({ status: 403 });
+
+    if (!IS_FULL) return;
+    await click('Set location or attributes');
+    await page.getByLabel('Attributes', { exact: true }).fill('Region=north');
+    await audit('bulk change');
+    await click('Save');
+    await page.locator('dialog').waitFor({ state: 'detached' });
+    await page.goto(`${url}/devices/d-${SHOP}`);
+    await shows('Attributes: type=freezer, max=-15, region=north');
+    await click('Edit attributes');
+    await page.getByLabel('Attributes', { exact: true }).fill('type=freezer\nmax=-18');
+    await click('Save');
+    await page.getByText('Attributes: type=freezer, max=-18', { exact: true }).waitFor();
+    expect(await read('/gateway/device-names?where=region=north')).toHaveProperty('devices.length', SHOP - 1);
   });
 });
