@@ -10,6 +10,7 @@ import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { WithReceiveTime } from '../../properties/index.ts';
 import { type ClientCertificate, forbiddenShares } from '../auth/index.ts';
 import { REASON, type StrictStream } from '../validation/index.ts';
+import { AccountClients } from './account-clients.ts';
 import { type ClientStream, createClient } from './aedes-client.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInternals } from './aedes-types.ts';
@@ -74,12 +75,14 @@ export class MqttServer {
   readonly #options: MqttServerOptions;
   readonly #aedes: AedesInternals;
   readonly #connections = new Connections();
+  readonly #byAccount = new AccountClients();
   /** The packet interceptor and the close listener are shared by all connections. */
   readonly #intercept: Intercept;
   readonly #onClose: (this: ClientStream) => void;
   readonly #presence: Presence;
   readonly #keyRotation: KeyRotation;
   readonly #switches: SwitchConnections;
+  #removed: Set<string | undefined> | undefined;
   readonly connectHandler: ConnectHandler;
 
   constructor(options: MqttServerOptions) {
@@ -138,8 +141,10 @@ export class MqttServer {
     const handshake = new Handshake({ ...options, aedes: this.#aedes, connectHandler, wills, presence });
     this.#intercept = (connection, packet, bytes) =>
       packet.cmd === 'connect' ? handshake.run(connection, packet) : handlers.intercept(connection, packet, bytes);
+    const byAccount = this.#byAccount;
     this.#onClose = function () {
-      const { share } = this.client.connection as Connection;
+      const { share, identity } = this.client.connection as Connection;
+      if (identity !== undefined) byAccount.delete(identity.username, this.client);
       this.client.close();
       if (share !== undefined) options.intake.close(share);
       presence.detach(this.client);
@@ -156,10 +161,14 @@ export class MqttServer {
     listenToClients(hooks);
     options.authenticator.directory.onChange((username, isRemoved) => {
       messageRouter.aclChanged();
-      this.#closeRevoked();
+      for (const client of byAccount.of(username)) this.#closeIfRevoked(client);
       this.#leaveForbiddenShares();
       if (!isRemoved) return;
       this.#discardSessionsOf(username).catch((error: unknown) => options.ingress.noteRefusal(error));
+    });
+    this.#aedes.on('client', (client) => {
+      const { identity, stream, client: own } = this.#connections.get(client);
+      if (identity !== undefined && !stream.destroyed) byAccount.add(identity.username, own);
     });
     // Check the credentials again, because they may have been revoked between the login and the client's registration.
     this.#aedes.on('client', (client) => this.#closeIfRevoked(client as unknown as AedesClient));
@@ -171,9 +180,7 @@ export class MqttServer {
   }
 
   isConnected(account: string): boolean {
-    return Object.values(this.#aedes.clients).some(
-      (client) => client && this.#connections.of(client)?.identity?.username === account,
-    );
+    return this.#byAccount.of(account).length > 0;
   }
 
   /** Records the site key of a login that did not use MQTT. */
@@ -241,9 +248,15 @@ export class MqttServer {
 
   async #discardSessionsOf(username: string): Promise<void> {
     const { store, offline } = this.#options;
-    // Wait for pending journal writes first, because one of them may create a session for this account.
+    // Accounts that are removed together share one search.
+    if (this.#removed) return void this.#removed.add(username);
+    const removed = new Set<string | undefined>([username]);
+    this.#removed = removed;
+    await Promise.resolve();
+    this.#removed = undefined;
+    // Wait for pending journal writes first, because one of them may create a session for these accounts.
     await new Promise<void>((resolve) => store.after(resolve));
-    const owned = [...store.state.sessions.values()].filter((session) => session.username === username);
+    const owned = [...store.state.sessions.values()].filter((session) => removed.has(session.username));
     for (const { clientId } of owned) offline.discardWill(clientId);
     await Promise.all(owned.map(({ clientId }) => offline.end(clientId)));
   }
