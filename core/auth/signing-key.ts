@@ -70,12 +70,17 @@ function parseKey(pem: Buffer): SigningKey {
   return signingKey(key);
 }
 
+/** The last key used, since a start verifies every account with the same one. */
+let imported: { publicKey: string; key: KeyObject } | undefined;
+
 /** Also false for a malformed public key. */
 export function isSignedBy(publicKey: string, text: string, signature: string): boolean {
   try {
-    const x = Buffer.from(publicKey, 'hex').toString('base64url');
-    const key = createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' });
-    return verify(null, Buffer.from(text), key, Buffer.from(signature, 'hex'));
+    if (imported?.publicKey !== publicKey) {
+      const x = Buffer.from(publicKey, 'hex').toString('base64url');
+      imported = { publicKey, key: createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' }) };
+    }
+    return verify(null, Buffer.from(text), imported.key, Buffer.from(signature, 'hex'));
   } catch {
     return false;
   }
