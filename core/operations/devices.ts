@@ -217,6 +217,10 @@ export const DEVICES = {
       revision: z.coerce.number().int().optional(),
       attributes: z.stringbool().optional(),
       device: z.string().optional().describe('Only this device.'),
+      changes: z
+        .stringbool()
+        .optional()
+        .describe('Only the devices that changed since `revision`, if those are known.'),
     }),
     response: protocol.deviceLabelsSchema,
   }),

@@ -57,23 +57,26 @@ export function withChange(
 
 export const labelIn = (value?: string): DeviceLabel => shown(recordIn(LABELS, value));
 
-/** Returns all labels or `only` one device's, or just the revision if it is still `knownRevision`. Rejects with the KV store's errors. */
+/**
+ * Returns only the revision if it is still `knownRevision`, or else the labels: all, or those of the devices that `select` names. Rejects
+ * with the KV store's errors.
+ */
 export async function readLabels(
   deps: CollectionDeps,
   knownRevision?: number,
   hasAttributes = false,
-  only?: string,
+  select?: (revision: number) => string[] | undefined,
 ): Promise<DeviceLabels> {
   const revision = (await deps.group.get(HEAD_KEY))?.modRevision ?? 0;
   if (revision === knownRevision) return { revision };
-  const collection = new Collection(LABELS, deps);
-  const one = only === undefined ? undefined : await collection.get(only);
-  const records = only === undefined ? (await collection.read()).records : new Map(one && [[only, one]]);
+  const [collection, names] = [new Collection(LABELS, deps), select?.(revision)];
+  const readOne = async (device: string) => [device, (await collection.get(device)) ?? {}] as const;
+  const records = names ? new Map(await Promise.all(names.map(readOne))) : (await collection.read()).records;
   const labels: DeviceLabels['labels'] = Array.from(records, ([device, label]) => [device, shown(label)]);
-  if (!hasAttributes) return { revision, labels };
+  const found = { revision, labels, ...(names && { isPartial: true }) };
+  if (!hasAttributes) return found;
   return {
-    revision,
-    labels,
+    ...found,
     attributes: [...records].flatMap(([device, { attributes }]) => (attributes ? [[device, attributes]] : [])),
   };
 }

@@ -3,6 +3,8 @@ import { type FollowDeps, type Followed, follow } from '../cluster/coordination/
 import { recordIn } from '../collections/index.ts';
 import { LABELS, LABELS_PREFIX, labelIn } from './device-labels.ts';
 
+const CHANGES_MAX = 200;
+
 type Placement = Pick<DeviceFacts, 'location' | 'attributes'>;
 
 /** The devices' labels, locations, attributes and silence limits, mirrored from the KV store once `load` has been called. */
@@ -17,6 +19,8 @@ export class LabelMirror {
   readonly #listeners: ((device: string, before: Placement) => void)[] = [];
   readonly #stopped = new AbortController();
   #loading: Promise<void> | undefined;
+  /** Every change after the revision `from`, up to `to`. */
+  #recent = { from: 0, to: -1, changes: [] as [revision: number, device: string][] };
 
   /** `deps` is called by `load`, and returns undefined on a gateway without a KV store. */
   constructor(deps: () => FollowDeps | undefined) {
@@ -31,6 +35,13 @@ export class LabelMirror {
 
   locations(): [device: string, location: string][] {
     return [...this.#labels].flatMap(([device, { location }]) => (location ? [[device, location]] : []));
+  }
+
+  /** The devices whose records changed between two revisions, and perhaps later. Undefined if this gateway cannot tell. */
+  changedBetween(since: number, until: number): string[] | undefined {
+    const { from, to, changes } = this.#recent;
+    if (since < from || since > until || until > to) return undefined;
+    return changes.flatMap(([revision, device]) => (revision > since ? device : []));
   }
 
   /** Calls the listener for each device whose location changes. */
@@ -75,11 +86,21 @@ export class LabelMirror {
       saved: (keys) => (keys.isReload ? apply(keys) : onAttempt()),
       current: (keys) => {
         apply(keys);
+        this.#remember(keys);
         this.isLoaded = true;
         onAttempt();
       },
     });
     onAttempt();
+  }
+
+  #remember({ changed, revision, isReload }: Followed): void {
+    if (isReload || this.#recent.changes.length + changed.length > CHANGES_MAX)
+      this.#recent = { from: isReload ? revision : this.#recent.to, to: revision, changes: [] };
+    if (changed.length > CHANGES_MAX) this.#recent.from = revision;
+    else if (!isReload)
+      for (const key of changed) this.#recent.changes.push([revision, key.slice(LABELS_PREFIX.length)]);
+    this.#recent.to = revision;
   }
 
   #set(device: string, label: DeviceLabel | undefined, before: Placement): void {

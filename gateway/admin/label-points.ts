@@ -25,12 +25,14 @@ export interface LabelPointsOptions {
 /** Copies labels and locations to a store, for Grafana, until the signal aborts: all of them hourly, and each change. Never rejects. */
 export async function writeLabelPoints(options: LabelPointsOptions, signal: AbortSignal): Promise<void> {
   const { site, devices, store, clock, log } = options;
-  let written = new Map<string, string>();
+  const written = new Map<string, string>();
   let rewriteMs = Number.NEGATIVE_INFINITY;
   let records: Followed['records'] | undefined;
   let changed = new AbortController();
+  let unwritten = new Set<string>();
   const onLabels = (keys: Followed): void => {
     records = keys.records;
+    for (const key of keys.changed) unwritten.add(key);
     changed.abort();
   };
   // Waits until the labels are up to date. Outdated labels would be written to the store with the newest timestamp, and so hide the correct
@@ -41,15 +43,17 @@ export async function writeLabelPoints(options: LabelPointsOptions, signal: Abor
       await delay(clock, INTERVAL_MS.settle, signal);
       if (records === undefined) continue;
       changed = new AbortController();
-      const labels = new Map([...records].map(([key, { value }]) => [key.slice(LABELS_PREFIX.length), labelIn(value)]));
       const isFull = clock.monotonicMs() >= rewriteMs;
-      const seen = isFull ? Array.from(devices.lastSeen(site), ([device]) => device) : [];
+      const labelled = [...unwritten, ...(isFull ? records.keys() : [])].map((key) => key.slice(LABELS_PREFIX.length));
+      unwritten = new Set();
+      const others = isFull ? [...written.keys(), ...Array.from(devices.lastSeen(site), ([device]) => device)] : [];
+      const due = new Set([...labelled, ...others]);
       const since = Math.floor(clock.wallMs() / 1_000);
       const timeNs = BigInt(since) * 1_000_000_000n;
       const points: Point[] = [];
       const current = new Map<string, string>();
-      for (const device of new Set([...labels.keys(), ...written.keys(), ...seen])) {
-        const [set, meta] = [labels.get(device), devices.meta(site, device)];
+      for (const device of due) {
+        const [set, meta] = [labelIn(records.get(LABELS_PREFIX + device)?.value), devices.meta(site, device)];
         const label = tagOf(set?.label ?? meta?.name) || device;
         const location = tagOf(set?.location ?? meta?.area) || '-';
         if (label !== device || location !== '-') current.set(device, `${label}\n${location}`);
@@ -62,11 +66,13 @@ export async function writeLabelPoints(options: LabelPointsOptions, signal: Abor
         const { rejected } = await store.write(points.slice(at, at + BATCH_POINTS), signal);
         if (rejected.length > 0) log.warn({ count: rejected.length }, 'the store rejected device labels');
       }
-      written = current;
+      for (const device of due) written.delete(device);
+      for (const entry of current) written.set(...entry);
       if (isFull) rewriteMs = clock.monotonicMs() + INTERVAL_MS.rewrite;
       await delay(clock, Math.max(0, rewriteMs - clock.monotonicMs()), AbortSignal.any([signal, changed.signal]));
     } catch (error) {
       log.debug({ reason: messageOf(error) }, 'failed to write device labels; retrying');
+      rewriteMs = Number.NEGATIVE_INFINITY;
       await delay(clock, INTERVAL_MS.retry, signal);
     }
   }

@@ -54,6 +54,7 @@ export const deviceLabelsSchema = z.object({
     .array(z.tuple([z.string(), deviceLabelSchema]))
     .optional()
     .describe('By device; absent if `revision` is the one asked with.'),
+  isPartial: z.boolean().optional().describe('Set if only some devices are listed. A deleted label is then empty.'),
   attributes: z
     .array(z.tuple([z.string(), z.record(z.string(), z.string())]))
     .optional()

@@ -75,16 +75,20 @@ export class DeviceRoster {
     this.#isPolling = true;
     // If the request fails, as without a quorum, the previous labels stay; the overview page reports the cause.
     const response = await gateways
-      .read(DEVICES.labels, { query: { revision: this.#revision, attributes: 'true' } })
+      .read(DEVICES.labels, { query: { revision: this.#revision, attributes: 'true', changes: 'true' } })
       .catch(() => undefined);
     this.#isPolling = false;
-    const { revision, labels, attributes = [], renamed = [], replaced = [] } = response ?? {};
+    const { revision, labels, isPartial, attributes = [], renamed = [], replaced = [] } = response ?? {};
     if (revision !== undefined) this.#rename(new Map(renamed));
     if (revision !== undefined) this.#options.devices.replaced = new Map(replaced);
     const before = this.#labels;
-    if (revision !== undefined && labels !== undefined) [this.#revision, this.#labels] = [revision, new Map(labels)];
+    if (revision !== undefined && labels !== undefined)
+      [this.#revision, this.#labels] = [revision, isPartial ? before : new Map()];
+    for (const [name, label] of labels ?? []) this.#labels.set(name, label);
     for (const [name, each] of attributes) this.#labels.set(name, { ...this.#labels.get(name), attributes: each });
-    for (const name of new Set([...before.keys(), ...this.#labels.keys()])) this.#describe(name);
+    if (before !== this.#labels) for (const name of before.keys()) this.#describe(name);
+    for (const [name, label] of this.#labels)
+      if (this.#applied.get(name) !== label || this.#options.devices.revisionOf(name) === 0) this.#describe(name);
   }
 
   #rename(renamed: Map<string, string>): void {

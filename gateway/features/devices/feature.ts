@@ -57,6 +57,7 @@ function start(parts: Site): Running {
         fleet.names,
         devices.entries,
         writesOfMove,
+        devices.labels,
       );
       router(app, adminAccess(config))(DEVICES.reserve, ({ body }, request) =>
         reserveName(parts, body, actorOf(request)),

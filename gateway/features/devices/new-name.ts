@@ -1,3 +1,4 @@
+import type { AccountEditor } from '../../../core/accounts/index.ts';
 import { isReservedName } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
@@ -35,7 +36,7 @@ export async function reserveName(site: Site, { label, dryRun }: { label: string
   const { required, accountSite } = adminAccess(config);
   const labels = new Collection(LABELS, required(auditLogOf(admin), 'agreement'));
   const { records } = await labels.read();
-  const accounts = await editDevices(accountSite(), admin.clock, async ({ directory }) => directory);
+  const accounts = site.authenticator.directory;
   for (const [device, each] of records)
     if (folded(each.label ?? '') === folded(label) && devices.has(device))
       throw new LatticeError('ACCOUNT_EXISTS', `There is a device called ${each.label} (${device}).`);
@@ -51,7 +52,10 @@ export async function reserveName(site: Site, { label, dryRun }: { label: string
   const stem = stemOf(label);
   for (let copy = 1; ; copy++) {
     const device = copy === 1 ? stem : `${stem}-${copy}`;
-    if (taken.has(device)) continue;
+    // This gateway's accounts can lag behind the brokers'.
+    const isUsed = async ({ directory }: AccountEditor): Promise<boolean> =>
+      directory.records.has(device) || directory.lockOuts.has(device) || directory.namesIn(`${device}.`).length > 0;
+    if (taken.has(device) || (await editDevices(accountSite(), admin.clock, isUsed, { names: [device] }))) continue;
     if (dryRun) return { device };
     try {
       await labels.change(device, undefined, (known, draft) => {

@@ -23,6 +23,7 @@ import {
   editDevices,
   httpSettings,
   kindGrants,
+  type LabelMirror,
   readLabels,
   type WritesOfMove,
 } from '../../admin/index.ts';
@@ -43,6 +44,7 @@ export function deviceRoutes(
   names: DeviceNames,
   liveDevices: () => DeviceEntry[],
   writesOfMove: WritesOfMove,
+  mirror: LabelMirror,
 ): void {
   const { config, authenticator, clock } = api;
   const { site, siteKey } = config;
@@ -183,8 +185,14 @@ export function deviceRoutes(
   });
   route(DEVICES.labels, async ({ query, sees }) => {
     const log = auditLogOf(api);
+    const select = (revision: number): string[] | undefined => {
+      if (query.device !== undefined) return [query.device];
+      if (!query.changes) return undefined;
+      void mirror.load();
+      return mirror.changedBetween(query.revision ?? -1, revision);
+    };
     const labels: DeviceLabels = log
-      ? await readLabels(log, query.revision, query.attributes, query.device)
+      ? await readLabels(log, query.revision, query.attributes, select)
       : { revision: 0, labels: [] };
     // Lists the sensors that were replaced by a merge at `atMs`. Omits a name whose login was set later, as a new sensor is using it.
     const replaced = [...names.replaced].filter(([device, atMs]) => {

@@ -101,3 +101,20 @@ it('marks a device that is put away, and does not count it as silent', async () 
   await roster.pollAlerts();
   expect([table.row('d2', later)?.isAway, table.counts(later).silent]).toEqual([undefined, 3]);
 });
+
+it('merges changed labels into those that it has, and replaces them with a whole list', async () => {
+  const { table, ids } = site();
+  let response: object;
+  const gateways = { read: async () => response };
+  const clock = { wallMs: () => 4, monotonicMs: () => 4 };
+  const roster = new DeviceRoster({ devices: table, gateways, clock, directory: { records: new Map() } } as never);
+  const inShed = async (names: string[], more: object = {}) => {
+    response = { revision: 1, labels: names.map((name) => [name, { location: 'Shed' }]), ...more };
+    await roster.poll();
+    return ids({ query: 'Shed' });
+  };
+  expect(await inShed(['d1'])).toBe('d1');
+  expect(await inShed(['d2'], { isPartial: true })).toBe('d1 d2');
+  expect(await inShed([], { isPartial: true, labels: [['d1', {}]] })).toBe('d2');
+  expect(await inShed(['d10'])).toBe('d10');
+});

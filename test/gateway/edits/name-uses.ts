@@ -62,6 +62,7 @@ export const USES: Use[] = [
   labelled(`POST /api/gateway${DEVICE}/label {"label":"$tag"}`),
   { ...labelled('POST /device-rows {"rows":[{"device":"$name","kind":"none","label":"$tag"}]}'), unknown: false },
   anyName('GET /device-rows?device=$name', '"device":"$name","kind":"\\w+","label"'),
+  anyName('GET /device-labels?device=$name', '"$name",{"label":"'),
   { run: `POST ${DEVICE}/away {"isAway":true}`, shows: '"away":\\[[^\\]]*"$name"', in: 'GET /alerts' },
   level('query last(level)+where+device+=+"$name" --json'),
   level('GET /query?q=last(level)+where+device="$name"'),

@@ -73,3 +73,29 @@ it('adds a polled device, and uses up no name on a mistake', async () => {
   const device = await add('Roof inverter', `--poll http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
   expect([device, await labelOf(device)]).toEqual(['roof-inverter', { label: 'Roof inverter' }]);
 });
+
+it('lists only the labels that changed since a revision, or one device, and shows its attributes', async () => {
+  const { endpoints } = site.node;
+  const set = (device: string, body: object) =>
+    callGateways(endpoints, DEVICES.label, { params: { site: endpoints.site, device }, body });
+  const read = (query: object) => callGateways(endpoints, DEVICES.labels, { query: { attributes: 'true', ...query } });
+  const [kept, cleared] = [await add('Tank A'), await add('Tank B')];
+  expect((await read({ changes: 'true' })).isPartial).toBeUndefined();
+  await callGateways(endpoints, DEVICES.matching, { query: { where: ['type=tank'] } });
+  const { revision } = await read({});
+  await set(kept, { attributes: { type: 'tank' } });
+  await set(cleared, { label: '' });
+  await expect
+    .poll(() => read({ revision, changes: 'true' }))
+    .toMatchObject({
+      isPartial: true,
+      labels: [
+        [kept, { label: 'Tank A' }],
+        [cleared, {}],
+      ],
+      attributes: [[kept, { type: 'tank' }]],
+    });
+  expect((await read({ device: kept })).labels).toEqual([[kept, { label: 'Tank A' }]]);
+  expect(await site.node.cli(`device show ${kept}`)).toMatch(/ATTRIBUTE +VALUE\ntype +tank/);
+  expect(await site.node.json('device show', 'Tank A')).toMatchObject({ device: kept, attributes: { type: 'tank' } });
+});
