@@ -1,10 +1,10 @@
 # No image has been built from this file; `npm run check:deb` runs its steps in a Debian root. See docs/install.md.
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /source
 COPY . .
 RUN npm ci --ignore-scripts && npm pack && npm install --global --prefix /opt/lattice ./lattice-mesh-*.tgz
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates openssh-client rclone && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/lattice /opt/lattice
 ENV PATH=/opt/lattice/bin:$PATH

@@ -4,7 +4,7 @@ import module from 'node:module';
 import { basename, join, resolve } from 'node:path';
 import { ensureNode } from './launcher/relaunch.js';
 
-/* For npm scripts: `node bin/run.js PROGRAM [ARGUMENTS]` runs a file, or a tool in node_modules/.bin, on Node.js 24. */
+/* For npm scripts: `node bin/run.js PROGRAM [ARGUMENTS]` runs a file, or a tool in node_modules/.bin, on Node.js 26. */
 await ensureNode({ addToPath: true });
 const name = process.argv[2] ?? '';
 const program = name === basename(name) ? join(import.meta.dirname, '../node_modules/.bin', name) : resolve(name);

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { failureOf } from '../core/device/definition/index.ts';
 import { meshTopic } from '../core/protocol/index.ts';
 import { seededRandom } from '../core/random/index.ts';
@@ -60,13 +61,13 @@ export async function* dryRun(
   const endMs = endS(scenario) * 1_000;
   const readingsMax = scenario.stop.afterReadings ?? Number.POSITIVE_INFINITY;
   try {
-    for (let made = 0, silent = 0; made < readingsMax; ) {
+    for (let made = 0, silent = 0; made < readingsMax;) {
       const { stream, topic, plan } = queue.first;
       const dueMs = stream.nextDueMs - historyMs;
       // The due time is infinite once every device is dead.
       if (dueMs > endMs || dueMs === Number.POSITIVE_INFINITY) return;
       // A timer may switch asynchronously, and must finish before the time moves on.
-      const values = await (stream.read() ?? new Promise<undefined>(setImmediate));
+      const values = await (stream.read() ?? setImmediate(undefined));
       if (failure !== undefined) throw failure;
       if (plan.model && endMs === Number.POSITIVE_INFINITY && ++silent > SILENT_READS_MAX)
         throw failureOf('read() keeps returning no values. Limit the run with --duration-s', plan.id, undefined);

@@ -20,7 +20,7 @@ export function* episodes({ everyS, atS, durationS }: EpisodeTimes, random: Rand
   const durationMs = durationS * 1_000;
   if (atS !== undefined) yield { fromMs: atS * 1_000, toMs: atS * 1_000 + durationMs };
   if (everyS === undefined) return;
-  for (let endMs = 0; ; ) {
+  for (let endMs = 0; ;) {
     const fromMs = endMs - Math.log(1 - random.next()) * everyS * 1_000;
     endMs = fromMs + durationMs;
     yield { fromMs, toMs: endMs };
@@ -36,7 +36,7 @@ export function* bursts(
   intervalMs: number,
   random: Random,
 ): Generator<Episode, undefined> {
-  for (let end = 0; ; ) {
+  for (let end = 0; ;) {
     const start = end + 1 + Math.floor(Math.log1p(-random.next()) / Math.log1p(-chance));
     end = start + Math.floor((1 - random.next()) ** (-1 / tail));
     yield { fromMs: start * intervalMs, toMs: end * intervalMs };

@@ -1,5 +1,5 @@
 import { cpSync, globSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { build, type Plugin } from 'rolldown';
 import { fingerprint, MANIFEST } from '../bin/launcher/entry.js';
 import { bundledPackages, noticesOf } from '../core/licenses.ts';
@@ -76,10 +76,6 @@ const library = await build({
   external: EXTERNAL,
   logLevel: 'silent',
   plugins: [withoutGlobals(), oneByteSource()],
-  transform: {
-    target: 'node20',
-    inject: { 'Promise.withResolvers': [resolve('library/with-resolvers.ts'), 'withResolvers'] },
-  },
   output: {
     file: 'dist/library/index.js',
     codeSplitting: false,
@@ -170,14 +166,14 @@ function lazyHttp(): Plugin {
  * compiling them would waste time.
  */
 function lateZodCompiler(): Plugin {
-  const condition = /(const fastEnabled = .*?if \(jit && fastEnabled)/s;
+  const warmUp = 'core.globalConfig.jitWarmup ?? 2;';
   return {
     name: 'late-zod-compiler',
     transform: {
       filter: { id: /\/zod\/v4\/core\/schemas\.js$/ },
       handler(code) {
-        if (!condition.test(code)) this.error('zod has changed how it compiles schemas.');
-        return code.replace(condition, 'let uses = 0; $1 && (fastpass || ++uses > 32)');
+        if (!code.includes(warmUp)) this.error('zod has changed how it compiles schemas.');
+        return code.replace(warmUp, '32;');
       },
     },
   };

@@ -1,4 +1,5 @@
 import type { AddressInfo } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import type { FastifyBaseLogger } from 'fastify';
 import { followAccounts } from '../core/accounts/index.ts';
@@ -74,7 +75,7 @@ export async function startStore(
   };
   const app = buildStoreApp(appDeps);
   // Saves the connection listeners before TLS wraps them, since in-process connections need no TLS.
-  const plainListeners = app.server.listeners('connection');
+  const plainListeners = app.server.listeners('connection') as ((socket: Duplex) => void)[];
   try {
     await engine.createDatabase(config.database);
     if (durationHours !== undefined) {

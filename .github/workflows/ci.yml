@@ -3,7 +3,7 @@ name: CI
 on:
   push:
     branches: [main]
-    tags: ['v*']
+    tags: ["v*"]
   pull_request:
 
 permissions:
@@ -18,8 +18,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      # The tests install their peers from Debian 12. Node.js 20 also exercises the launcher, which fetches Node.js 24.
-      image: node:20-bookworm
+      # The tests install their peers from Debian 12.
+      image: node:26-bookworm
       # Tests need network namespaces, mounts and loop devices, and an init process that reaps what they kill.
       options: --privileged --init --shm-size 2g
     steps:
@@ -34,7 +34,7 @@ jobs:
           git config --system --add safe.directory "$GITHUB_WORKSPACE/.git"
       - name: Install system tools
         run: apt-get update && apt-get install --yes --no-install-recommends iproute2 procps
-      - name: Install micromamba, for Node.js 24, DuckDB and ntfy
+      - name: Install micromamba, for DuckDB and ntfy
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -44,14 +44,13 @@ jobs:
   packages:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    container: node:24-bookworm
+    container: node:26-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - name: Trust the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: apt-get update && apt-get install --yes --no-install-recommends patchelf
       - run: npm ci
       - run: npm run package:deb
       - run: npm pack --pack-destination .artifacts

@@ -2,7 +2,7 @@ name: Full tests
 
 on:
   schedule:
-    - cron: '17 2 * * *'
+    - cron: "17 2 * * *"
   workflow_dispatch:
 
 permissions:
@@ -15,10 +15,29 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [broker, gateway-1, gateway-2, store, dashboards, integration-1, integration-2, histories, simulation, docs, programs, cli, server, consensus, year-faulty, year-healthy, other]
+        part:
+          [
+            broker,
+            gateway-1,
+            gateway-2,
+            store,
+            dashboards,
+            integration-1,
+            integration-2,
+            histories,
+            simulation,
+            docs,
+            programs,
+            cli,
+            server,
+            consensus,
+            year-faulty,
+            year-healthy,
+            other,
+          ]
     # The same setup as in ci.yml, which gives the reasons.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --shm-size 2g
     steps:
       - uses: actions/checkout@v5
@@ -31,7 +50,7 @@ jobs:
           git config --system --add safe.directory "$GITHUB_WORKSPACE/.git"
       - name: Install system tools
         run: apt-get update && apt-get install --yes --no-install-recommends iproute2 procps
-      - name: Install micromamba, for Node.js 24, DuckDB and ntfy
+      - name: Install micromamba, for DuckDB and ntfy
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -39,4 +58,4 @@ jobs:
       - run: npm ci
       - run: npm run test:full -- ${{ matrix.part }}
         env:
-          LATTICE_TEST_REQUIRE_PEERS: '1'
+          LATTICE_TEST_REQUIRE_PEERS: "1"

@@ -2,7 +2,7 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 
 /** The oldest major version of Node.js that runs Lattice. */
-export const NODE_MAJOR = 24;
+export const NODE_MAJOR = 26;
 
 /** @returns {string} The user's cache directory for Lattice. */
 export function cacheDirectory() {

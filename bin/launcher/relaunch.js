@@ -13,7 +13,7 @@ export function hasNode() {
 }
 
 /**
- * Resolves only on Node.js 24 or newer. On an older one it runs the same command line on the cached Node.js, which it installs
+ * Resolves only on Node.js 26 or newer. On an older one it runs the same command line on the cached Node.js, which it installs
  * first if necessary, and exits as that process does.
  * @param {{ addToPath?: boolean }} [options] With addToPath, `node` means the cached Node.js for subprocesses too.
  * @returns {Promise<void>}

@@ -4,15 +4,12 @@ const MARKER = '--heap-growing-percent=30';
 const YOUNG_MAX = '--max-semi-space-size=8';
 /** With so small a young generation, waking helper threads costs more CPU than they save. */
 const FEW_THREADS = ['--no-parallel-scavenge', '--v8-pool-size=1'];
-/**
- * V8 13 (Node.js 24) otherwise suspends young collections while it marks the old generation, so a rollup of a large fleet can grow
- * the young generation by tens of MB. Node.js exits on a flag that its V8 lacks, so other versions do not get it.
- */
-const BOUNDED_YOUNG = process.versions.v8.startsWith('13.') ? ['--no-separate-gc-phases'] : [];
+/** Node.js exits on a flag that its V8 lacks, so only the V8 of Node.js 26 gets the following ones. */
+const IS_KNOWN_V8 = process.versions.v8.startsWith('14.6.');
 /** V8 otherwise takes a page of rows that survives one young collection as a sign to allocate all later ones in the old generation. */
-const NO_PRETENURING = process.versions.v8.startsWith('13.') ? ['--no-allocation-site-pretenuring'] : [];
+const NO_PRETENURING = IS_KNOWN_V8 ? ['--no-allocation-site-pretenuring'] : [];
 /** At V8's thresholds, a quiet node spends a tenth of its CPU on optimizing code that runs only a few times a second. */
-const LATE_JIT = process.versions.v8.startsWith('13.')
+const LATE_JIT = IS_KNOWN_V8
   ? [
       '--invocation-count-for-maglev=4000',
       '--invocation-count-for-maglev-with-delay=6000',
@@ -41,7 +38,6 @@ export function execWithSmallMemory() {
   const flags = [
     MARKER,
     ...young,
-    ...BOUNDED_YOUNG,
     ...NO_PRETENURING,
     ...LATE_JIT,
     ...FEW_THREADS,

@@ -11,16 +11,16 @@ import { NODE_MAJOR } from './cache.js';
  * @property {(folder: string, signal: AbortSignal) => Promise<string>} install Fills an empty folder; resolves with the executable.
  */
 
-export const RELEASE = 'v24.21.0';
+export const RELEASE = 'v26.15.1';
 /**
- * SHA-256 of each .tar.gz, from https://nodejs.org/dist/v24.21.0/SHASUMS256.txt
+ * SHA-256 of each .tar.gz, from https://nodejs.org/dist/v26.15.1/SHASUMS256.txt
  * @type {Record<string, string>}
  */
 export const SHA256 = {
-  'darwin-arm64': 'bed7eea5325e1108f32ce5228ddd6a5f0f08a499ee42aa7442aea583702f6057',
-  'darwin-x64': '1462cb3b3046b815cf8ea436d3da450ec1a9f11dac7e5a46b0ada5305d7e8097',
-  'linux-arm64': '724282c3b43aec998aa9527380465b45d229e021b58035f5f4f63095eabfe5d5',
-  'linux-x64': '6e1db87ef58b8819e5d5402eff1536491b18edd8eb7bee5ef7897876e88dc5ff',
+  'darwin-arm64': '61736b6519adcc3142aba5a7cffe0763cd750f96b58a27ea4c95f109d9fe6515',
+  'darwin-x64': 'e03baed9ebdf74d98987bff133984d3546458ace517fe6669c6e995ff0c61a32',
+  'linux-arm64': '445cbe20f8dd106dabd470c81bcb0f7758684dac81dc2b68dffcb8af6de927b5',
+  'linux-x64': '1866b4e5a0116e006cdffd40c32980429760613406df18fa5e8900efd0a662cd',
 };
 
 /** @returns {Source[]} conda-forge, through each of its clients on PATH. */

@@ -94,7 +94,7 @@ export class FeedReader {
     const { log, state } = this.#store;
     const later = state.feed.marks.find((mark) => mark.position >= position) ?? this.#head();
     const between = new Scan([], [{ position, offsets: zeroPerShard() }, later], this.#names, { bytesMax: 0 });
-    for (let next = position; next < later.position; ) {
+    for (let next = position; next < later.position;) {
       const records = await log.read(next, READ_BYTES);
       for (const record of records) if (record.position < later.position) between.add(asBuffer(record.payload));
       next = (records.at(-1)?.position ?? later.position) + 1;

@@ -12,10 +12,10 @@ const PAYLOAD_BYTES_MAX = 16 * 1_024;
 export async function recentMessages({ log, state }: BrokerStore, isWanted: (topic: string) => boolean) {
   const [cursor, end] = [new IngestedCursor(), state.position];
   const found: { topic: string; account: string; lastMs: number; bytes: Buffer }[] = [];
-  for (let next = Math.max(log.firstPosition, state.feed.marks.at(-MARKS_MAX)?.position ?? 0); next <= end; ) {
+  for (let next = Math.max(log.firstPosition, state.feed.marks.at(-MARKS_MAX)?.position ?? 0); next <= end;) {
     const records = await log.read(next, READ_BYTES);
     for (const { payload } of records)
-      for (cursor.open(asBuffer(payload)); cursor.next(); ) {
+      for (cursor.open(asBuffer(payload)); cursor.next();) {
         const [topic, bytes] = [cursor.topic(), cursor.bytes.subarray(cursor.payloadStart, cursor.payloadEnd)];
         if (bytes.length === 0 || bytes.length > PAYLOAD_BYTES_MAX || !isWanted(topic)) continue;
         found.unshift({ topic, account: cursor.account(), lastMs: Math.floor(cursor.receivedMs), bytes });

@@ -41,7 +41,7 @@ export class RefusedRecords {
 
   add(record: Buffer): void {
     const [cursor, shards] = [new IngestedCursor(), [] as number[]];
-    for (cursor.open(record); cursor.next(); ) shards.push(cursor.shard);
+    for (cursor.open(record); cursor.next();) shards.push(cursor.shard);
     if (shards.length === 0) return;
     this.#entries.push({
       number: this.#next++,

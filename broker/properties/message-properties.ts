@@ -25,7 +25,7 @@ export function forwardedProperties(bytes: Buffer, start: number, nowMs: number)
   const end = propertiesEnd(bytes, start);
   const parts: Buffer[] = [];
   let expiry: Expiry | undefined;
-  for (let at = varintEnd(bytes, start); at < end; ) {
+  for (let at = varintEnd(bytes, start); at < end;) {
     const id = bytes[at] as number;
     const next = valueEnd(bytes, at + 1, typeOf(id));
     if (id === PROPERTY.messageExpiryInterval) expiry = { intervalS: bytes.readUInt32BE(at + 1), sinceMs: nowMs };

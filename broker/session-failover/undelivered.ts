@@ -184,7 +184,7 @@ export class Undelivered {
 
   /** Yields batches that fit a journal record, each with the position after it. */
   async *#messages(holder: string, request: Read): AsyncGenerator<[FederatedMessage[], until: number]> {
-    for (let from = request.from, end = Number.POSITIVE_INFINITY; from < end; ) {
+    for (let from = request.from, end = Number.POSITIVE_INFINITY; from < end;) {
       const page = await this.#read(holder, { ...request, from });
       let batch: FederatedMessage[] = [];
       for (const [position, bytes] of page.records) {

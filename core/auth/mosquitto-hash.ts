@@ -25,7 +25,6 @@ export function parseMosquittoHash(text: string): MosquittoHash | undefined {
   if (text.startsWith('$argon2id$')) {
     if (memory < 8 * parallelism || memory > ARGON2_KIB_MAX) return undefined;
     const parameters = { nonce: salt, memory, passes, parallelism, tagLength: key.length };
-    // Not a named import, because crypto.argon2 needs Node.js 24.7.
     return {
       key,
       isCheap: false,

@@ -21,7 +21,7 @@ export function columnSource(plain: PlainSource, read: ReadScan, site: string): 
     const { device, fields, level, toMs, pageValues = PAGE_VALUES } = scan;
     const readFrom = (fromMs: number) => read({ site, device, fields, level, fromMs, toMs, stepMs, valuesMax });
     let ahead: ReturnType<ReadScan> | undefined;
-    for (let { fromMs } = scan; fromMs < toMs && fields.length > 0; ) {
+    for (let { fromMs } = scan; fromMs < toMs && fields.length > 0;) {
       const page = await (ahead ?? readFrom(fromMs));
       if (page === undefined) return yield* rest({ ...scan, fromMs });
       // Prefetches the next page of a long scan.

@@ -48,7 +48,7 @@ export function parseEvent(line: string): ExportEvent {
 export async function* readEvents(response: Response): AsyncGenerator<ExportEvent> {
   const reader = response.body?.getReader();
   const decoder = new TextDecoder();
-  for (let rest = ''; ; ) {
+  for (let rest = ''; ;) {
     const chunk = (await reader?.read().catch(() => undefined))?.value;
     if (chunk === undefined) break;
     const lines = decoder.decode(chunk, { stream: true }).split('\n');

@@ -33,7 +33,7 @@ export function influxQlSource(
     const columns = ['min', 'max', 'sum', scan.level ? 'sum' : 'count', 'last'].map(
       (part, at) => `${part}(${quoteIdentifier(scan.fields[scan.level ? at : 0] ?? '')})`,
     );
-    for (let fromMs = await firstMs(scan); fromMs !== undefined; ) {
+    for (let fromMs = await firstMs(scan); fromMs !== undefined;) {
       const toMs = Math.min(scan.toMs, bucketStart(fromMs, stepMs) + stepsMax * stepMs);
       const rows = await select({ ...scan, fromMs, toMs }, `GROUP BY time(${stepMs}ms) fill(none)`, columns);
       yield rows.filter((row) => row[4]);
@@ -98,7 +98,7 @@ export function influxQlSource(
     async *rows(scan) {
       const pageRows = Math.ceil(PAGE_VALUES / scan.fields.length);
       // Readings may share a millisecond, so a page starts at the last one's and skips those that it has seen.
-      for (let [fromMs, seen] = [scan.fromMs, 0]; ; ) {
+      for (let [fromMs, seen] = [scan.fromMs, 0]; ;) {
         const rows = await select({ ...scan, fromMs }, `LIMIT ${seen + pageRows}`);
         yield rows.slice(seen);
         if (rows.length < seen + pageRows) return;

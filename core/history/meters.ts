@@ -41,7 +41,7 @@ export function meterKeyOf(id: string): MeterKey {
 /** A meter's parent, grandparent and so on, nearest first. If the parents form a cycle, the list includes the meter itself. */
 export function ancestorsOf(meter: Meter, all: readonly Meter[]): Meter[] {
   const found: Meter[] = [];
-  for (let { parent } = meter; ; ) {
+  for (let { parent } = meter; ;) {
     const next = all.find(({ device, metric }) => device === parent?.device && metric === parent.metric);
     if (next?.role !== meter.role || found.includes(next)) return found;
     found.push(next);

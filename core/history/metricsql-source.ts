@@ -29,7 +29,7 @@ export function metricsQlSource(reader: MetricsQlReader, site: string): SurveySo
     },
     async *rows(scan) {
       let windowMs = WINDOW_MS.first;
-      for (let fromMs = await firstMs(scan); fromMs !== undefined && fromMs < scan.toMs; ) {
+      for (let fromMs = await firstMs(scan); fromMs !== undefined && fromMs < scan.toMs;) {
         const [startMs, toMs] = [fromMs, Math.min(scan.toMs, fromMs + windowMs)];
         const samples = await reader.samples(seriesOf(scan), fromMs, toMs);
         // VictoriaMetrics keeps a reading twice if a gateway repeated the write.

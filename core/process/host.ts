@@ -3,8 +3,7 @@ import { codeOf, type ErrorCode, errnoOf, LatticeError, messageOf } from '../err
 
 /** A child's messages to its parent over Node's IPC channel. */
 export type ChildMessage =
-  | { type: 'ready'; detail: Record<string, unknown> }
-  | { type: 'failed'; code: ErrorCode; detail: string };
+  { type: 'ready'; detail: Record<string, unknown> } | { type: 'failed'; code: ErrorCode; detail: string };
 
 export interface Service {
   /** Reported to the parent once the service is ready; mostly addresses. */

@@ -90,7 +90,7 @@ export class InfluxQlReader implements EngineReader {
     const fields = level ? STEP_PARTS.map((part) => rollupField(metric, part)) : [metric];
     const request = { site, device, fields, level, stepMs, toMs: range.toMs + 1, valuesMax: SCAN_VALUES_MAX };
     const buckets: Bucket[] = [];
-    for (let { fromMs } = range; fromMs < request.toMs; ) {
+    for (let { fromMs } = range; fromMs < request.toMs;) {
       const page = measurement === MEASUREMENTS.reading && (await this.scan({ ...request, fromMs }));
       if (!page) return this.#queryBuckets(range, stepMs, level);
       const [times, mins, maxs, sums, counts, lasts] = page.columns;

@@ -8,12 +8,10 @@ const trusted = new Set<string>();
 
 /**
  * Adds CAs to this thread's default trust store, as NODE_EXTRA_CA_CERTS does at startup. A process belongs to one site, and `fetch`
- * has no option for a CA. Throws CERTIFICATE_INVALID, RUNTIME_UNAVAILABLE.
+ * has no option for a CA. Throws CERTIFICATE_INVALID.
  */
 export function trustCa(pem: string): void {
   if (pem === '' || trusted.has(pem)) return;
-  if (tls.setDefaultCACertificates === undefined)
-    throw new LatticeError('RUNTIME_UNAVAILABLE', `TLS clients need Node.js 24.5 or newer, not ${process.version}.`);
   try {
     tls.setDefaultCACertificates([...tls.getCACertificates(), pem]);
   } catch (cause) {

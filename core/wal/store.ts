@@ -129,7 +129,7 @@ export class SegmentStore implements GroupSink {
       throw diskError(error, `Syncing ${active.path}`);
     }
     const view = new DataView(frames.buffer, frames.byteOffset, bytes);
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const length = FRAME_HEADER_BYTES + view.getUint32(at + 8, true);
       active.note(this.#end++, offset + at, length);
       at += length;

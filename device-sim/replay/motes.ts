@@ -74,7 +74,7 @@ export function* labelledEpisodes(
   // An episode extends half an interval beyond its first and last labelled readings.
   const startOf = (row: number): number => firstDueMs + (row - 0.5) * intervalMs;
   for (let pass = 0; ; pass += label.length) {
-    for (let from = label.indexOf(1); from >= 0; ) {
+    for (let from = label.indexOf(1); from >= 0;) {
       const end = label.indexOf(0, from);
       const to = end < 0 ? label.length : end;
       yield { fromMs: startOf(pass + from), toMs: startOf(pass + to) };

@@ -11,19 +11,17 @@ import { fetchFaultOf, LatticeError, messageOf } from '../../core/errors/index.t
 import { progressLine } from './progress.ts';
 
 const run = promisify(execFile);
-export const RELEASE = 'node-v24.21.0-linux-arm64';
+export const RELEASE = 'node-v26.15.1-linux-arm64';
 
 export interface RuntimeSource {
   url: string;
   sha256: string;
-  sizeBytes: number;
 }
 
-/** The pinned Node.js download. Its digest is from Node's signed list: https://nodejs.org/dist/v24.21.0/SHASUMS256.txt.asc */
+/** The pinned Node.js download. Its digest is from Node's signed list: https://nodejs.org/dist/v26.15.1/SHASUMS256.txt.asc */
 const NODEJS_ORG: RuntimeSource = {
-  url: `https://nodejs.org/dist/v24.21.0/${RELEASE}.tar.gz`,
-  sha256: '724282c3b43aec998aa9527380465b45d229e021b58035f5f4f63095eabfe5d5',
-  sizeBytes: 57_824_078,
+  url: `https://nodejs.org/dist/v26.15.1/${RELEASE}.tar.gz`,
+  sha256: '445cbe20f8dd106dabd470c81bcb0f7758684dac81dc2b68dffcb8af6de927b5',
 };
 
 /** The ELF magic number, and the offset and AArch64 value of e_machine. */
@@ -52,19 +50,20 @@ export async function nodeRuntime(cacheDir: string, binary?: string, source = NO
   }
 }
 
-async function fetchArchive({ url, sha256, sizeBytes }: RuntimeSource, folder: string): Promise<string> {
+async function fetchArchive({ url, sha256 }: RuntimeSource, folder: string): Promise<string> {
   const archive = join(folder, 'node.tar.gz');
   const hash = createHash('sha256');
   try {
-    const { ok, status, body } = await fetch(url);
+    const { ok, status, headers, body } = await fetch(url);
     if (!ok || body === null) throw new Error(`the server returned HTTP ${status}`);
-    const show = progressLine(sizeBytes, io().stderr);
+    const sizeBytes = Number(headers.get('content-length'));
+    const show = sizeBytes > 0 ? progressLine(sizeBytes, io().stderr) : undefined;
     let doneBytes = 0;
     const watched = async function* (chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
       for await (const chunk of chunks) {
         hash.update(chunk);
         doneBytes += chunk.byteLength;
-        show('downloading Node.js for the device', doneBytes);
+        show?.('downloading Node.js for the device', doneBytes);
         yield chunk;
       }
     };

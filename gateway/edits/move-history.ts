@@ -44,7 +44,7 @@ export async function moveHistory(move: Move, options: MoveOptions): Promise<voi
   const { from, to, fromMs: firstMs = ALL_TIME.fromMs, untilMs: toMs = ALL_TIME.toMs } = move;
   const during = (startMs: number, endMs: number): string =>
     `${ofDevice(site, from)}${startMs > ALL_TIME.fromMs ? ` AND time >= ${startMs}ms` : ''} AND time < ${endMs}ms`;
-  for (let fromMs = firstMs, copiedMs = 0; fromMs < toMs; ) {
+  for (let fromMs = firstMs, copiedMs = 0; fromMs < toMs;) {
     const step = store === target ? await store.move({ site, from, to, fromMs, toMs }, signal) : undefined;
     if (step !== undefined && step.span === undefined) break;
     const [startMs, endMs] = step?.span ?? [fromMs, toMs];
@@ -84,7 +84,7 @@ async function copy({ to }: Move, where: string, policy: string | undefined, opt
     return found.map((series) => pointsOf({ policy: '', measurement, fields }, series));
   };
   const page = `GROUP BY * LIMIT ${PAGE_POINTS}`;
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const series = await read(store, `${where}${after} ${page}`);
     // LIMIT applies to each series, so the page ends where the first full one does.
     const ends = series.flatMap((points) => points[PAGE_POINTS - 1]?.timeNs ?? []);
@@ -96,7 +96,7 @@ async function copy({ to }: Move, where: string, policy: string | undefined, opt
     const moved = points.map((point) => ({ ...point, tags: { ...point.tags, device: to } }));
     const [movedMs, taken] = [new Set(points.map(msOf)), new Map<string, Point>()];
     // Pages through the target's points of the same time, of which there may be many more.
-    for (let fromNs = times[0]; fromNs !== undefined; ) {
+    for (let fromNs = times[0]; fromNs !== undefined;) {
       const range = `time >= ${fromNs} AND time <= ${lastNs + SHIFT_NS_MAX}`;
       const existing = await read(target, `${ofDevice(site, to)} AND ${range} ${page}`);
       for (const known of existing.flat()) if (movedMs.has(msOf(known))) taken.set(keyOf(known), known);

@@ -61,7 +61,7 @@ export class EditedStore {
       const toMs = Math.min(edit.toMs, limitMsOf(device));
       if (toMs <= edit.fromMs) continue;
       if (!outputOf(this.config).isEmbedded) await this.#deleteInInflux({ ...edit, toMs }, device, work);
-      for (let startMs: number | undefined; outputOf(this.config).isEmbedded; ) {
+      for (let startMs: number | undefined; outputOf(this.config).isEmbedded;) {
         startMs = (await client.erase({ ...erasure, toMs, site, device, startMs }, signal)).nextMs;
         const reached = startMs === undefined ? '' : `, at ${dayOf(startMs)}`;
         onProgress(`device ${at + 1} of ${devices.length}${reached}`);

@@ -78,7 +78,7 @@ Version: ${VERSION}
 Architecture: ${architecture}
 Maintainer: ${MAINTAINER}
 Installed-Size: ${Number.parseInt(run('du', '-sk', root), 10)}
-Depends: adduser, ca-certificates, libc6 (>= 2.28), libstdc++6
+Depends: adduser, ca-certificates, libatomic1, libc6 (>= 2.28), libstdc++6
 Recommends: rclone, openssh-client
 Section: net
 Priority: optional

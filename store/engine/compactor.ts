@@ -71,7 +71,7 @@ export class Compactor {
 
   /** Splits, merges and indexes files in steps, between which other jobs can run. A failed step waits for the next call. */
   async tidy(): Promise<void> {
-    for (let hasMore = true; hasMore && !this.#isTidyQueued; ) {
+    for (let hasMore = true; hasMore && !this.#isTidyQueued;) {
       if (this.#options.clock.monotonicMs() < this.#heldUntilMs) return;
       this.#isTidyQueued = true;
       hasMore = await this.#queue(async () => {

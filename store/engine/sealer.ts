@@ -206,7 +206,7 @@ export class Sealer {
   async note(changes: CatalogueChange[]): Promise<void> {
     const { places, sealer, clock } = this.#options;
     const { signal } = this.#closing;
-    for (let isUnsure = false; ; ) {
+    for (let isUnsure = false; ;) {
       // Persists the id counter, so that a restart does not reuse ids allocated by a merge.
       const nextId = ['putState', 'next_id', this.#state.catalogue.newId()] as const;
       try {

@@ -76,7 +76,7 @@ async function copyPolicy(
     for (const [at, key] of keys.entries()) {
       if (!isWanted(key)) continue;
       const { toNs } = extent ?? ALL_TIME;
-      for (let { fromNs } = extent ?? ALL_TIME; fromNs <= toNs; ) {
+      for (let { fromNs } = extent ?? ALL_TIME; fromNs <= toNs;) {
         const series = [ids[at] as number];
         let isDamaged = false;
         const found = await peer.columns(

@@ -82,7 +82,7 @@ export function decodeFolds(frame: Buffer, calls: readonly FoldCall[]): FoldsAns
   const { rows, isExact } = foldsSchema.parse(header);
   if (!isExact) return { rows, windows: undefined };
   const windows: VectorWindow[][][] = [];
-  for (let at = 0; at < columns.length; ) {
+  for (let at = 0; at < columns.length;) {
     windows.push(
       calls.map(({ name, type }) => {
         const [numbers, values, eras, offsets] = columns.slice(at, at + COLUMNS_PER_CALL) as Float64Array[];

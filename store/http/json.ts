@@ -34,7 +34,7 @@ export class JsonEncoder implements Encoder {
     const { epochUnitNs, chunkRows = Number.POSITIVE_INFINITY } = this.#options;
     const { values, isTimed } = series;
     if (series.isContinued !== true) this.#openSeries(statementId, series);
-    for (let from = 0; from < values.length; ) {
+    for (let from = 0; from < values.length;) {
       if (this.#rowsInChunk === chunkRows) {
         this.#markPartial(DEPTH.series);
         this.#openSeries(statementId, series);

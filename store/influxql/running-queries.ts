@@ -126,7 +126,7 @@ export class RunningQueries {
     query.restartBytes = query.usedBytes;
     this.#reserve(query, query.usedBytes);
     this.#admit();
-    for (let deadlineMs: number | undefined; ; ) {
+    for (let deadlineMs: number | undefined; ;) {
       try {
         return await work(commit);
       } catch (error) {

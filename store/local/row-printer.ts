@@ -41,7 +41,7 @@ export class RowPrinter {
     const shapes: (PrintedShape | undefined)[] = [];
     const rowAt: number[] = [];
     let bytesMax = 0;
-    for (let at = 0; at < numbers.length; ) {
+    for (let at = 0; at < numbers.length;) {
       const shape = this.#shapes[numbers[at] as number] as PrintedShape;
       shapes.push(shape);
       rowAt.push(at);

@@ -37,7 +37,7 @@ export class PageBuilder {
     const [{ stepMs, valuesMax }, { timesNs, to }] = [this.#request, run];
     const columns = ids.map((id) => (id === undefined ? undefined : run.column(id)?.values));
     const eraMs = Number(eraStartNs(run.era) / BigInt(NS_PER_MS));
-    for (let row = run.from; row < to; ) {
+    for (let row = run.from; row < to;) {
       let timeMs = eraMs + Math.floor(timesNs[row]! / NS_PER_MS);
       if (stepMs) timeMs = Math.floor(timeMs / stepMs) * stepMs;
       if (timeMs !== this.#lastMs && (this.#length >= valuesMax || this.rowsRead >= ROWS_READ_MAX)) {

@@ -25,7 +25,7 @@ let respond: (response: ServerResponse) => void;
 
 beforeEach(async () => {
   folder = mkdtempSync(join(tmpdir(), 'lattice launcher-'));
-  home = join(folder, `lattice/node-24-${process.platform}-${process.arch}`);
+  home = join(folder, `lattice/node-26-${process.platform}-${process.arch}`);
   respond = (response) => response.writeHead(404).end();
   server = createServer((_request, response) => respond(response)).listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -92,7 +92,7 @@ describe('choosing Node.js', () => {
     const results = await Promise.all([1, 2, 3].map(() => launch('').ended));
     expect(results.map(({ code }) => code)).toEqual([0, 0, 0]);
     expect(await launch('').ended).toMatchObject({ code: 0, stderr: '' });
-    expect(readFileSync(join(folder, 'calls'), 'utf8')).toMatch(/^create .* --channel conda-forge nodejs=24\n$/);
+    expect(readFileSync(join(folder, 'calls'), 'utf8')).toMatch(/^create .* --channel conda-forge nodejs=26\n$/);
   });
 
   test('names every failed source and what to install', async () => {
@@ -100,7 +100,7 @@ describe('choosing Node.js', () => {
     respond = (response) => response.end('not the release');
     const { code, stdout, stderr } = await launch('').ended;
     expect({ code, stdout }).toEqual({ code: 1, stdout: '' });
-    expect(stderr).toMatch(/with conda: offline\n.*SHA-256 mismatch.*\nInstall Node.js 24 .*\n$/);
+    expect(stderr).toMatch(/with conda: offline\n.*SHA-256 mismatch.*\nInstall Node.js 26 .*\n$/);
     expect(readdirSync(home)).toEqual([]);
   });
 

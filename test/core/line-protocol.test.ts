@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type ParsedLine, parseLines, parseSeriesKey } from '../../core/line-protocol/index.ts';
 import { type Point, ReadingPoint, type StampedReading, TIME_QUALITIES } from '../../core/protocol/index.ts';
@@ -35,8 +35,8 @@ const point: fc.Arbitrary<Point> = fc.record({
 });
 
 describe('line protocol', () => {
-  test("the parser reads the encoder's output", () => {
-    fc.assert(
+  test("the parser reads the encoder's output", async () => {
+    await fc.assert(
       fc.property(fc.array(point, { minLength: 1, maxLength: 5 }), (points) => {
         const text = points.map(encodePoint).join('\n');
         const { lines, faults } = parse(Buffer.from(text));
@@ -58,7 +58,7 @@ describe('line protocol', () => {
     );
   });
 
-  test('a reading encodes to the same line as an equivalent point', () => {
+  test('a reading encodes to the same line as an equivalent point', async () => {
     const text = fc.oneof(fc.stringMatching(/^[A-Za-z0-9_.-]{1,12}$/), name);
     const metric = fc.oneof(fc.double({ noNaN: true }), fc.integer(), fc.boolean(), fc.string({ maxLength: 5 }));
     const reading: fc.Arbitrary<StampedReading> = fc.record({
@@ -82,14 +82,14 @@ describe('line protocol', () => {
       expect(writer.addReading(batchOf([one]), 0)).toEqual(typeof line === 'string' ? undefined : line);
       expect(writer.take().bytes.toString()).toBe(typeof line === 'string' ? `${line}\n` : '');
     });
-    fc.assert(property, { numRuns: cases(2_000) });
+    await fc.assert(property, { numRuns: cases(2_000) });
   });
 
   const pieces = ['m', ',', ' ', '=', '\\', '\n', '1', 'i', 'é', 't', '-', '.', 'e', '#', '\0', '\r', 'm v=1 1\n'];
 
-  test('every line is accepted or refused, or is empty or a comment', () => {
+  test('every line is accepted or refused, or is empty or a comment', async () => {
     const isLine = (line: string): boolean => /^[^#]/.test(line.replace(/\r$/, '').replace(/^[ \t\0]+/, ''));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...pieces), { maxLength: 60 }), (some) => {
         // Remove backslashes at the end of a line, which would escape the newline.
         const text = some.join('').replace(/\\+\n/g, '\n');
@@ -100,8 +100,8 @@ describe('line protocol', () => {
     );
   });
 
-  test('with quotes too, no bytes make the parser throw', () => {
-    fc.assert(
+  test('with quotes too, no bytes make the parser throw', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom('"', ...pieces), { maxLength: 60 }), (some) => {
         const { lines, faults } = parse(Buffer.from(`${some.join('')}"\ngood v=1 7`));
         expect(lines.length + faults.length).toBeGreaterThan(0);

@@ -38,7 +38,7 @@ async function type(line: string, exitCode = 0): Promise<string> {
   return stdout + stderr;
 }
 
-/** Stands in for the downloads: node_modules, Node.js 24, Node.js for the Pi, and Raspberry Pi OS. */
+/** Stands in for the downloads: node_modules, Node.js 26, Node.js for the Pi, and Raspberry Pi OS. */
 async function provideDownloads(): Promise<void> {
   symlinkSync(join(ROOT, 'node_modules'), inClone('node_modules'));
   const cache = join(lan.folder, '.cache/lattice');

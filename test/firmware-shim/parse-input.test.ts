@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { columnsOfHeader, encodeReading, encodeSenml, type LineFormat, valuesOf } from '../../core/protocol/index.ts';
 import { parseInput, readingsOf } from '../../firmware-shim/socket/parse-input.ts';
@@ -118,10 +118,10 @@ it.each([
 describe('a row with named columns', () => {
   const read = (line: string, format: LineFormat) => readingsOf(line, NOW_MS, format).map(valuesOf);
 
-  it('is read back under any separator, also with decimal commas', () => {
+  it('is read back under any separator, also with decimal commas', async () => {
     const numbers = fc.array(fc.integer({ min: -99_999, max: 99_999 }), { minLength: 1, maxLength: 6 });
     const forms = fc.constantFrom(',', ', ', ';', '; ', '\t', ' ', ' | ');
-    fc.assert(
+    await fc.assert(
       fc.property(numbers, forms, fc.boolean(), (hundredths, separator, hasComma) => {
         const columns = hundredths.map((_, at) => `c${at}`);
         const cells = hundredths.map((each) => (each / 100).toFixed(2).replace('.', hasComma ? ',' : '.'));

@@ -37,7 +37,7 @@ async function queueOf(node: TestMesh, clientId = 'logger'): Promise<unknown[]> 
   const client = await open(node, kept(clientId));
   expect(client.connack?.sessionPresent).toBe(true);
   await publish(node, `end ${clientId}`);
-  for (const payloads: string[] = []; ; ) {
+  for (const payloads: string[] = []; ;) {
     const { payload, messageId = 0 } = await client.message();
     client.send({ cmd: 'puback', messageId });
     if (payload === `end ${clientId}`) return payloads.filter((each) => !each.startsWith('end '));

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { mergeRosters } from '../../server/roster.ts';
 import { node } from './support.ts';
 
 describe('mergeRosters', () => {
-  it('converges in any order', () => {
+  it('converges in any order', async () => {
     const fields = fc.record({ revision: fc.nat(2), host: fc.constantFrom('a', 'b'), isRemoved: fc.boolean() });
     const roster = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fields).map((each) => node(...each)));
     const converges = fc.property(roster, roster, roster, (a, b, c) => {
@@ -12,7 +12,7 @@ describe('mergeRosters', () => {
       expect(mergeRosters(a, mergeRosters(c, b))).toEqual(all);
       expect(mergeRosters(all, b)).toEqual(all);
     });
-    fc.assert(converges, { seed: 1 });
+    await fc.assert(converges, { seed: 1 });
   });
 
   it('takes a new address, but never revives a removed node', () => {

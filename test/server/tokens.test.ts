@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { AccountDirectory } from '../../core/auth/index.ts';
 import { decodeToken, encodeToken, TokenStore } from '../../server/tokens.ts';
@@ -21,14 +21,14 @@ describe('join tokens', () => {
     expect(decodeToken(` ${TEXT.slice(0, 80)}\r\n${TEXT.slice(80)}\n`)).toEqual(TOKEN);
   });
 
-  it('are refused when truncated or mistyped', () => {
+  it('are refused when truncated or mistyped', async () => {
     const refused = fc.property(fc.nat(TEXT.length - 1), fc.constantFrom(...'aZ0-.=é'), (at, typed) => {
       fc.pre(TEXT[at] !== typed);
       for (const text of [TEXT.slice(0, at), TEXT.slice(0, at) + typed + TEXT.slice(at + 1)]) {
         expect(() => decodeToken(text)).toThrow('incomplete or mistyped');
       }
     });
-    fc.assert(refused, { seed: 1, numRuns: cases(500) });
+    await fc.assert(refused, { seed: 1, numRuns: cases(500) });
   });
 
   it('are spent by a successful join only, and stay spent after a restart', async () => {

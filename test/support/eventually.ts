@@ -12,7 +12,7 @@ export async function eventually<T>(check: () => T | Promise<T>, timeoutMs = TIM
   const clock = TestClock.current;
   const nowMs = (): number => clock?.monotonicMs() ?? performance.now();
   const realEndMs = performance.now() + (timeoutMs === TIMEOUT_MS ? REAL_MS_MIN : 0);
-  for (const startMs = nowMs(); ; ) {
+  for (const startMs = nowMs(); ;) {
     try {
       return await check();
     } catch (error) {

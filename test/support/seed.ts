@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** The seed of all random tests. It is fixed, so that a new failure comes from a code change. `LATTICE_TEST_SEED` overrides it. */
 export const SEED: number = Number(process.env['LATTICE_TEST_SEED'] ?? 1);

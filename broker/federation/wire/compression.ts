@@ -12,16 +12,13 @@ const ZSTD_WINDOW_LOG_MAX = 22;
 const CHUNK_BYTES_MIN = 1_024;
 const CHUNK_BYTES_MAX = 256 * 1_024;
 
-/** Requires Node 22.15 or later. */
-const hasZstd = typeof zlib.zstdCompressSync === 'function';
-
 /** Supported codecs besides deflate, sent in HELLO. */
 export function acceptedCodecs(): string[] {
-  return hasZstd ? ['zstd'] : [];
+  return ['zstd'];
 }
 
 export function codecFor(peerAccepts: readonly string[]): Codec {
-  return hasZstd && peerAccepts.includes('zstd') ? 'zstd' : 'deflate';
+  return peerAccepts.includes('zstd') ? 'zstd' : 'deflate';
 }
 
 /** Throws LINK_PROTOCOL for an unknown codec. */

@@ -14,6 +14,10 @@ const SHARED_STATE = {
   connackSent: true,
   _parser: { removeAllListeners: NOTHING },
   _eos: NOTHING,
+  // These stay empty, since the broker tracks QoS 2 messages itself and sends CONNACK before anything else.
+  _inboundInflight: new Map(),
+  _unstoredQoS2: new Set(),
+  _heldWrites: Object.freeze([]),
 };
 
 /** Aedes's entry point for a parsed packet. Set with the first client, as Aedes exports neither it nor its client class. */
@@ -38,7 +42,7 @@ class LeanClient {
   _will: ClientWill | null = null;
   _wireVersion: number | null = null;
   _cleanStart = true;
-  _authorized = false;
+  _registered = false;
   _disconnected = false;
   _parsingBatch = 0;
   _nextBatch = NOTHING;

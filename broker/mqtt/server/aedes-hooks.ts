@@ -2,9 +2,9 @@ import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { clientIdOf } from '../../session-migration/index.ts';
 import { REASON } from '../validation/index.ts';
-import type { AedesClient, AedesInternals } from './aedes-types.ts';
+import type { AedesClient, AedesInternals, PassingPublish } from './aedes-types.ts';
 import type { Connections } from './connection.ts';
-import type { IncomingPacket, Ingress } from './ingress.ts';
+import type { Ingress } from './ingress.ts';
 import type { MessageRouter } from './message-router.ts';
 import type { DueWill, OfflineSessions } from './offline-sessions.ts';
 import type { Presence } from './presence.ts';
@@ -36,14 +36,11 @@ export function replaceRouting(hooks: AedesHooks): void {
     if (typeof done === 'function') done(null);
   };
   aedes.scheduleSessionExpiry = () => {};
-  const unregister = aedes.unregisterClient.bind(aedes);
-  // A client that closes during its CONNECT must not unregister another one with its id.
-  aedes.unregisterClient = (client) => {
-    if (aedes.clients[client.id] === client) unregister(client);
-  };
   aedes.authorizePublish = (client, packet, done) => {
     const connection = connections.get(client as object);
-    ingress.take(connection, packet as unknown as IncomingPacket, (error) => {
+    const incoming = packet as unknown as PassingPublish;
+    if (incoming.forwarded !== undefined) incoming.properties = incoming.forwarded;
+    ingress.take(connection, incoming, (error) => {
       // A command-only client's messages are not stored. Skip `done`, which would acknowledge this one, and let Aedes read on.
       if (connection.isCommandOnly) connection.client._nextBatch();
       // Disconnect the client here on errors: Aedes would report any as Not Authorized, and the client would not retry.

@@ -3,6 +3,10 @@ import type { Aedes, Client, PublishPacket } from 'aedes';
 import type { Packet, Parser } from 'mqtt-packet';
 import type { WillPacket } from '../../persistence/state/index.ts';
 import type { Connection } from './connection.ts';
+import type { IncomingPacket } from './ingress.ts';
+
+/** Aedes rejects `properties` that it cannot read, so a PUBLISH passes through it with the encoded ones in `forwarded`. */
+export type PassingPublish = IncomingPacket & { forwarded?: IncomingPacket['properties'] };
 
 export type ClientWill = WillPacket & { payload: Buffer };
 
@@ -15,8 +19,6 @@ export interface AedesClient
   connected: boolean;
   version: number;
   _wireVersion: number;
-  /** Whether Aedes unregisters the client when it closes. */
-  _authorized: boolean;
   /** Whether the session is in memory only. */
   clean: boolean;
   /** The Clean Session or Clean Start flag. */

@@ -55,7 +55,6 @@ export class Handshake {
       if (client.closed) presence.detach(client);
     }
     if (client.closed || aedes.closed) return;
-    client._authorized = true;
     startKeepAlive(client, client._serverKeepAlive ?? packet.keepalive ?? 0);
     client.will = client._will;
     if (client.will !== null) await wills.add(connection, client.will);

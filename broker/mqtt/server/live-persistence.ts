@@ -58,7 +58,6 @@ export class LivePersistence extends DurablePersistence {
     throw new LatticeError('UNREACHABLE', `The connection of "${clientIdOf(client.id)}" is closed.`);
   }
 
-  /** Never rejects: Aedes would leave the rejection unhandled. */
   override async incomingDelPacket(client: ClientRef, packet: { messageId?: number }): Promise<void> {
     const { messageId = -1 } = packet;
     const { sender, stream } = this.#options.connections.of(client) ?? {};
@@ -75,6 +74,9 @@ export class LivePersistence extends DurablePersistence {
       if (sender?.session.incoming.has(messageId)) stream?.destroy(error as Error);
     }
   }
+
+  /** A no-op: Aedes calls it when a client with a session in memory closes, which must not touch a stored session of the same id. */
+  override async cleanIncoming(): Promise<void> {}
 
   /** A no-op: Aedes passes only the client id, which a newer connection may own by now. The server deletes wills itself. */
   override async delWill(): Promise<undefined> {

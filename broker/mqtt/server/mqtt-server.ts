@@ -123,8 +123,6 @@ export class MqttServer {
       concurrency: 1_000,
       drainTimeout: config.limits.drainTimeoutMs,
     }) as unknown as AedesInternals;
-    // A client id such as `constructor` must not find an inherited property (GHSA-52qw-whmv-87c5).
-    this.#aedes.clients = Object.create(null);
     // Disable Aedes's limit on topic levels, which its option caps at 100. The broker limits topics in bytes instead.
     this.#aedes.maxTopicLevels = Number.POSITIVE_INFINITY;
     this.#presence = new Presence({

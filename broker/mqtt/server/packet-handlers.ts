@@ -13,8 +13,9 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { forwardedProperties } from '../../properties/index.ts';
 import { protocolError, REASON, type Reply, type Violation } from '../validation/index.ts';
+import type { PassingPublish } from './aedes-types.ts';
 import type { Connection } from './connection.ts';
-import type { IncomingPacket, Ingress } from './ingress.ts';
+import type { Ingress } from './ingress.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import { reasonCodeOf, reply } from './replies.ts';
 import type { SessionSender } from './session-sender.ts';
@@ -80,7 +81,7 @@ export class PacketHandlers {
   #publish(connection: Connection, packet: IPublishPacket, bytes: Buffer): Handling {
     const { ingress, clock } = this.#options;
     const { mqtt5, permissions } = connection;
-    const incoming = packet as unknown as IncomingPacket;
+    const incoming = packet as unknown as PassingPublish;
     if (mqtt5 !== undefined) incoming.properties = forwardedProperties(bytes, propertiesAtOf(bytes), clock.wallMs());
     const refusal = packet.topic === FEED_REQUEST_TOPIC ? undefined : ingress.check(connection, incoming);
     if (refusal === undefined && (connection.isCommandOnly || connection.isReported)) {
@@ -91,7 +92,11 @@ export class PacketHandlers {
         return Promise.resolve();
       }
     }
-    if (refusal === undefined) return undefined;
+    if (refusal === undefined) {
+      if (incoming.properties !== undefined)
+        [incoming.forwarded, incoming.properties] = [incoming.properties, undefined];
+      return undefined;
+    }
     // MQTT 3 has no negative acknowledgement: close the connection, or acknowledge anyway for a lenient account [MQTT-3.3.5-2]
     // and for an oversized message, which the client would otherwise resend for ever.
     const isTooLarge = refusal.code === 'PACKET_TOO_LARGE';

@@ -52,7 +52,7 @@ export function checkProperties(
   if (end > packetEnd) return malformed(SECTION, `Invalid property length in ${place}`);
   const allowed: readonly number[] = ALLOWED[place];
   let seen = 0;
-  for (let at = varintEnd(bytes, start); at < end; ) {
+  for (let at = varintEnd(bytes, start); at < end;) {
     const id = bytes[at] as number;
     if (id !== PROPERTY.userProperty) {
       const index = allowed.indexOf(id);

@@ -1,3 +1,4 @@
+import './no-number-cache.ts';
 import { generate, type Packet } from 'mqtt-packet';
 
 /** MQTT 5 reason codes, section 2.4. */

@@ -11,7 +11,7 @@ const HASH = 0x23;
 
 /** Requires well-formed UTF-8 (RFC 3629, so no surrogates) without U+0000. */
 export function textFault(bytes: Uint8Array, start: number, end: number, what: string): Violation | undefined {
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const byte = bytes[at] as number;
     if (byte === 0) return malformed('MQTT-1.5.3-2', `U+0000 in the ${what}`);
     if (byte < 0x80) {

@@ -130,7 +130,7 @@ export function receiveTimesOf(record: Buffer): Map<number, number> {
   const footerAt = record.length - FOOTER_BYTES;
   const contexts = record.subarray(record.readUInt32BE(footerAt), footerAt - shardsOf(record).length);
   const times = new Map<number, number>();
-  for (const reader = new ByteReader(contexts, RangeError); reader.hasMore; ) {
+  for (const reader = new ByteReader(contexts, RangeError); reader.hasMore;) {
     const [index, flags] = [reader.varint(), reader.byte()];
     times.set(index, reader.double());
     reader.skip(reader.uint(2));

@@ -95,7 +95,7 @@ export function packageFiles(imported: readonly Needed[], targets: Targets): App
         );
       }
       if (builtFor !== undefined) {
-        const remedy = `Run \`npm install\` on a ${platform} machine or container with Node.js 24, and deploy with that node_modules. Or use a package with a prebuild for ${platform}.`;
+        const remedy = `Run \`npm install\` on a ${platform} machine or container with the Pi's version of Node.js, and deploy with that node_modules. Or use a package with a prebuild for ${platform}.`;
         throw foreign(`${name} is built for ${builtFor}, but ${device} is ${platform}`, remedy);
       }
     }

@@ -16,7 +16,7 @@ export async function backfill(options: Options): Promise<number> {
   if (accept || !wait) return printResult(json, progress, accept ? 'The differences are accepted.' : BACKGROUND);
   const before = progress.resent;
   if (!json) io().stderr.write(`${BACKGROUND} Ctrl-C only stops this display.\n`);
-  for (let shown = ''; progress.isBusy; ) {
+  for (let shown = ''; progress.isBusy;) {
     await setTimeout(POLL_MS);
     progress = await callSite(options, HUB_HISTORY.get);
     const { reason = progress.fault ?? '' } = await callSite(options, HUB.uplink);

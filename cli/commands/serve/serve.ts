@@ -146,7 +146,7 @@ async function runNode(
 
 /** Waits until a new node can take over for the others, or warns that it cannot yet. */
 async function caughtUp(node: SiteNode): Promise<void> {
-  for (const deadlineMs = clock.monotonicMs() + JOIN_WAIT_MS; clock.monotonicMs() < deadlineMs; ) {
+  for (const deadlineMs = clock.monotonicMs() + JOIN_WAIT_MS; clock.monotonicMs() < deadlineMs;) {
     const nodes = await node.list();
     const gateways = nodes.filter(({ roles }) => roles.includes('gateway'));
     const voters = gateways.filter(({ raft }) => raft === 'leader' || raft === 'voter');

@@ -178,7 +178,7 @@ async function* pagesOf(measurement: Measurement): AsyncGenerator<Point[]> {
   const fields = [...measurement.fields.values()];
   for (const series of measurement.series()) {
     const tags = Object.fromEntries(series.tags);
-    for (let fromNs = -(2n ** 63n); ; ) {
+    for (let fromNs = -(2n ** 63n); ;) {
       const range = { fromNs, toNs: 2n ** 63n - 1n, descending: false, rowsMax: PAGE_ROWS };
       const read = measurement.page(series, fields, range);
       // A full page may end partway through a millisecond, so all points of that millisecond are left for the next page.

@@ -89,7 +89,7 @@ export async function readTable(file: TextFile, options: TableOptions): Promise<
   let columns = findColumns(layout, settings, report);
   let reader: RowReader;
   let rowCount = 0;
-  for (let isSample = true; ; ) {
+  for (let isSample = true; ;) {
     reader = new RowReader(layout, columns, settings, choices, report);
     rowCount = 0;
     for await (const records of isSample ? [layout.sample] : allRecords()) {

@@ -76,7 +76,7 @@ export async function unpackApp(archive: string, to: string, signal?: AbortSigna
   let held: Buffer = Buffer.alloc(0);
   const next = async (): Promise<Buffer> => (await chunks.next()).value ?? Promise.reject(invalid('It is cut short.'));
   async function* take(sizeBytes: number): AsyncGenerator<Buffer> {
-    for (let left = sizeBytes; left > 0; ) {
+    for (let left = sizeBytes; left > 0;) {
       if (held.length === 0) held = await next();
       const part = held.subarray(0, left);
       held = held.subarray(part.length);

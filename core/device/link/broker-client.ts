@@ -16,7 +16,7 @@ const PUBLIC_CAS: DeviceTls = {};
 export function brokerClient(broker: string, options: IClientOptions, transport: BrokerTransport): MqttClient {
   const { tls = PUBLIC_CAS, openStream } = transport;
   if (broker.startsWith('ws')) {
-    // Given a string, mqtt.js calls url.parse(), for which Node.js 24 prints a warning in a bundled program.
+    // Given a string, mqtt.js calls url.parse(), for which Node.js prints a warning in a bundled program.
     const { hostname, port, pathname, search } = new URL(broker);
     const address = { ...options, hostname, path: pathname + search, ...(port && { port: Number(port) }) };
     if (broker.startsWith('ws:')) return connect({ ...address, protocol: 'ws' });

@@ -35,8 +35,7 @@ export function connectError(
 
 /** Guesses why a certificate was rejected: an MQTT 3.1.1 CONNACK carries no reason, and the device's clock may be wrong. */
 function certificateFault(cert: string, nowMs: number): string {
-  // biome-ignore lint/style/noRestrictedGlobals: only parses; the library runs on Node.js 20, which has no validToDate
-  const validToDate = new Date(new X509Certificate(cert).validTo);
+  const { validToDate } = new X509Certificate(cert);
   const day = validToDate.toISOString().slice(0, 10);
   return validToDate.getTime() < nowMs
     ? `the client certificate, which expired on ${day}`

@@ -47,7 +47,7 @@ export class Boots {
   /** The sequence ranges, one per boot id, of the positions [fromPosition, belowPosition). */
   rangesOf(fromPosition: number, belowPosition: number): { boot: string; fromSeq: number; toSeq: number }[] {
     const ranges = [];
-    for (let position = fromPosition; position < belowPosition; ) {
+    for (let position = fromPosition; position < belowPosition;) {
       const { boot, seq } = this.of(position);
       const next = this.#boots.find((other) => other.fromPosition > position)?.fromPosition ?? belowPosition;
       const end = Math.min(next, belowPosition);

@@ -41,7 +41,7 @@ export async function packDays(pages: Usages<Amount>, query: ConsumptionQuery, d
       if (!isAmount && toMs === fromMs && step.amount === 0 && step.note === undefined) continue;
       const isShort = !isAmount && toMs - fromMs <= SHORT_MS;
       const endMs = Math.min(query.toMs, isAmount || toMs === fromMs ? toMs + 1 : toMs);
-      for (let atMs = Math.max(fromMs, query.fromMs); atMs < endMs; ) {
+      for (let atMs = Math.max(fromMs, query.fromMs); atMs < endMs;) {
         const own = stepsAt(atMs);
         const nextMs = isShort ? bucketStart(atMs, QUARTER_MS) + QUARTER_MS : day.toMs;
         if (isShort) mergeShort(own, cut(step, atMs, nextMs));

@@ -101,7 +101,7 @@ export function billOf(
     const amount = isReturned ? -share : share;
     const toMs = Math.max(endMs, fromMs + 1);
     let firstRate: number | undefined;
-    for (let atMs = fromMs; atMs < toMs && !Number.isNaN(sums.use + sums.credit); ) {
+    for (let atMs = fromMs; atMs < toMs && !Number.isNaN(sums.use + sums.credit);) {
       if (known === undefined || atMs < known.atMs || atMs >= known.untilMs) known = rateAt(atMs);
       let { tariff, untilMs } = known;
       const isCredit = isReturned || tariff?.isExport === true;

@@ -74,8 +74,8 @@ export function routeOverChannel({ address, port }: BrokerChannel): void {
 /** Like `connect` of MQTT.js. A connection inside the process has no TLS, and no keep-alive since it cannot break silently. */
 export function connectBroker(url: string, options: IClientOptions): MqttClient {
   const dial = dialers.get(ownKey(url.slice(url.indexOf('://') + 3)));
-  if (dial === undefined) return connect(url, options);
-  return new MqttClient(dial, { ...options, keepalive: 0 }).on('error', () => {});
+  if (dial === undefined) return connect(url, { ...options, writeCache: false });
+  return new MqttClient(dial, { ...options, keepalive: 0, writeCache: false }).on('error', () => {});
 }
 
 /** Undefined unless the client is connected to a broker in this thread. */

@@ -1,5 +1,3 @@
-import './no-number-cache.ts';
-
 export { BrokerConnector, type BrokerConnectorOptions, type FailoverConnection } from './connector.ts';
 export { acknowledgeWhenDurable, type DurableAckOptions } from './durable-acks.ts';
 export {

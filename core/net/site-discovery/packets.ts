@@ -55,7 +55,7 @@ export function encodeResponse(site: Buffer, id: number, { host, port }: BrokerA
 export function parseResponse(site: Buffer, id: number, packet: Buffer): BrokerAddress | undefined {
   if (!isAbout(site, packet) || packet.readUInt16BE(0) !== id) return undefined;
   let [host, port] = ['', 0];
-  for (let at = HEADER_BYTES + questionOf(site).length; ; ) {
+  for (let at = HEADER_BYTES + questionOf(site).length; ;) {
     // Skip the record's name, which ends with an empty label or a compression pointer.
     for (let length = packet[at]; length && length < POINTER; length = packet[at]) at += length + 1;
     at += packet[at] === 0 ? 1 : 2;

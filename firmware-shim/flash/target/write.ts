@@ -52,7 +52,7 @@ export async function writeImage(
 }
 
 export async function writeAll(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
-  for (let done = 0; done < bytes.byteLength; ) {
+  for (let done = 0; done < bytes.byteLength;) {
     done += (await file.write(bytes, done, bytes.byteLength - done, position + done)).bytesWritten;
   }
 }
@@ -65,7 +65,7 @@ export async function digestOf(
 ): Promise<string> {
   const hash = createHash('sha256');
   const buffer = Buffer.alloc(CHUNK_BYTES);
-  for (let at = fromByte; at < toByte; ) {
+  for (let at = fromByte; at < toByte;) {
     const { bytesRead } = await file.read(buffer, 0, Math.min(CHUNK_BYTES, toByte - at), at);
     if (bytesRead === 0) break;
     if (at === 0 && options.first !== undefined) buffer.set(options.first);

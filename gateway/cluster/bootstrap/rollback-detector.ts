@@ -127,7 +127,7 @@ export class RollbackDetector {
     const engine = this.#engine;
     if (loss !== undefined) await this.#options.onLoss(loss, floor);
     const raise = async (): Promise<void> => {
-      for (let revision = 0; revision < floor; ) ({ revision } = await engine.put(FLOOR_KEY, String(floor)));
+      for (let revision = 0; revision < floor;) ({ revision } = await engine.put(FLOOR_KEY, String(floor)));
     };
     await Promise.all(Array.from({ length: WRITES_IN_FLIGHT }, raise));
     const { keyValues } = await engine.range({ prefix: '' });

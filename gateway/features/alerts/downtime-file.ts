@@ -51,7 +51,7 @@ export class DowntimeWatch {
     const previous = await this.#previous;
     const boot = await machineBoot();
     await this.#save(boot, false);
-    for (let isDone = previous === undefined || previous.process === processId(); !isDone; ) {
+    for (let isDone = previous === undefined || previous.process === processId(); !isDone;) {
       await delay(this.#site.deps.clock, CHECK_MS, engine.signal);
       isDone =
         engine.signal.aborted ||

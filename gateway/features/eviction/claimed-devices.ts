@@ -32,7 +32,7 @@ export async function claimedAmong(site: Site, group: Coordinator, devices: read
     for (const word of WORDS) for (const [found] of text.matchAll(word)) words.add(found);
   };
   for (const [first, to] of RANGES) {
-    for (let from: string | undefined = first; from !== undefined; ) {
+    for (let from: string | undefined = first; from !== undefined;) {
       const page: Awaited<ReturnType<Coordinator['range']>> = await group.range({ from, to }, { limit: PAGE_KEYS });
       for (const { key, value } of page.keyValues) read(`${key} ${value}`);
       from = page.hasMore ? `${page.keyValues.at(-1)?.key}\0` : undefined;

@@ -42,7 +42,7 @@ function countIn(seen: Seen | undefined, timeNs: bigint): number {
   const { run, length } = seen;
   if (length === 0 || isBeyond(seen, timeNs)) return 0;
   const isRising = (run[0] as bigint) < (run[length - 1] as bigint);
-  for (let low = 0, high = length; low < high; ) {
+  for (let low = 0, high = length; low < high;) {
     const middle = (low + high) >> 1;
     if (run[middle] === timeNs) return 1;
     if ((run[middle] as bigint) < timeNs === isRising) low = middle + 1;

@@ -61,7 +61,7 @@ export async function atStoredTimes(lines: string, select: Select, keepsEqual: b
 async function storedValues(key: string, field: string, wanted: Map<number, Values>, select: Select) {
   const [stored, timesMs] = [new Map<number, Values>(), [...wanted.keys()].sort((one, other) => one - other)];
   const where = `time < ${(timesMs.at(-1) as number) + 1}ms${key.replace(/(?:^reading)?,(\w+)=([^,]+)/g, ` AND "$1"::tag = '$2'`)}`;
-  for (let timeNs = BigInt(timesMs[0] as number) * NS_PER_MS - 1n; ; ) {
+  for (let timeNs = BigInt(timesMs[0] as number) * NS_PER_MS - 1n; ;) {
     const page = await select(
       `SELECT ${quoteIdentifier(field)}::field FROM "reading" WHERE ${where} AND time > ${timeNs} LIMIT ${PAGE_ROWS}`,
     );

@@ -25,11 +25,15 @@ subscribe('http.client.response.finish', (message) => {
 export class InfluxConnection {
   readonly client: InfluxDB;
   readonly #agent: http.Agent;
+  readonly #writeRequest: object;
 
   constructor(config: StoreConfig) {
     const url = new URL(config.url);
     const isSecure = url.protocol === 'https:';
     this.#agent = new (isSecure ? https : http).Agent({ keepAlive: true, maxSockets: 1 });
+    const { username = 'root', password = 'root' } = accountOf(config);
+    const query = { db: config.database, precision: 'n' };
+    this.#writeRequest = { method: 'POST', path: '/write', query, auth: `${username}:${password}` };
     this.client = new InfluxDB({
       protocol: isSecure ? 'https' : 'http',
       host: url.hostname.replace(/^\[|\]$/g, ''),
@@ -48,11 +52,11 @@ export class InfluxConnection {
   }
 
   /**
-   * Passes pre-encoded lines as a measurement name. The client's encoder mishandles NaN, undefined, empty tags, backslashes
-   * before quotes, and integers.
+   * Sends pre-encoded lines through the client's private pool, since it has no method for them. Its encoder mishandles NaN, undefined,
+   * empty tags, backslashes before quotes, and integers.
    */
   async write(lines: string): Promise<void> {
-    await this.client.writePoints([{ measurement: lines }], { precision: 'n' });
+    await this.client['_pool'].discard({ ...this.#writeRequest, body: lines });
   }
 
   /** Forgets the previous response; call it before each request. */

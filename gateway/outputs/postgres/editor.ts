@@ -41,7 +41,7 @@ const MOVE = `WITH moved AS (DELETE FROM ${TABLE} WHERE ${WITHIN} RETURNING ${CO
 /** Edits a page of rows at a time, so that no statement runs into the timeout or holds its locks for long. */
 export function editorOf(query: Query): HistoryEditor {
   async function* pagesOf({ site, device, fromMs, toMs, onProgress }: DeviceSpan): AsyncGenerator<[Page, string[]]> {
-    for (let from = new Date(fromMs).toISOString(); ; ) {
+    for (let from = new Date(fromMs).toISOString(); ;) {
       const rest: Page = [site, device, from, new Date(toMs).toISOString()];
       const [next] = await query<{ until: string | null; metrics: string[] }>(NEXT_PAGE, rest);
       if (!next?.until) return;

@@ -155,7 +155,7 @@ export class RecordBuffer {
 
   async #write(): Promise<void> {
     this.#nextWrite = undefined;
-    for (let left = this.#queue.length; left > 0; ) {
+    for (let left = this.#queue.length; left > 0;) {
       let bytes = 0;
       const group = this.#queue.filter(({ run }, at) => {
         bytes += runBytes(run);

@@ -17,7 +17,7 @@ export async function lettersOf(
   wrongReading: (entry: Entry) => StampedReading | undefined,
 ): Promise<Set<number>> {
   const byKey = new Map<string, number[]>();
-  for (let page = await letters.list(0, PAGE); page.length > 0; ) {
+  for (let page = await letters.list(0, PAGE); page.length > 0;) {
     for (const letter of page) {
       const key = keyOf(letter);
       if (key !== undefined) byKey.set(key, [...(byKey.get(key) ?? []), letter.id]);

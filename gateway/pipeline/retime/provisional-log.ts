@@ -175,7 +175,7 @@ export class ProvisionalLog {
 
   async *#records(from: number, below: number): AsyncGenerator<{ position: number; payload: Uint8Array }> {
     const log = await this.#opened();
-    for (let next = Math.max(from, log.firstPosition); next < below; ) {
+    for (let next = Math.max(from, log.firstPosition); next < below;) {
       const records = await log.read(next, READ_BYTES);
       yield* records.filter(({ position }) => position < below);
       next = (records.at(-1)?.position ?? below) + 1;

@@ -22,7 +22,7 @@ export const keyOf = ({ measurement, tags }: Pick<Point, 'measurement' | 'tags'>
   formatSeriesKey({ measurement, tags: new Map(Object.entries(tags).sort(([a], [b]) => compareBytes(a, b))) });
 
 export async function* pagesOf(store: PointStore, stretch: Stretch): AsyncGenerator<Point[]> {
-  for (let { fromNs } = stretch; fromNs <= stretch.toNs; ) {
+  for (let { fromNs } = stretch; fromNs <= stretch.toNs;) {
     const page = await store.read({ ...stretch, fromNs });
     if (page.length > 0) yield page;
     if (page.length < PAGE_ROWS) return;

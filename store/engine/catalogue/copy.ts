@@ -57,7 +57,7 @@ function writeCopy(path: string, version: number): void {
   const file = openSync(temporary, 'w', 0o600);
   try {
     for (const part of [bytes, trailer]) {
-      for (let done = 0; done < part.length; ) done += writeSync(file, part, done);
+      for (let done = 0; done < part.length;) done += writeSync(file, part, done);
     }
     fsyncSync(file);
   } finally {
@@ -96,7 +96,7 @@ export function restoreCopy(path: string, { bytes }: CatalogueCopy): void {
   for (const suffix of ['-wal', '-shm']) rmSync(`${path}${suffix}`, { force: true });
   const file = openSync(path, 'w', 0o600);
   try {
-    for (let done = 0; done < bytes.length; ) done += writeSync(file, bytes, done);
+    for (let done = 0; done < bytes.length;) done += writeSync(file, bytes, done);
     fsyncSync(file);
   } finally {
     closeSync(file);

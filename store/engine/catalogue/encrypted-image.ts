@@ -55,9 +55,6 @@ export function hasImageCopy(path: string, key: EncryptionKey): boolean {
 
 export function openImage(bytes: Buffer | undefined): DatabaseSync {
   const db = new DatabaseSync(':memory:');
-  if (typeof db.deserialize !== 'function') {
-    throw new LatticeError('USAGE', `An encrypted store needs Node.js 24.16 or later; this is ${process.version}.`);
-  }
   // Sets header bytes 18 and 19 to turn off SQLite's write-ahead log, which an in-memory database cannot have.
   if (bytes !== undefined) db.deserialize(Buffer.from(bytes).fill(1, 18, 20));
   db.exec('PRAGMA temp_store = MEMORY');

@@ -24,7 +24,7 @@ export class SeriesList {
     const merged = old.concat(added);
     for (let last = added.length - 1, end = old.length; last >= 0; last--) {
       const series = added[last] as Series;
-      for (let start = 0; start < end; ) {
+      for (let start = 0; start < end;) {
         const middle = (start + end) >>> 1;
         if (byKey(old[middle] as Series, series) < 0) start = middle + 1;
         else for (; end > middle; end--) merged[end + last] = old[end - 1] as Series;

@@ -6,7 +6,7 @@ import { ENCRYPTED_FRAME_MAGIC, Entries, FOOTER_BYTES, FOOTER_MAGIC, FRAME_MAGIC
 export function readAt(file: number, offset: number, length: number, scratch?: Buffer): Buffer | undefined {
   const into = scratch && length <= scratch.length ? scratch.subarray(0, length) : Buffer.allocUnsafeSlow(length);
   try {
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       const bytes = readSync(file, into, filled, length - filled, offset + filled);
       if (bytes === 0) return undefined;
       filled += bytes;
@@ -56,7 +56,7 @@ export function scanFrames(file: number, size: number): { entries: Entries; isCo
   const headers: Buffer[] = [];
   let end = 0;
   let hasHole = false;
-  for (let offset = 0; offset + HEADER_BYTES <= size; ) {
+  for (let offset = 0; offset + HEADER_BYTES <= size;) {
     const frame = readFrame(file, offset, size);
     if (frame !== undefined) {
       const header = Buffer.from(frame.subarray(0, HEADER_BYTES));

@@ -14,7 +14,7 @@ export function shortenChunkFile({ path, entries, bytes }: ChunkFile, count: num
   const file = openSync(path, 'r+');
   const writeTail = (offset: number): number => {
     const tail = Buffer.concat([index, encodeFooter(index, offset, keyFor(path) !== undefined)]);
-    for (let done = 0; done < tail.length; ) done += writeSync(file, tail, done, tail.length - done, offset + done);
+    for (let done = 0; done < tail.length;) done += writeSync(file, tail, done, tail.length - done, offset + done);
     fsyncSync(file);
     return offset + tail.length;
   };

@@ -147,7 +147,7 @@ export class DaySummaries {
           if (this.#isClosed) throw new LatticeError('LOG_CLOSED', 'The store is closed.');
           rows += SERIES_ROWS;
           for (const run of this.#state.points.runs(measurement, series.id, { ...range, fromNs })) {
-            for (let at = run.from; at < run.to; ) {
+            for (let at = run.from; at < run.to;) {
               const firstNs = run.timesNs[at] as number;
               const [day, part] = [
                 dayOf(run.era, firstNs),

@@ -33,8 +33,7 @@ export type Change =
     };
 
 export type JournalRecord =
-  | { type: 'write'; nowMs: number; request: WriteRequest }
-  | { type: 'change'; nowMs: number; change: Change };
+  { type: 'write'; nowMs: number; request: WriteRequest } | { type: 'change'; nowMs: number; change: Change };
 
 /*
  * Records hold requests, not results: replaying them in order rebuilds the same store.

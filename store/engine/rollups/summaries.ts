@@ -83,7 +83,7 @@ export function addRun(buckets: Buckets, run: Run, metrics: readonly MetricSourc
     if (columns.includes(undefined)) continue;
     const [, counts, mins = sums, maxs = sums, lasts = sums] = columns;
     const { timesNs, to } = run;
-    for (let row = run.from; row < to; ) {
+    for (let row = run.from; row < to;) {
       if (Number.isNaN(sums[row])) row++;
       else {
         const startMs = bucketOf(run, row, bucketMs);

@@ -12,7 +12,7 @@ export function encodeFrame(entry: Buffer, packed: Uint8Array = new Uint8Array(0
 }
 
 export function* framesIn(piece: Buffer): Generator<[header: Buffer, packed: Buffer | undefined]> {
-  for (let at = 0; at < piece.length; ) {
+  for (let at = 0; at < piece.length;) {
     const [start, bytes] = [at + HEADER_BYTES, piece.readUInt32LE(at + 8)];
     yield [Buffer.from(piece.subarray(at, start)), bytes > 0 ? piece.subarray(start, start + bytes) : undefined];
     at = start + bytes;

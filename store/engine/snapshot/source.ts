@@ -72,7 +72,7 @@ function describe({ id, path, entries, isComplete }: ChunkFile): ListedFile {
   const { ino, mtimeMs = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {};
   const identity = [id, ino, mtimeMs, hash('sha256', entries.bytes)];
   const pieces: ListedFile['pieces'] = [];
-  for (let to = 0; to < entries.count; ) {
+  for (let to = 0; to < entries.count;) {
     const from = to;
     let bytes = 0;
     while (to < entries.count && bytes < PIECE_BYTES) bytes += HEADER_BYTES + entries.payloadBytes(to++);

@@ -67,7 +67,7 @@ export const mode: Summary = (samples) => {
   samples.sort(byValueThenTime);
   let best = samples[0] as Sample;
   let bestCount = 1;
-  for (let start = 0; start < samples.length; ) {
+  for (let start = 0; start < samples.length;) {
     const first = samples[start] as Sample;
     let end = start + 1;
     while (end < samples.length && byValue(samples[end] as Sample, first) === 0) end++;

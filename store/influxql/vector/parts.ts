@@ -64,7 +64,7 @@ function splitBy({ fromNs, toNs }: Part, rollup: Rollup, bucketNs: bigint, grid?
   let nextNs = fromNs;
   for (const [fromMs, toMs] of rollup.verified()) {
     const limitNs = earlier(BigInt(toMs) * NS_PER_MS, toNs + 1n);
-    for (let atNs = later(BigInt(fromMs) * NS_PER_MS, fromNs); atNs < limitNs; ) {
+    for (let atNs = later(BigInt(fromMs) * NS_PER_MS, fromNs); atNs < limitNs;) {
       const startNs = ceiled(atNs, bucketNs);
       atNs = grid ? earlier(limitNs, ceiled(atNs + 1n - grid.offsetNs, grid.lengthNs) + grid.offsetNs) : limitNs;
       const endNs = floored(atNs, bucketNs);

@@ -77,7 +77,7 @@ function displayNames(sensors: readonly Described[]): string[] {
     for (const one of some)
       if (some.length > 1 || ['-', 'door'].includes(one.sensor.quantity)) one.name += `: ${one.sensor.title}`;
   // Repeat until nothing changes, since a lengthened name may collide with another sensor's label.
-  for (let isChanged = true; isChanged; ) {
+  for (let isChanged = true; isChanged;) {
     isChanged = false;
     for (const some of Map.groupBy(named, ({ sensor, name }) => `${sensor.quantity}\n${name}`).values()) {
       if (some.length === 1) continue;

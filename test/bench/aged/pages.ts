@@ -46,6 +46,7 @@ export async function pages(sites: Sites): Promise<OwnFigure[]> {
       const isShown = ([selector, text]: [string, string]): boolean =>
         [...document.querySelectorAll(selector)].some(({ textContent }) => textContent?.includes(text));
       do {
+        // biome-ignore lint/performance/useDomNodeTextContent: only the visible text counts
         if (performance.now() > 60_000) throw new Error(`The page stays incomplete: ${document.body.innerText}`);
         await new Promise(requestAnimationFrame);
       } while (!all.every(isShown));

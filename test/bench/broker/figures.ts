@@ -10,15 +10,7 @@ export interface Metric {
 }
 
 export type MetricKey =
-  | 'perSecond'
-  | 'cpuUs'
-  | 'p50Ms'
-  | 'p99Ms'
-  | 'residentMb'
-  | 'wireBytes'
-  | 'drainS'
-  | 'drainPerSecond'
-  | 'lost';
+  'perSecond' | 'cpuUs' | 'p50Ms' | 'p99Ms' | 'residentMb' | 'wireBytes' | 'drainS' | 'drainPerSecond' | 'lost';
 
 /** One contender's results in one round, with a value for each metric of the case. */
 export type Sample = Partial<Record<MetricKey, number>>;

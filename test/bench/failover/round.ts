@@ -69,7 +69,7 @@ async function outages(
 ): Promise<number[]> {
   const startMs = performance.now();
   const all: number[] = [];
-  for (let longestMs = 0; all.length < count; ) {
+  for (let longestMs = 0; all.length < count;) {
     const beginMs = performance.now();
     if (all.length > 0 && beginMs + longestMs - startMs > msMax) break;
     await delay(systemClock, SETTLE_MS_MIN + random.next() * SETTLE_MS_SPREAD);

@@ -28,7 +28,7 @@ export async function load(database: Database, dashboard: Dashboard, range: Rang
   const { variables, panels } = await requestsOf(dashboard, range, (q) => ask(database, q));
   const times: number[] = [];
   let texts: string[] = [];
-  for (const untilMs = performance.now() + CASE_MS; times.length < ROUNDS_MAX && performance.now() < untilMs; ) {
+  for (const untilMs = performance.now() + CASE_MS; times.length < ROUNDS_MAX && performance.now() < untilMs;) {
     const startMs = performance.now();
     for (const q of variables) await ask(database, q);
     texts = await Promise.all(panels.map((q) => ask(database, q)));

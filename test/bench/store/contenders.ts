@@ -125,7 +125,7 @@ level = "error"
     pid: child.pid as number,
     async settledBytes() {
       let bytes = 0;
-      for (let equal = 0; equal < SETTLED_POLLS; ) {
+      for (let equal = 0; equal < SETTLED_POLLS;) {
         await sleep(SETTLE_POLL_MS);
         const log = sizeOf(join(home, 'wal'));
         const now = sizeOf(join(home, 'data')) + log;

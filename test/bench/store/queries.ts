@@ -50,7 +50,7 @@ export async function measureQuery(q: string, contenders: readonly Contender[], 
   const warmUntilMs = performance.now() + WARM_UP.ms;
   let warmUps = 0;
   let untilMs = Number.POSITIVE_INFINITY;
-  for (let round = 0; round < extent.rounds || performance.now() < untilMs; ) {
+  for (let round = 0; round < extent.rounds || performance.now() < untilMs;) {
     const isWarmUp = warmUps === 0 || (warmUps < WARM_UP.rounds && performance.now() < warmUntilMs);
     if (isWarmUp) warmUps++;
     else if (round++ === 0) untilMs = performance.now() + extent.ms;

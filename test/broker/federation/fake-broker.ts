@@ -72,7 +72,7 @@ export class FakeBroker implements FederationPort {
       bytesMax === undefined ? {} : { bytesMax, segmentBytes: bytesMax / 4, atBound: 'drop-oldest' as const };
     const journal = await openLog({ directory, ...bounds }, { clock: systemClock });
     const broker = new FakeBroker(brokerId, incarnation, journal);
-    for (let position = journal.firstPosition; position < journal.durablePosition; ) {
+    for (let position = journal.firstPosition; position < journal.durablePosition;) {
       for (const record of await journal.read(position, 1_000_000)) {
         broker.#keep(parse(record.payload));
         position = record.position + 1;

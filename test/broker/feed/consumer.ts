@@ -59,7 +59,7 @@ export class Consumer {
     const { epoch, shards } = await this.state(origin);
     const offsets = shards.map(({ offset }) => offset);
     const drained: Drained = { messages: [], payloads: [], lost: 0, filtered: 0 };
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const batch = await this.ask('batch', { type: 'fetch', origin, epoch, from: [...offsets.entries()], waitMs: 0 });
       drained.messages.push(...batch.messages);
       for (const { shard, next, lost, filtered } of batch.advances) {

@@ -132,7 +132,7 @@ describe('a flooding client', () => {
     await eventually(() => {
       expect(findings()).toEqual([expect.stringMatching(/FEED_BACKLOG.*6 001 messages.*device is d1/)]);
     });
-    for (let fetched = 0; fetched <= FLOOD; ) fetched += (await fetch()).length;
+    for (let fetched = 0; fetched <= FLOOD;) fetched += (await fetch()).length;
     await eventually(() => expect(findings()).toEqual([]));
   });
 });

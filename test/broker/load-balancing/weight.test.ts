@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { clientUrls } from '../../../broker/load-balancing/client-urls.ts';
 import { type Load, weightOf } from '../../../broker/load-balancing/weight.ts';
@@ -21,7 +21,7 @@ describe('the weight of a broker', () => {
     expect(weightOf({ ...IDLE, commitP99Ms: 100 })).toBe(0.5);
   });
 
-  it('is between 0.1 and 1, and never grows with the load', () => {
+  it('is between 0.1 and 1, and never grows with the load', async () => {
     const load = fc.record({
       connections: fc.nat(20_000),
       connectionsMax: fc.integer({ min: 1, max: 10_000 }),
@@ -30,7 +30,7 @@ describe('the weight of a broker', () => {
       loopBusy: fc.double({ min: 0, max: 1, noNaN: true }),
       commitP99Ms: fc.double({ min: 0, max: 60_000, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         load,
         fc.constantFrom<keyof Load>('connections', 'queued', 'loopBusy', 'commitP99Ms'),

@@ -380,7 +380,7 @@ describe('deliveries as bytes', () => {
     for (let round = 0; round < 20; round++) {
       const reader = new MovedReader();
       const got: MovedDelivery[] = [];
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const end = at + 1 + random.below(500);
         got.push(...reader.push(bytes.subarray(at, end)));
         at = end;

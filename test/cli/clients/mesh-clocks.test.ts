@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type ClockSample, contradictions, meshNow } from '../../../cli/clients/mesh-clocks.ts';
 import { clockStatus, NEW_YEAR_MS, unsynchronised } from '../../support/clocks.ts';
@@ -32,8 +32,8 @@ const way = fc.record({
 const near = { askedMs: 0, thereMs: 1, backMs: 1, errorMs: 0, spareMs: 1 };
 
 describe('gateway clocks sampled over a network', () => {
-  it('are consistent within their uncertainty, and bound mesh time', () => {
-    fc.assert(
+  it('are consistent within their uncertainty, and bound mesh time', async () => {
+    await fc.assert(
       fc.property(fc.array(way, { minLength: 1, maxLength: 5 }), (ways) => {
         const asked = ways.map((each, index) => honest(`gateway-${index + 1}`, each));
         expect(contradictions(asked)).toEqual([]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   AccountDirectory,
@@ -24,13 +24,13 @@ it('decodes a record, unknown fields included, only with its key and topic', () 
   expect(() => decodeAccount(accountKeyOf(KEY), accountTopic('home', 'operator'), payload)).toThrow();
 });
 
-it('rejects a truncated or altered record', () => {
+it('rejects a truncated or altered record', async () => {
   const payload = encodeAccount(KEY, TOPIC, RECORD);
   const property = fc.property(fc.nat(payload.length - 1), fc.integer({ min: 1, max: 255 }), (at, mask) => {
     expect(() => decodeAccount(accountKeyOf(KEY), TOPIC, payload.subarray(0, at))).toThrow();
     expect(() => decodeAccount(accountKeyOf(KEY), TOPIC, Buffer.from(payload.with(at, payload[at]! ^ mask)))).toThrow();
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 it('does not restore a removed user from an older record', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 
@@ -13,8 +13,8 @@ const field = fc.oneof(
 );
 
 describe('bytes', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(fc.array(field), (fields) => {
         const writer = new ByteWriter();
         for (const { kind, value } of fields) {

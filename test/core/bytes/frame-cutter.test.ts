@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FrameCutter } from '../../../core/bytes/index.ts';
 
@@ -9,9 +9,9 @@ function framed(content: Uint8Array): Buffer {
 }
 
 describe('frames of a stream', () => {
-  it('round-trip, however it is split', () => {
+  it('round-trip, however it is split', async () => {
     const contents = fc.array(fc.uint8Array({ minLength: 1, maxLength: 600 }), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(contents, fc.array(fc.nat(), { maxLength: 8 }), (frames, places) => {
         const stream = Buffer.concat(frames.map(framed));
         const ends = [...places.map((place) => place % (stream.length + 1)).sort((a, b) => a - b), stream.length];

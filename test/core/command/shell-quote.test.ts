@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { banner } from '../../../cli/commands/up/banner.ts';
 import { shellQuote } from '../../../core/command/shell-quote.ts';
@@ -38,9 +38,12 @@ for (const shell of ['sh', 'bash', 'zsh'])
         .split('\0')
         .slice(0, -1);
 
-    it('keeps every quoted word', () => {
+    it('keeps every quoted word', async () => {
       const unit = fc.constantFrom(...'ab1 =:,@+%^~#*?[]{}()<>|&;$`\'"\\!\n\té-./');
-      const words = [...AWKWARD, ...fc.sample(fc.string({ unit, maxLength: 4 }), { numRuns: 2_000, seed: SEED })];
+      const words = [
+        ...AWKWARD,
+        ...(await fc.sample(fc.string({ unit, maxLength: 4 }), { numRuns: 2_000, seed: SEED })),
+      ];
       expect(wordsOf(words.map(shellQuote).join(' ')), `seed ${SEED}`).toEqual(words);
     });
 

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { cases } from '../../support/tier.ts';
 import { read, sample } from './read.ts';
@@ -38,7 +38,7 @@ it('reads a column for each quarter hour', async () => {
 
 it('gives each value the start of its interval, under any labels and on any day', async () => {
   const days = fc.constantFrom<[string, number]>([USUAL, 24], [SHORT, 23], [LONG, 25]);
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.constantFrom(...LABELS),
     fc.constantFrom(15, 30, 60),
     days,

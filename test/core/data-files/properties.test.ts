@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { cases } from '../../support/tier.ts';
 import { read } from './read.ts';
@@ -24,7 +24,7 @@ it('reads the same table from every dialect, however its bytes are split', async
     spell: dateSpelling,
     chunkBytes: fc.integer({ min: 1, max: 64 }),
   });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     file,
     async ({ rows, separator, end, title, locale, encoding, bom, spell, chunkBytes }) => {
       const data = rows.map(([s, cents]) => [
@@ -55,7 +55,7 @@ it('reads any input deterministically, or refuses it with a code', async () => {
       return error.message;
     });
   await fc.assert(
-    fc.asyncProperty(fc.oneof(text, text, fc.uint8Array()), async (content) => {
+    fc.property(fc.oneof(text, text, fc.uint8Array()), async (content) => {
       expect(await outcome(content)).toEqual(await outcome(content));
     }),
     RUNS,
@@ -66,7 +66,7 @@ it('either reads a value or reports its line', async () => {
   const time = fc.constantFrom('2026-03-14', '2026-13-40', '', 'Total', '12', '#REF!');
   const cell = fc.stringMatching(/^[-(<a]?\d[\d.,; ]{0,5}(W|kW|°F|x|e999)?$/);
   await fc.assert(
-    fc.asyncProperty(time, cell, async (when, value) => {
+    fc.property(time, cell, async (when, value) => {
       const { values, warnings } = await read(`time;power\n2026-03-12;1\n2026-03-13;2\n${when};${value}`, {
         decimal: 'point',
       });

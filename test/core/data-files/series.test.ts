@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { TableOptions } from '../../../core/data-files/index.ts';
 import { cases } from '../../support/tier.ts';
@@ -241,7 +241,7 @@ describe('series', () => {
       stagger: fc.constantFrom(0, 1),
       order: fc.constantFrom('time', 'newest', 'sensor'),
     });
-    const property = fc.asyncProperty(input, async ({ heading, labels, sensors, length, stagger, order }) => {
+    const property = fc.property(input, async ({ heading, labels, sensors, length, stagger, order }) => {
       const rows = labels.slice(0, sensors).flatMap((label, sensor) =>
         Array.from({ length }, (_, step) => ({
           minute: 5 * step + stagger * sensor,

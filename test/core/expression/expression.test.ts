@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { evaluate, parseExpression, referenceText, renameDevice, type Value } from '../../../core/expression/index.ts';
@@ -94,7 +94,7 @@ describe('an expression', () => {
 
   it('refuses a long text', () => expect(() => parseExpression('1+'.repeat(600))).toThrow('longer than 1000'));
 
-  it(`is parsed or refused with a code, whatever the text (seed ${SEED})`, () => {
+  it(`is parsed or refused with a code, whatever the text (seed ${SEED})`, async () => {
     const token = fc.constantFrom(
       ...'a b.c 1 2.5e - + * ^ / ( ) , ? : < == ! not and or @ ` " . [ min( \\ é'.split(' '),
       ' ',
@@ -108,10 +108,10 @@ describe('an expression', () => {
       }
       return typeof value !== 'number' || Number.isFinite(value);
     });
-    fc.assert(property, { seed: SEED, numRuns: cases(3_000) });
+    await fc.assert(property, { seed: SEED, numRuns: cases(3_000) });
   });
 
-  it(`keeps the value of a tree that is printed with the fewest parentheses (seed ${SEED})`, () => {
+  it(`keeps the value of a tree that is printed with the fewest parentheses (seed ${SEED})`, async () => {
     type Term = { text: string; level: number; value: number };
     const operators: [string, number, (a: number, b: number) => number | boolean][] = [
       ['or', 1, (a, b) => a !== 0 || b !== 0],
@@ -140,7 +140,7 @@ describe('an expression', () => {
         },
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(term, ({ text, value }) => run(text) === value),
       { seed: SEED, numRuns: cases(500) },
     );

@@ -24,7 +24,7 @@ function history(seed: number): string[] {
   const seeded = seededRandom(seed);
   const random = (): number => seeded.next();
   const lines: string[] = [];
-  for (let [ms, kind] = [START, 0]; ms < END; ) {
+  for (let [ms, kind] = [START, 0]; ms < END;) {
     const isBurst = ms < START + 4 * DAY && ms % (5 * MINUTE) < MINUTE;
     const power = (isBurst ? 900 : 200) + Math.floor(80 * random()) / 4;
     const fields = random() < 0.02 ? `power=${power},level=${ms % 7}i,door="open",on=true` : `power=${power}`;

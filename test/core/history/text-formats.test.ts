@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { parse } from 'csv-parse/sync';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { csvEncoder, type ExportRow, ndjsonEncoder, readEvents } from '../../../core/history/index.ts';
 import { csvCell, csvDialect } from '../../../core/history/text-formats.ts';
@@ -36,7 +36,7 @@ describe('the CSV file', () => {
     );
   });
 
-  it('keeps its columns and starts no formula, also when split at semicolons or tabs', () => {
+  it('keeps its columns and starts no formula, also when split at semicolons or tabs', async () => {
     const text = fc.string({ unit: fc.constantFrom(...'=+-@;,"\t\r\n a1') });
     const property = fc.property(text, text, (first, second) => {
       const csv = csvOf([[first, second, 1]]);
@@ -44,7 +44,7 @@ describe('the CSV file', () => {
       expect(rows.map((row) => row.map((cell) => cell.replaceAll("'", '')))).toEqual([[first, second, '1']]);
       for (const cell of [...rows[0]!, ...csv.split(/[;\t\r\n]/)]) expect(cell).not.toMatch(/^[\s"]*[=+\-@]/);
     });
-    fc.assert(property, { seed: 30, numRuns: cases(500) });
+    await fc.assert(property, { seed: 30, numRuns: cases(500) });
   });
 });
 
@@ -72,7 +72,7 @@ describe('CSV in a locale', () => {
       fc.integer({ min: -99_000, max: 99_000 }).map((whole) => whole / 1_000),
       fc.constantFrom(1.5e-7, 2.5e21),
     );
-    const property = fc.asyncProperty(fc.array(number, { minLength: 1, maxLength: 3 }), async (numbers) => {
+    const property = fc.property(fc.array(number, { minLength: 1, maxLength: 3 }), async (numbers) => {
       const readings = numbers.map((value, at): ExportRow => [1.8e12 + at, 'tank', 'level', value, '']);
       const { values } = await readCsv(head + rows([...readings, [1.8e12, 'tank', 'firmware', '1.2', '']]));
       expect(values.slice(0, -1)).toEqual(numbers.map((level) => ({ level })));

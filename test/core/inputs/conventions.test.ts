@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { createInputRouter, createInputs, inputsSchema } from '../../../core/inputs/index.ts';
@@ -68,7 +68,7 @@ test("keeps one account's units from another's readings", () => {
   expect(summary(decode('homie/h/air/temperature', 50))).toEqual([['h', { 'air.temperature': 50 }]]);
 });
 
-test('is deterministic and throws only coded errors', () => {
+test('is deterministic and throws only coded errors', async () => {
   const mutated = fc
     .tuple(fc.constantFrom(...messages), fc.nat(12), fc.oneof(fc.json({ maxDepth: 2 }), fc.constant('{"toString":1}')))
     .map(([[topic, payload], index, json]) => {
@@ -85,7 +85,7 @@ test('is deterministic and throws only coded errors', () => {
       throw error;
     }
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(mutated, fc.record({ topic: topics, payload: fc.uint8Array() })), (message) => {
       expect(outcomeOf(message)).toEqual(outcomeOf(message));
     }),
@@ -100,11 +100,11 @@ test.each<[string, (fields: object) => object]>([
   ['rtl_433/pi/events', (fields) => ({ model: 'm', ...fields })],
   ['home/g/BTtoMQTT/a', (fields) => ({ model_id: 'm', ...fields })],
   ['v3/a/devices/d/up', (fields) => ({ uplink_message: { decoded_payload: fields } })],
-])('stores every number on %s, also where names compete', (topic, wrap) => {
+])('stores every number on %s, also where names compete', async (topic, wrap) => {
   const names = 'temperature Temperature tempc tC temperature_C local_temperature Power power apower a a.a 温度'.split(
     ' ',
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(names, { minLength: 1 }), (keys) => {
       const fields = Object.fromEntries(keys.map((key, at) => [key, at + 1]));
       const { metrics } = decoder()(topic, wrap(fields))[0]!.reading!;

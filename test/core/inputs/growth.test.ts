@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { allocatedBytes } from '../../support/allocated.ts';
@@ -8,9 +8,9 @@ import { grown, TARGETS } from './growth.ts';
 const ROUNDS = Number(process.env['LATTICE_FUZZ_ROUNDS'] ?? 1);
 const ALLOCATED = { base: 8_000_000, perByte: 2_000 };
 
-test(`parsers allocate in proportion to their input (seed ${SEED})`, { timeout: ROUNDS * 60_000 }, () => {
+test(`parsers allocate in proportion to their input (seed ${SEED})`, { timeout: ROUNDS * 60_000 }, async () => {
   const pick = fc.noBias(fc.nat());
-  const samples = fc.sample(fc.tuple(pick, pick, pick), ROUNDS * TARGETS.length);
+  const samples = await fc.sample(fc.tuple(pick, pick, pick), ROUNDS * TARGETS.length);
   const excessive = samples.flatMap((picks, run) => {
     const { name, texts, open } = TARGETS[run % TARGETS.length]!;
     const [read, inputs] = [

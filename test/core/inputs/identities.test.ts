@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { volatileStore } from '../../../core/inputs/declarations.ts';
 import { sweep } from '../../support/tier.ts';
@@ -144,13 +144,13 @@ describe('a zigbee2mqtt device', () => {
     expect(values()).toEqual([4, 8]);
   });
 
-  test('has one stored name of its own through any renames, swaps, removals and lost lists', () => {
+  test('has one stored name of its own through any renames, swaps, removals and lost lists', async () => {
     const step = fc.tuple(
       fc.integer({ min: 1, max: 4 }),
       fc.constantFrom('a', 'b', 'c', 'd/e', undefined),
       fc.boolean(),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 16, size: 'max' }), (steps) => {
         const { list, report } = bridge();
         const [names, stored] = [new Map<number, string | undefined>(), new Map<number, string | undefined>()];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Access, Declarations, volatileStore } from '../../../core/inputs/declarations.ts';
 import { createInputs, type DeclarationStore, inputsSchema } from '../../../core/inputs/index.ts';
@@ -52,9 +52,9 @@ test('continues the short name if 0.2.0 has used only that for days', () => {
   expect(decode(SENSOR, { AM2301: { Temperature: 1 } }).metrics).toEqual({ temperature: 1 });
 });
 
-test('gives each probe one field of its own, however Tasmota numbers them', () => {
+test('gives each probe one field of its own, however Tasmota numbers them', async () => {
   const subsets = fc.array(fc.subarray([1, 2, 3, 4], { minLength: 1 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.subarray([1, 2, 3, 4], { minLength: 2 }), subsets, (first, later) => {
       const decode = site();
       const pairs = [first, ...later].flatMap((probes) => {
@@ -185,9 +185,9 @@ test.each<[string, object, string[], [string, unknown][], string[]]>([
 const at = (store: DeclarationStore, receivedMs: number) =>
   new Declarations(new Access(store, { receivedMs }, false), 's');
 
-test('shows a message the declarations of its receive time, also after any replay', () => {
+test('shows a message the declarations of its receive time, also after any replay', async () => {
   const changes = fc.array(fc.constantFrom('a', 'b', undefined), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(changes, fc.nat(4), fc.constantFrom('old', undefined), (values, from, released) => {
       const store = volatileStore();
       // Seed the store as release 0.2.0 wrote it: a bare value without a history.

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { volatileStore } from '../../../core/inputs/declarations.ts';
 import { offDelayTopic } from '../../../core/protocol/index.ts';
@@ -16,9 +16,9 @@ function sensor(config: Parameters<typeof decoder>[0] = {}) {
   return { store, send, expire: (atS: number) => send(atS, '', offDelayTopic('home', 'rf'), 'gateway') };
 }
 
-test('is on exactly until the delay after its last report', () => {
+test('is on exactly until the delay after its last report', async () => {
   const steps = fc.array(fc.tuple(fc.integer({ min: 1, max: 40 }), fc.constantFrom('ON', 'OFF', 'other code', '')));
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (list) => {
       const { send, expire } = sensor();
       let [nowS, offS, state]: [number, number, unknown] = [0, 0, false];

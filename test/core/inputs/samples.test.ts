@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decoder, NOW_MS } from './support.ts';
 
@@ -49,7 +49,7 @@ it('keeps a list that a rule addresses, and names the device from beside the lis
   expect(read('logger', payload, { device: '{id}' })).toEqual([[A, { x: 1 }]]);
 });
 
-it('stores every sample at its time, and the other fields once', () => {
+it('stores every sample at its time, and the other fields once', async () => {
   const property = fc.property(fc.uniqueArray(fc.nat(1e6), { minLength: 1 }), (ages) => {
     const log = ages.map((x) => ({ ts: B - x, x }));
     expect(read(STATE, { log, battery: 80 })).toEqual([
@@ -57,7 +57,7 @@ it('stores every sample at its time, and the other fields once', () => {
       [undefined, { battery: 80 }],
     ]);
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 // biome-ignore format: a table

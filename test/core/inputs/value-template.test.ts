@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { extract } from '../../../core/inputs/decoders/homeassistant/extract.ts';
 import { parseTemplate } from '../../../core/inputs/decoders/homeassistant/template.ts';
@@ -113,12 +113,12 @@ test('rounds ties as Python does', () => {
   expect([round('2.5', 0), round('-3.5', 0), round('0.125', 2), round('0.35', 1)]).toEqual([2, -4, 0.12, 0.3]);
 });
 
-test('computes arithmetic with the usual precedence', () => {
+test('computes arithmetic with the usual precedence', async () => {
   const operations = fc.array(
     fc.tuple(fc.constantFrom('+', '-', '*', '/'), fc.integer({ min: 1, max: 9 }), fc.boolean()),
     { maxLength: 5 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: -99, max: 99 }), operations, (x, list) => {
       const text = list.reduce(
         (left, [operator, n, isGrouped]) => `${isGrouped ? `(${left})` : left} ${operator} ${n}`,
@@ -130,10 +130,10 @@ test('computes arithmetic with the usual precedence', () => {
   );
 });
 
-test('never throws, and gives steps that survive replication', () => {
+test('never throws, and gives steps that survive replication', async () => {
   const tokens = `value value_json .t .get( [0] ['t'] | float round( default( ( ) , 1 -2 'a' " if else and not in is defined == > + * / {} {1:2}[value] [ ] { : } }} {{ %} {% endif`;
   const text = fc.array(fc.constantFrom(...tokens.split(' ')), { maxLength: 6 }).map((list) => list.join(' '));
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.jsonValue({ maxDepth: 2 }), (rest, json) => {
       for (const template of [`{{ value_json ${rest} }}`, `{% if value ${rest} %}a{% endif %}`, rest]) {
         read(template, json);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { volatileStore } from '../../../core/inputs/declarations.ts';
@@ -70,10 +70,10 @@ describe('bridge/devices', () => {
     expect(summary(decode('zigbee2mqtt/a', { pressure: 99 }))).toEqual([['a', { pressure: 990 }]]);
   });
 
-  test('takes any exposes, and rejects what is not a list', () => {
+  test('takes any exposes, and rejects what is not a list', async () => {
     const keys = fc.constantFrom('type', 'property', 'unit', 'features', 'values', 'value_on', 'access', '__proto__');
     const values = fc.oneof(fc.jsonValue({ maxDepth: 2 }), fc.constantFrom('enum', 'numeric', 'a', '__proto__'));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.dictionary(keys, values)), (exposes) => {
         const decode = decoder();
         decode('zigbee2mqtt/bridge/devices', [listed('a', ...exposes), null]);

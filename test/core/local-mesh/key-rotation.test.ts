@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { allSiteKeys } from '../../../core/auth/index.ts';
 import { type MeshKeys, mergedKeys, meshKeysOf, rotatedKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
@@ -18,7 +18,7 @@ it('does not let a node that was offline undo a rotation or reopen a grace perio
   expect(mergedKeys(rotated, withoutGrace(rotated), 50)).toEqual(withoutGrace(rotated));
 });
 
-it('converges on three nodes after concurrent changes, and forgets no key', () => {
+it('converges on three nodes after concurrent changes, and forgets no key', async () => {
   const step = fc.tuple(fc.constantFrom('rotate', 'end', 'merge'), fc.nat(2), fc.nat(2), fc.nat(50));
   const property = fc.property(fc.array(step, { maxLength: 15 }), (steps) => {
     const nodes = [FIRST, FIRST, FIRST];
@@ -33,5 +33,5 @@ it('converges on three nodes after concurrent changes, and forgets no key', () =
     for (const node of nodes) expect(meshKeysOf(node)).toEqual(meshKeysOf(nodes[0]!));
     expect(allSiteKeys(nodes[0]!).sort()).toEqual(made.sort());
   });
-  fc.assert(property, { seed: 1, numRuns: cases(500) });
+  await fc.assert(property, { seed: 1, numRuns: cases(500) });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type MeshChoice, planMesh, portsOf } from '../../../core/local-mesh/index.ts';
 
@@ -27,8 +27,8 @@ describe('planMesh', () => {
     expect(layout.host).toBe('127.0.0.1');
   });
 
-  it('gives every listener a port of its own within 80 of the base, for any choice', () => {
-    fc.assert(
+  it('gives every listener a port of its own within 80 of the base, for any choice', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 8 }),
         fc.integer({ min: 1, max: 16 }),

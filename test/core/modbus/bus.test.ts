@@ -1,5 +1,5 @@
 import { Duplex } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import crc16 from 'modbus-serial/utils/crc16.js';
 import { describe, expect, it } from 'vitest';
 import { messageOf } from '../../../core/errors/index.ts';
@@ -162,7 +162,7 @@ describe.each<['tcp' | 'rtu+tcp', Line]>([
       fc.record({ fault: fc.constantFrom('silent' as const, 'close' as const, 'garbled' as const) }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(behavior, { maxLength: 12 }), async ([...script]) => {
+      fc.property(fc.array(behavior, { maxLength: 12 }), async ([...script]) => {
         const { clock, read } = open(() => script.shift() ?? {});
         const map = mapOf(0, 10, 20, 21);
         for (let poll = 0; poll < 6 || script.length > 0; poll++, clock.advance(100)) {
@@ -240,7 +240,7 @@ describe.each([0, 1, 5, 64])('an RTU line that echoes in chunks of %i bytes', (e
     );
     const steps = fc.array(fc.tuple(fc.constantFrom('coil', 'word', 'long'), outcome, fc.boolean()), { maxLength: 5 });
     await fc.assert(
-      fc.asyncProperty(steps, async (script) => {
+      fc.property(steps, async (script) => {
         let behavior: Behavior;
         const { bus, run, target, clock } = simulate('rtu+tcp', (request) => behavior(request), { echoBytes });
         for (const [name, result, isReadable] of script) {

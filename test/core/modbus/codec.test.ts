@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decode, encode } from '../../../core/modbus/codec.ts';
 import { ORDERS, type Point, pointsOf, registerMapSchema } from '../../../core/modbus/index.ts';
@@ -84,9 +84,9 @@ describe('decoding', () => {
     expect(`${decoded({ scaleRegister: 1 }, '000500ff')}`).toContain('scale register holds 255');
   });
 
-  it('scales to the exact decimal', () => {
+  it('scales to the exact decimal', async () => {
     const factor = fc.tuple(fc.constantFrom(1, 2, 5, 25, 625), fc.integer({ min: -8, max: 2 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer(), factor, (raw, [digits, exponent]) => {
         const bytes = Buffer.alloc(4);
         bytes.writeInt32BE(raw);
@@ -100,7 +100,7 @@ describe('decoding', () => {
 });
 
 describe('encoding', () => {
-  it('is undone by decoding', () => {
+  it('is undone by decoding', async () => {
     const typed = fc.oneof(
       fc.tuple(fc.constant('int16'), fc.integer({ min: -32_768, max: 32_767 })),
       fc.tuple(fc.constant('uint16'), fc.nat(65_535)),
@@ -111,7 +111,7 @@ describe('encoding', () => {
       fc.tuple(fc.constant('float32'), fc.float({ noNaN: true, noDefaultInfinity: true })),
       fc.tuple(fc.constant('float64'), fc.double({ noNaN: true, noDefaultInfinity: true })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(typed, order, ([type, value], order) => {
         const each = point({ type, order, noValue: [] });
         const again = decode(each, encode(each, value), 0) as number;
@@ -121,8 +121,8 @@ describe('encoding', () => {
     );
   });
 
-  it('changes only the bit of the point', () => {
-    fc.assert(
+  it('changes only the bit of the point', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 4, maxLength: 4 }), fc.nat(31), order, (bytes, bit, order) => {
         const [before, each] = [Buffer.from(bytes), point({ type: 'int32', bit, order })];
         const isOn = decode(each, before, 0) as boolean;

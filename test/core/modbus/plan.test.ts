@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Block, plan, split } from '../../../core/modbus/bus/plan.ts';
 import { loadMap, type Point, pointsOf, registerMapSchema } from '../../../core/modbus/index.ts';
@@ -27,9 +27,9 @@ function check(blocks: Block[], points: Point[]): void {
   }
 }
 
-it('reads each point once, with its scale register and no gap, also after any number of splits', () => {
+it('reads each point once, with its scale register and no gap, also after any number of splits', async () => {
   const leaves = (block: Block): Block[] => (split(block).length === 0 ? [block] : split(block).flatMap(leaves));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry, { minLength: 1, maxLength: 20 }), (entries) => {
       const points = pointsFrom(entries);
       check(plan(points), points);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { hostOf, parseHost, withHost } from '../../../core/net/index.ts';
 import { cases } from '../../support/tier.ts';
@@ -29,12 +29,12 @@ it.each([
   expect(parseHost(text)).toBeUndefined();
 });
 
-it('accepts only hosts that a URL carries unchanged', () => {
+it('accepts only hosts that a URL carries unchanged', async () => {
   const texts = fc.oneof(fc.ipV4Extended(), fc.ipV6(), fc.domain(), fc.string());
   const survives = fc.property(texts, (text) => {
     const host = parseHost(text);
     fc.pre(host !== undefined);
     expect(hostOf(withHost('http://[::1]:8080/?token=a', host))).toBe(host);
   });
-  fc.assert(survives, { seed: 1, numRuns: cases(500) });
+  await fc.assert(survives, { seed: 1, numRuns: cases(500) });
 });

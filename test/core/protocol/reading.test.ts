@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeReading, parseReading, type Reading, ReadingPoint } from '../../../core/protocol/index.ts';
 
@@ -21,8 +21,8 @@ const readings: fc.Arbitrary<Reading> = fc.record({
 });
 
 describe('readings', () => {
-  it('round-trip through the wire format', () => {
-    fc.assert(
+  it('round-trip through the wire format', async () => {
+    await fc.assert(
       fc.property(readings, (reading) => {
         expect(parseReading(Buffer.from(encodeReading(reading)), NOW_MS)).toEqual(reading);
       }),
@@ -34,8 +34,8 @@ describe('readings', () => {
     expect(parseReading(Buffer.from(JSON.stringify(metrics)), NOW_MS).metrics).toEqual(metrics);
   });
 
-  it('never crash the parser, whatever the bytes: a reading or a coded error', () => {
-    fc.assert(
+  it('never crash the parser, whatever the bytes: a reading or a coded error', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 200 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { filterCovers, filterMatches, meshFilter, meshTopic, parseMeshTopic } from '../../../core/protocol/index.ts';
 import { cases } from '../../support/tier.ts';
@@ -45,7 +45,7 @@ describe('topics', () => {
     expect(filterMatches(filter, topic)).toBe(expected);
   });
 
-  it('covers a filter only if it matches every topic that the filter matches', () => {
+  it('covers a filter only if it matches every topic that the filter matches', async () => {
     const level = fc.constantFrom('a', 'b', '', '+');
     const filter = fc
       .tuple(fc.array(level, { minLength: 1, maxLength: 4 }), fc.boolean())
@@ -53,7 +53,7 @@ describe('topics', () => {
     const topic = fc
       .array(fc.constantFrom('a', 'b', ''), { minLength: 1, maxLength: 5 })
       .map((levels) => levels.join('/'));
-    fc.assert(
+    await fc.assert(
       fc.property(filter, filter, topic, (allowed, asked, published) => {
         if (filterCovers(allowed, asked) && filterMatches(asked, published))
           expect(filterMatches(allowed, published)).toBe(true);

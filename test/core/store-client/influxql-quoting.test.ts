@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { quoteIdentifier, quoteLiteral, regexOfAny } from '../../../core/store-client/index.ts';
 import { parseQuery } from '../../../store/influxql/index.ts';
@@ -12,8 +12,8 @@ function conditionOf(condition: string) {
   return statements[0].where;
 }
 
-test('the parser reads back every quoted identifier and literal', () => {
-  fc.assert(
+test('the parser reads back every quoted identifier and literal', async () => {
+  await fc.assert(
     fc.property(text, text, (name, value) => {
       expect(conditionOf(`${quoteIdentifier(name)} = ${quoteLiteral(value)}`)).toMatchObject({
         left: { type: 'ref', name },
@@ -24,8 +24,8 @@ test('the parser reads back every quoted identifier and literal', () => {
   );
 });
 
-test('a regular expression matches the given texts and no others', () => {
-  fc.assert(
+test('a regular expression matches the given texts and no others', async () => {
+  await fc.assert(
     fc.property(fc.array(text, { minLength: 1, maxLength: 3 }), text, (texts, other) => {
       const { regex } = conditionOf(`device =~ ${regexOfAny(texts)}`).right;
       const near = texts.flatMap((one) => [`${one}\n`, `x${one}`, one.replace(/\W/u, 'x')]);

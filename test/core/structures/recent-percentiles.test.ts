@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RecentPercentiles } from '../../../core/structures/index.ts';
 
-it('is at most 1% above the exact percentile', () => {
-  fc.assert(
+it('is at most 1% above the exact percentile', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(1e9), { minLength: 1 }), fc.integer({ min: 1, max: 100 }), (values, percent) => {
       const recent = new RecentPercentiles(1);
       for (const value of values) recent.record(value);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../core/errors/index.ts';
 import { compareHlc, decodeHlc, encodeHlc, HLC_BYTES, HLC_COUNTS, Hlc } from '../../../core/time/index.ts';
@@ -113,7 +113,7 @@ describe('a hybrid logical clock', () => {
     expect(clock.driftMs(20)).toBe(0);
   });
 
-  it('grows with each local event and each receipt, and what happened before has the smaller timestamp', () => {
+  it('grows with each local event and each receipt, and what happened before has the smaller timestamp', async () => {
     const property = fc.property(histories(20_000), (steps) => {
       const { events } = run(steps, 10_000);
       const last = new Map<number, number>();
@@ -127,10 +127,10 @@ describe('a hybrid logical clock', () => {
         }
       }
     });
-    fc.assert(property, { numRuns: cases(300) });
+    await fc.assert(property, { numRuns: cases(300) });
   });
 
-  it('is never further from the wall time than clocks differ, and its counter is bounded', () => {
+  it('is never further from the wall time than clocks differ, and its counter is bounded', async () => {
     const ERROR_MS_MAX = 500;
     const property = fc.property(histories(ERROR_MS_MAX), (steps) => {
       const { events, refusals } = run(steps, 2 * ERROR_MS_MAX);
@@ -143,17 +143,17 @@ describe('a hybrid logical clock', () => {
         expect(counterOf(stampMs)).toBeLessThan(120);
       }
     });
-    fc.assert(property, { numRuns: cases(300) });
+    await fc.assert(property, { numRuns: cases(300) });
   });
 
-  it('is never dragged further ahead than the limit, however wrong others are', () => {
+  it('is never dragged further ahead than the limit, however wrong others are', async () => {
     const property = fc.property(histories(10_000_000), (steps) => {
       const right = steps.filter((step) => step.type !== 'err' || step.node !== 0);
       for (const { node: at, stampMs, wallMs } of run(right, 1_000).events) {
         if (at === 0) expect(stampMs - wallMs).toBeLessThanOrEqual(1_000 + 1);
       }
     });
-    fc.assert(property, { numRuns: cases(300) });
+    await fc.assert(property, { numRuns: cases(300) });
   });
 
   it('carries a full counter into the ms, and keeps the order', () => {
@@ -181,14 +181,14 @@ describe('a hybrid logical clock', () => {
     expect(clock.receive(START_MS + 1_500, START_MS, 500)).toBe(START_MS + 1_500 + TICK_MS);
   });
 
-  it('exceeds a timestamp that is finer than its own', () => {
+  it('exceeds a timestamp that is finer than its own', async () => {
     const clock = new Hlc({ aheadMsMax: 1_000 });
     const property = fc.property(fc.double({ min: START_MS, max: START_MS + 1_000, noNaN: true }), (stampMs) => {
       const ownMs = clock.receive(stampMs, START_MS);
       expect(ownMs).toBeGreaterThan(stampMs);
       expect(counterOf(ownMs) % 1).toBe(0);
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it('continues above an earlier incarnation, and restarts at the wall time when reset', () => {
@@ -215,8 +215,8 @@ describe('an encoded timestamp', () => {
     .tuple(fc.integer({ min: 0, max: 2 ** 43 - 1 }), fc.nat(HLC_COUNTS - 1))
     .map(([ms, count]) => ms + count * TICK_MS);
 
-  it('round-trips, in 48 bits of ms and 16 of the counter', () => {
-    fc.assert(
+  it('round-trips, in 48 bits of ms and 16 of the counter', async () => {
+    await fc.assert(
       fc.property(stamp, (stampMs) => {
         const bytes = encodeHlc(stampMs);
         expect(bytes).toHaveLength(HLC_BYTES);
@@ -227,16 +227,16 @@ describe('an encoded timestamp', () => {
     );
   });
 
-  it('compares as the timestamp does', () => {
-    fc.assert(
+  it('compares as the timestamp does', async () => {
+    await fc.assert(
       fc.property(stamp, stamp, (one, other) => {
         expect(Buffer.compare(encodeHlc(one), encodeHlc(other))).toBe(Math.sign(compareHlc(one, other)));
       }),
     );
   });
 
-  it('is valid for any bytes, and round-trips through JSON', () => {
-    fc.assert(
+  it('is valid for any bytes, and round-trips through JSON', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: HLC_BYTES, maxLength: HLC_BYTES }), (bytes) => {
         const stampMs = decodeHlc(Buffer.from(bytes));
         expect(Number.isFinite(stampMs) && stampMs >= 0).toBe(true);

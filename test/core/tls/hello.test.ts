@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { Socket } from 'node:net';
 import { duplexPair } from 'node:stream';
 import { connect } from 'node:tls';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { readHello, serverNameOf } from '../../../core/tls/hello.ts';
 
@@ -20,7 +20,7 @@ it('finds the name that a client asks for, however its hello is split', async ()
     maxVersion: fc.constantFrom('TLSv1.2', 'TLSv1.3'),
   });
   await fc.assert(
-    fc.asyncProperty(clients, fc.integer({ min: 2, max: 300 }), async (options, size) => {
+    fc.property(clients, fc.integer({ min: 2, max: 300 }), async (options, size) => {
       const hello = await helloOf(options);
       let pieces = 0;
       const piece = () => hello.subarray(size * pieces, size * ++pieces);
@@ -33,9 +33,9 @@ it('finds the name that a client asks for, however its hello is split', async ()
   );
 });
 
-it('survives malformed bytes', () => {
+it('survives malformed bytes', async () => {
   const bytes = fc.uint8Array({ max: 3, maxLength: 2_000, size: 'max' });
-  fc.assert(fc.property(bytes, (hello) => void expect(() => serverNameOf(Buffer.from(hello))).not.toThrow()));
+  await fc.assert(fc.property(bytes, (hello) => void expect(() => serverNameOf(Buffer.from(hello))).not.toThrow()));
 });
 
 it('closes a connection whose hello stays incomplete', async () => {

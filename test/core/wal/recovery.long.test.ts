@@ -39,7 +39,7 @@ function framesOf(fs: PowerCutFs): { path: string; start: number; end: number; p
     const frames = [];
     let position = Number(path.slice(-24, -4));
     const endOfAll = endOfFrames(content);
-    for (let start = SEGMENT_HEADER_BYTES; start < endOfAll; ) {
+    for (let start = SEGMENT_HEADER_BYTES; start < endOfAll;) {
       const end = start + FRAME_HEADER_BYTES + content.readUInt32LE(start + 8);
       frames.push({ path, start, end, position: position++ });
       start = end;

@@ -6,6 +6,7 @@ import { type Driver, type Point, SCREEN } from './drivers/driver.ts';
 function locate(selector: string, name: string): Point {
   const root = [...document.querySelectorAll('dialog[open]')].at(-1) ?? document;
   const controls = [...root.querySelectorAll<HTMLInputElement>(selector)].filter((each) => each.checkVisibility());
+  // biome-ignore lint/performance/useDomNodeTextContent: only the visible text counts
   const nameOf = (each: HTMLInputElement) => (each.labels?.[0] ?? each).innerText.trim().split(/\n| \(/)[0];
   const [control, ...others] = controls.filter((each) => nameOf(each) === name);
   if (!control || others.length > 0) throw new Error(`Expected one "${name}" among: ${controls.map(nameOf)}`);
@@ -69,6 +70,7 @@ export class Owner {
   /** Waits for visible text, and resolves with the pattern's first group. */
   read(pattern: RegExp, selector = 'body'): Promise<string> {
     return eventually(async () => {
+      // biome-ignore lint/performance/useDomNodeTextContent: only the visible text counts
       const text = await this.run((within) => document.querySelector<HTMLElement>(within)?.innerText ?? '', selector);
       expect(text).toMatch(pattern);
       return pattern.exec(text)?.[1] ?? '';

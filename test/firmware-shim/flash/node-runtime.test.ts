@@ -10,7 +10,7 @@ import { gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { nodeRuntime, type RuntimeSource } from '../../../firmware-shim/flash/node-runtime.ts';
 
-const RELEASE = 'node-v24.21.0-linux-arm64';
+const RELEASE = 'node-v26.15.1-linux-arm64';
 const NODE = 'what a Pi runs';
 
 describe('Node.js for a card', () => {
@@ -37,7 +37,6 @@ describe('Node.js for a card', () => {
     source = {
       url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/node.tar.gz`,
       sha256: createHash('sha256').update(archive).digest('hex'),
-      sizeBytes: archive.length,
     };
   });
   afterEach(() => {

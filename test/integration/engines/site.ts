@@ -31,7 +31,7 @@ export async function command(node: TestMesh, line: string, exit = 0): Promise<s
  */
 export async function passWithEngine({ node, clock }: TestSite, seconds: number): Promise<void> {
   const { coordinator } = openSite({ data: node.dataDir, json: false });
-  for (const endMs = clock.monotonicMs() + seconds * 1_000; clock.monotonicMs() < endMs; ) {
+  for (const endMs = clock.monotonicMs() + seconds * 1_000; clock.monotonicMs() < endMs;) {
     await clock.advance(1_000, { stepMs: 1_000 });
     await coordinator.get('any', { timeoutMs: 60_000 });
   }

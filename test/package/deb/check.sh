@@ -3,7 +3,7 @@
 # own mount, PID and network namespaces. Nothing is installed on this machine. The root is cached, in LATTICE_DEB_ROOT if set.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
-base=${LATTICE_DEB_ROOT:-${XDG_CACHE_HOME:-$HOME/.cache}/lattice-tests/bookworm-rclone-ssh}
+base=${LATTICE_DEB_ROOT:-${XDG_CACHE_HOME:-$HOME/.cache}/lattice-tests/bookworm-libatomic}
 arm_libraries=/usr/aarch64-linux-gnu
 if [ "$(id -u) $(uname -m)" != '0 x86_64' ] || [ ! -e $arm_libraries/lib/libstdc++.so.6 ] ||
   ! hash ip debootstrap lintian patchelf qemu-aarch64-static systemd-nspawn; then
@@ -16,7 +16,7 @@ trap 'if grep -F "$work" /proc/mounts; then echo "Kept $work, which has mounts."
 
 new_root() {
   if [ ! -e "$base" ]; then
-    unshare --mount --pid --fork debootstrap --variant=minbase --include=systemd,dbus,sudo,curl,adduser,ca-certificates,rclone,openssh-client \
+    unshare --mount --pid --fork debootstrap --variant=minbase --include=libatomic1,systemd,dbus,sudo,curl,adduser,ca-certificates,rclone,openssh-client \
       bookworm "$work/base" http://deb.debian.org/debian >"$work/log" || { tail "$work/log"; exit 1; }
     mkdir -p "$(dirname "$base")"
     mv "$work/base" "$base"
@@ -136,7 +136,7 @@ step_arm64() {
   container --private-network --as-pid2 --bind-ro $arm_libraries bash /check/arm64.sh
 }
 
-# This machine's Node.js 24 and npm stand in for the base image. As in `docker build`, only the RUN lines have the network.
+# This machine's Node.js 26 and npm stand in for the base image. As in `docker build`, only the RUN lines have the network.
 step_docker() {
   new_root
   echo 'console.log(require("path").resolve(process.execPath, "../.."))' >"$work/prefix.cjs"

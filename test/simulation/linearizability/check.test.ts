@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { isLinearizableByDefinition } from './brute-force.ts';
@@ -49,9 +49,9 @@ const history = fc.array(
 );
 
 describe('checkHistory', () => {
-  it('matches the definition on small random histories', () => {
+  it('matches the definition on small random histories', async () => {
     let linearizable = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(history, (operations) => {
         const expected = isLinearizableByDefinition(registerModel, operations);
         if (expected) linearizable += 1;

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EventQueue, type Queued } from './event-queue.ts';
 
 describe('EventQueue', () => {
-  it('orders entries by time, and simultaneous ones by insertion', () => {
+  it('orders entries by time, and simultaneous ones by insertion', async () => {
     const action = fc.oneof(fc.constant('pop' as const), fc.integer({ min: 0, max: 5 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
         const queue = new EventQueue<Queued>();
         let expected: Queued[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { Chunk, writeChunk } from '../../../store/engine/codec/chunk.ts';
@@ -50,9 +50,9 @@ test('a full chunk of incompressible data round-trips, however large it is', () 
   expect(writer.length).toBeGreaterThan(200_000);
 });
 
-test('a column with stretches of missing values round-trips', () => {
+test('a column with stretches of missing values round-trips', async () => {
   const stretch = fc.tuple(fc.integer({ min: 1, max: 400 }), fc.boolean());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(stretch, { minLength: 1 }), (stretches) => {
       const present = stretches.flatMap(([length, isThere]) => Array.from({ length }, () => isThere));
       const values = present.map((isThere, row) => (isThere ? row : Number.NaN));
@@ -64,21 +64,21 @@ test('a column with stretches of missing values round-trips', () => {
 });
 
 describe('compressed numbers', () => {
-  test('integers round-trip', () => {
-    fc.assert(
+  test('integers round-trip', async () => {
+    await fc.assert(
       fc.property(fc.array(whole, { minLength: 1, maxLength: 700 }), (values) => {
         expect(thereAndBack(packIntegers, unpackIntegers, values).values).toEqual(values);
       }),
     );
   });
 
-  test('all others round-trip too, decimal or not', () => {
+  test('all others round-trip too, decimal or not', async () => {
     const some = fc.oneof(
       fc.array(decimal, { minLength: 1, maxLength: 700 }),
       fc.array(finite, { minLength: 1, maxLength: 700 }),
       fc.array(fc.oneof(decimal, finite, whole), { minLength: 1, maxLength: 700 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(some, (values) => {
         expect(thereAndBack(writeNumbers, readNumbers, values).values).toEqual(values);
       }),

@@ -1,5 +1,5 @@
 import { mkdirSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';
 import type { Engine, FieldValue } from '../../../store/engine/index.ts';
 import { crashCopy } from '../../support/crash-copy.ts';
@@ -140,7 +140,7 @@ afterEach(async () => {
 test('matches a reference map of points', async () => {
   let stores = 0;
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 25 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 1, maxLength: 25 }), async (steps) => {
       let dataDir = `${folder.path}/${++stores}`;
       mkdirSync(dataDir);
       engine = await openHere(dataDir);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Run, valueAt } from '../../../store/engine/columns.ts';
 import { HeadTable } from '../../../store/engine/head/index.ts';
@@ -13,14 +13,14 @@ function pointsOf(run: Run | undefined): unknown[] {
   ]);
 }
 
-it('gives each series its points in order of time, with the last value of each field', () => {
+it('gives each series its points in order of time, with the last value of each field', async () => {
   const row = fc.record({
     series: fc.nat(5),
     timeNs: fc.oneof(fc.nat(8), fc.nat(1e6)),
     count: fc.option(fc.oneof(fc.integer(), fc.bigInt({ min: 2n ** 54n, max: 2n ** 62n }))),
     text: fc.option(fc.constantFrom('a', 'b')),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(row, { maxLength: 700, size: 'max' }), { maxLength: 4 }), (writes) => {
       const table = new HeadTable(0, 0, { bytes: 0 });
       const model = Array.from({ length: 6 }, () => new Map<number, [number, unknown, unknown]>());

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { KeyIndex } from '../../../store/engine/catalogue/key-index.ts';
@@ -26,8 +26,8 @@ function timeOf(known: string, line: Buffer): bigint | undefined {
   return table && toTimeNs(table.era, table.timesNs[0] as number);
 }
 
-it('reads floats exactly, also with more than 15 digits', () => {
-  fc.assert(
+it('reads floats exactly, also with more than 15 digits', async () => {
+  await fc.assert(
     fc.property(fc.double({ min: 1e-6, max: 1e20, noNaN: true }), fc.constantFrom(1, -1), (size, sign) => {
       const table = storedOf('m', Buffer.from(`m v=${sign * size} 1767225600123456789\n`));
       expect(table?.columns[0]?.values[0]).toBe(sign * size);

@@ -47,7 +47,7 @@ async function answersTo(requests: readonly string[], pieces: () => number): Pro
     }
   });
   socket.on('close', () => all.resolve());
-  for (let at = 0; at < bytes.length && !socket.destroyed; ) {
+  for (let at = 0; at < bytes.length && !socket.destroyed;) {
     const length = pieces();
     socket.write(bytes.subarray(at, at + length));
     at += length;

@@ -1,6 +1,6 @@
 import diagnostics from 'node:diagnostics_channel';
 import { MessageChannel } from 'node:worker_threads';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Authenticator, derivedPassword } from '../../../core/auth/index.ts';
@@ -126,7 +126,7 @@ describe('a store in the same process', () => {
       isExpiringOnly: false,
     });
 
-    for (const steps of fc.sample(fc.array(step, { minLength: 20, maxLength: 20 }), 8)) {
+    for (const steps of await fc.sample(fc.array(step, { minLength: 20, maxLength: 20 }), 8)) {
       for (const one of steps) {
         if (one === 'roll up') await both((client) => client.rollUp(rollupRequest));
         else if (one === 'conflict') await both((client) => client.write([conflict]));
@@ -144,10 +144,10 @@ describe('a store in the same process', () => {
     expect(await contentsOf(clientOf(reopened.url))).toEqual(await contentsOf(byLines));
   });
 
-  test('prints numbers as String does', () => {
+  test('prints numbers as String does', async () => {
     const printer = new RowPrinter();
     const declarations = [{ id: 0, key: 'm', fields: '[["v","float"]]' }];
-    fc.assert(
+    await fc.assert(
       fc.property(finite, fc.integer({ min: 1, max: 9e12 }), fc.nat(999_999), (v, ms, ns) => {
         const numbers = Float64Array.of(0, ms, ns, v);
         const { body } = printer.print({

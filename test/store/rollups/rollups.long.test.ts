@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { pino } from 'pino';
 import { afterEach, expect, test } from 'vitest';
 import { VirtualClock } from '../../../core/time/index.ts';
@@ -88,7 +88,7 @@ test('queries served from rollups match those over raw readings', async () => {
   let stores = 0;
   const rowsRead = { readings: 0, '1m': 0, '1h': 0 };
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 16 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 4, maxLength: 16 }), async (steps) => {
       const dataDir = join(folder.path, String(++stores));
       const clock = new VirtualClock(START_MS + HOURS * 60 * MINUTE_MS);
       let store = await openHere(dataDir, { clock });

@@ -34,7 +34,7 @@ export class Activity {
     const endMs = performance.now() + BUSY_MS_MAX;
     // Require two event loop turns in a row without other callbacks. The first may begin after the loop has polled its sockets, and so miss
     // pending data.
-    for (let quietTurns = 0; !this.#isStopped && performance.now() < endMs; ) {
+    for (let quietTurns = 0; !this.#isStopped && performance.now() < endMs;) {
       if (this.#pending.size > 0) await this.#drained();
       const before = this.#callbacks;
       await new Promise(setImmediate);

@@ -69,7 +69,7 @@ export class TestSite {
   async #hurry(work: Promise<unknown>, mayAdvance: () => boolean): Promise<void> {
     let isDone = false;
     const done = Promise.allSettled([work]).then(() => (isDone = true));
-    for (let skippedMs = 0; !isDone && skippedMs < HURRY_MS_MAX; ) {
+    for (let skippedMs = 0; !isDone && skippedMs < HURRY_MS_MAX;) {
       if (mayAdvance()) {
         await this.clock.advance(HURRY_STEP_MS);
         skippedMs += HURRY_STEP_MS;

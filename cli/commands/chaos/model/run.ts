@@ -108,5 +108,5 @@ async function play(scene: Scene, options: ModelOptions): Promise<void> {
 
 /** Yields every item once in random order, again and again, so that a short run covers many kinds. */
 function* shuffled<T>(items: readonly T[], random: Random): Generator<T, never> {
-  for (;;) for (const left = [...items]; left.length > 0; ) yield* left.splice(random.below(left.length), 1);
+  for (;;) for (const left = [...items]; left.length > 0;) yield* left.splice(random.below(left.length), 1);
 }

@@ -25,7 +25,7 @@ export const pick = <T>({ random }: Scene, items: readonly T[]): T => items[rand
 
 /** Repeats a check until it passes, less and less often, so as not to slow a busy site. Throws its last failure. */
 export async function until<T>({ trace }: Scene, check: () => T | Promise<T>, maxMs = WAIT_MS.max): Promise<T> {
-  for (let startMs = performance.now(), isTraced = false; ; ) {
+  for (let startMs = performance.now(), isTraced = false; ;) {
     try {
       return await check();
     } catch (error) {

@@ -101,7 +101,7 @@ function replaceSlots(path: string, readers: Map<string, Slot[]>, declared: Decl
  */
 function freeSlots(topic: string, count: number, start: number, declared: Declarations): number[] {
   let end = 0;
-  for (let step = 1; step >= 1; ) {
+  for (let step = 1; step >= 1;) {
     if (declared.get(`${end + step - 1}/${topic}`) === undefined) step /= 2;
     else [end, step] = [end + step, 2 * step];
   }

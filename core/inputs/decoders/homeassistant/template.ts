@@ -220,7 +220,7 @@ function expression(text: string, variable?: Variable): Term {
   const literal = (): Literal => constantOf(conditional());
 
   function postfix(): Term {
-    for (let term = primary(); ; ) {
+    for (let term = primary(); ;) {
       if (accept('.', 'get', '(')) {
         const [key = unsupported(), fallback] = items(')', conditional);
         term = withDefault(indexed(term, key), fallback);

@@ -13,8 +13,7 @@ export interface WorkerSettings {
 }
 
 export type ToWorker =
-  | { type: 'peers'; peers: readonly ProbePeer[] }
-  | { type: 'probe'; peer: string; count: number; spacingMs: number };
+  { type: 'peers'; peers: readonly ProbePeer[] } | { type: 'probe'; peer: string; count: number; spacingMs: number };
 
 /** Messages from the socket thread. Their backlog is bounded: one per requested probe, plus one report a second. */
 export type FromWorker =

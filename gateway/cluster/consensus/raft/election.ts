@@ -91,7 +91,7 @@ export function handleVoteRequest(raft: Raft, message: Message): void {
 
 function hasUnappliedConfChange(raft: Raft): boolean {
   const { log } = raft;
-  for (let low = log.applied + 1; low <= log.committed; ) {
+  for (let low = log.applied + 1; low <= log.committed;) {
     const page = log.slice(low, log.committed + 1, raft.config.maxCommittedSizePerReady);
     if (page === undefined || page.length === 0) {
       throw new RaftInvariantError(`entry ${low} was compacted before it was applied`);

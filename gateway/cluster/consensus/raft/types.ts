@@ -58,10 +58,7 @@ export interface Snapshot {
 }
 
 export type ConfChangeType =
-  | 'ConfChangeAddNode'
-  | 'ConfChangeRemoveNode'
-  | 'ConfChangeUpdateNode'
-  | 'ConfChangeAddLearnerNode';
+  'ConfChangeAddNode' | 'ConfChangeRemoveNode' | 'ConfChangeUpdateNode' | 'ConfChangeAddLearnerNode';
 
 /** One change of one member (the entry type EntryConfChange). */
 export interface ConfChange {
@@ -77,9 +74,7 @@ export interface ConfChangeSingle {
 }
 
 export type ConfChangeTransition =
-  | 'ConfChangeTransitionAuto'
-  | 'ConfChangeTransitionJointImplicit'
-  | 'ConfChangeTransitionJointExplicit';
+  'ConfChangeTransitionAuto' | 'ConfChangeTransitionJointImplicit' | 'ConfChangeTransitionJointExplicit';
 
 /** Any number of changes at once, using joint consensus for more than one (the entry type EntryConfChangeV2). */
 export interface ConfChangeV2 {

@@ -43,8 +43,7 @@ export interface Member {
 }
 
 export type MemberChange =
-  | { change: 'add'; name: string; address: string; role: 'voter' | 'learner' }
-  | { change: 'remove'; name: string };
+  { change: 'add'; name: string; address: string; role: 'voter' | 'learner' } | { change: 'remove'; name: string };
 
 export interface ProposedRequest {
   /** Must equal the id that the state machine finds in the command. */

@@ -75,7 +75,7 @@ export async function openRaftStorage(directory: string, deps: RaftStorageDeps):
     });
     const replay = new Replay(snapshot);
     const ends: RecordEnd[] = [];
-    for (let position = log.firstPosition; position < log.durablePosition; ) {
+    for (let position = log.firstPosition; position < log.durablePosition;) {
       for (const read of await log.read(position, READ_BYTES)) {
         const record = decodeRecord(read.payload);
         replay.add(record);

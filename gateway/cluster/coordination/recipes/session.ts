@@ -93,7 +93,7 @@ export class Session {
     const { clock, random } = this.deps;
     const intervalMs = ttlMs / RENEWALS_PER_TTL;
     let sentMs = grantSentMs;
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       // Measure the renewal interval from the last send, like the TTL: waiting for the response may have used up most of it.
       const passedMs = failures === 0 ? clock.monotonicMs() - sentMs : 0;
       const waitMs =

@@ -121,7 +121,7 @@ function section<Line>(lineReader: Iterator<unknown>): Line[] {
 }
 
 function* readLines(body: Buffer): Generator<unknown> {
-  for (let from = 0; from < body.length; ) {
+  for (let from = 0; from < body.length;) {
     const end = body.indexOf(0x0a, from);
     yield JSON.parse(body.toString('utf8', from, end));
     from = end + 1;

@@ -12,8 +12,7 @@ export interface WatchHistory {
 
 /** A watcher's next events. `more`: further batches are ready. `compacted`: its next revision is gone, so it was cancelled. */
 export type Taken =
-  | { type: 'batches'; batches: WatchBatch[]; more: boolean }
-  | { type: 'compacted'; compactedRevision: number };
+  { type: 'batches'; batches: WatchBatch[]; more: boolean } | { type: 'compacted'; compactedRevision: number };
 
 interface Watcher {
   readonly id: string;

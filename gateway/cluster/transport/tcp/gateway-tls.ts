@@ -76,6 +76,8 @@ export class GatewayTls {
       ...this.#contextOptions,
       handshakeTimeout,
       requestCert: this.#certificates !== undefined,
+      // Node.js would also reject a dialer that has a pre-shared key instead of a certificate, so the check is made below.
+      rejectUnauthorized: false,
       // Disable session tickets: a resumed session would look like proof of whichever pre-shared key the client named.
       secureOptions: constants.SSL_OP_NO_TICKET,
       pskCallback: (socket: TLSSocket, identity: string) => {
@@ -88,6 +90,7 @@ export class GatewayTls {
     return createServer(options, (socket) => {
       // OpenSSL reports a handshake with a pre-shared key as a reused session.
       const psk = socket.isSessionReused() ? this.#offeredKeys.get(socket) : undefined;
+      if (options.requestCert && !socket.authorized && psk === undefined) return void socket.destroy();
       const keyPin = peerKeyPin(socket);
       onSecure(socket, psk || keyPin ? { psk, keyPin } : undefined);
     });

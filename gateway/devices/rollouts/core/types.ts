@@ -48,5 +48,4 @@ export type Outcome =
 
 /** `away`: the device was offline when notified, and gets the release when it reconnects. */
 export type DeviceStatus =
-  | { is: 'updated' | 'waiting' | 'away' | 'skipped' }
-  | { is: 'failed'; reason: string; isSilent: boolean };
+  { is: 'updated' | 'waiting' | 'away' | 'skipped' } | { is: 'failed'; reason: string; isSilent: boolean };

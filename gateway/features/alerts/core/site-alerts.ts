@@ -37,7 +37,10 @@ export function siteAlerts(rule: Rule, alerts: Alerts, view: SiteAlertsView, atM
     const [{ quietMs, limitMs, listenedMs }, site] = [contact, contact.alerts()];
     const [branch, due] = [`${site.generation}.`, new Map<string, Partial<Observation>>()];
     const isOfEnded = (key: string): boolean => open.get(key)?.episode?.startsWith(branch) === false;
-    const firing = new Map([...site.unreadable.map((id) => [id, UNREADABLE] as const), ...site.firing]);
+    const firing = new Map<string, Partial<SiteAlert>>([
+      ...site.unreadable.map((id) => [id, UNREADABLE] as const),
+      ...site.firing,
+    ]);
     let room = PER_SITE_MAX - known.length;
     for (const [id, { severity = 'critical', isSilenced, ack, text, firedAtMs = 0 }] of firing) {
       const key = `${name}/${id}`;

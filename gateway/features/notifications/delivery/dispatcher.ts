@@ -251,7 +251,7 @@ export class Dispatcher {
         return { op: 'delete', range: { key } };
       return put(key, { ...event, targets, ...refused, ...(targets.length === 0 && { unnamed: undefined }) });
     };
-    for (let left = deliveries; left.length > 0 && !signal.aborted; ) {
+    for (let left = deliveries; left.length > 0 && !signal.aborted;) {
       const [next = []] = inCommits(left, ({ event }) => event);
       // An event that two targets of one person share takes two commits, since each write replaces its record.
       const some = [...new Map(next.map((each) => [each.key, each])).values()];

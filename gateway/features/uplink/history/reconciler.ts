@@ -258,7 +258,7 @@ export class Reconciler {
     let toMs = bucketStart(comparedMs - SUMMED.recentMs, DAY_MS);
     await refresh([toMs, ALL_TIME.toMs]);
     if (!isWhole) toMs = Math.min(toMs, summedMs ?? toMs);
-    for (let left = SUMMED.values, { stepMs } = SUMMED; toMs > fromMs && (left > 0 || isWhole); ) {
+    for (let left = SUMMED.values, { stepMs } = SUMMED; toMs > fromMs && (left > 0 || isWhole);) {
       const values = await refresh([toMs - stepMs, toMs]);
       left -= values;
       toMs -= stepMs;

@@ -121,7 +121,7 @@ export class Backlog {
 
   /** The readings for the hub in a range of positions. */
   async *read(from: number, to: number): AsyncGenerator<Entry> {
-    for (let next = from; next < to; ) {
+    for (let next = from; next < to;) {
       const records = await this.#log.read(next, READ_BYTES);
       for (const { position, payload } of records) {
         if (position >= to) return;

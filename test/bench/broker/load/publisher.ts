@@ -44,7 +44,7 @@ export class Publisher {
   /** Sends up to `max` messages, as the window allows, and returns the count. */
   send(max: number, elapsedUs: number): number {
     const total = Math.min(max, this.#options.window - this.#inFlight);
-    for (let left = total; left > 0; ) {
+    for (let left = total; left > 0;) {
       const count = Math.min(left, this.#sheet.slots - this.#slot);
       const packets = this.#sheet.take(this.#slot, count, elapsedUs);
       if (this.#options.sheet.qos === 1) this.connection.socket.write(packets);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generate, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { PacketScanner } from './scanner.ts';
@@ -37,10 +37,10 @@ const PACKETS: Packet[] = [
 const FOUND = ['2 5', 'publish 1 513 one', 'puback', 'publish 0 - two', 'publish 1 65535 six'];
 
 describe('PacketScanner', () => {
-  it('finds each packet once, wherever the stream is cut', () => {
+  it('finds each packet once, wherever the stream is cut', async () => {
     const stream = Buffer.concat(PACKETS.map((packet) => generate(packet)));
     const cuts = fc.uniqueArray(fc.integer({ min: 1, max: stream.length - 1 }), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(cuts, (places) => {
         const edges = [0, ...places.toSorted((a, b) => a - b), stream.length];
         const chunks = edges.slice(1).map((edge, at) => stream.subarray(edges[at], edge));

@@ -89,7 +89,7 @@ export class Traffic {
       this.#publishers[0]?.send(1, this.#elapsedUs());
       await delay(systemClock, PROBE_INTERVAL_MS);
     }
-    for (let before = -1; before !== this.delivered; ) {
+    for (let before = -1; before !== this.delivered;) {
       before = this.delivered;
       await delay(systemClock, QUIET_MS);
     }

@@ -30,6 +30,4 @@ export interface Published {
 
 export type ToLoad = { type: 'open'; spec: FleetSpec } | { type: 'publish'; stretch: Stretch };
 export type FromLoad =
-  | { type: 'open' }
-  | { type: 'published'; published: Published }
-  | { type: 'failed'; reason: string };
+  { type: 'open' } | { type: 'published'; published: Published } | { type: 'failed'; reason: string };

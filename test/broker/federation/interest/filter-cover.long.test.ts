@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FilterCover } from '../../../../broker/federation/interest/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
@@ -12,11 +12,11 @@ function coverOf(...filters: string[]): FilterCover {
 }
 
 describe('the cover of local filters', () => {
-  it('is the set of those that no other covers, after any additions and removals', () => {
+  it('is the set of those that no other covers, after any additions and removals', async () => {
     // From a small pool, so that removals hit and filters cover each other.
     const pool = fc.array(filter, { minLength: 1, maxLength: 8, size: 'max' });
     const change = fc.record({ isAdded: fc.boolean(), index: fc.nat(7), takes: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(pool, fc.array(change, { maxLength: 40, size: 'max' }), topic, (filters, changes, one) => {
         const cover = new FilterCover();
         const local: string[] = [];

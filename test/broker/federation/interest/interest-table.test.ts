@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   FilterCover,
@@ -80,14 +80,14 @@ class ModelBroker {
 }
 
 describe('the interest of other brokers', () => {
-  it('equals the recomputed subscriptions after any subscribe, restore, clean and crash, whatever the frames went through', () => {
+  it('equals the recomputed subscriptions after any subscribe, restore, clean and crash, whatever the frames went through', async () => {
     const step = fc.record({
       kind: fc.constantFrom('subscribe', 'subscribe', 'subscribe', 'unsubscribe', 'connect', 'clean', 'crash', 'send'),
       client: fc.nat(3),
       isPersistent: fc.boolean(),
       index: fc.nat(7),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 60, size: 'max' }),
         fc.array(filter, { minLength: 1, maxLength: 8, size: 'max' }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   beginComparison,
@@ -35,7 +35,7 @@ function exchange(a: RetainedMessage[], b: RetainedMessage[], ofA = digestOf(a),
 const many = (count: number) => Array.from({ length: count }, (_, i) => message(`mesh/v1/site/dev-${i}/meta`, i));
 
 describe('the comparison of retained sets', () => {
-  it('sends exactly the messages that the peer lacks or has in an older version', () => {
+  it('sends exactly the messages that the peer lacks or has in an older version', async () => {
     const entry = fc.tuple(
       fc.constantFrom('a/é', 'b', 'c', 'd/e', 'f', '$SYS/x', '$SYS'),
       fc.nat({ max: 3 }),
@@ -45,7 +45,7 @@ describe('the comparison of retained sets', () => {
     const set = fc
       .uniqueArray(entry, { selector: ([topic]) => topic })
       .map((all) => all.map(([topic, ms, broker, payload]) => message(topic, ms, broker, payload)));
-    fc.assert(
+    await fc.assert(
       fc.property(set, set, (a, b) => {
         const expected = b.filter(({ topic, stampMs, stampBroker }) => {
           const theirs = a.find((one) => one.topic === topic);
@@ -61,9 +61,9 @@ describe('the comparison of retained sets', () => {
     );
   });
 
-  it('maintains its checksums while the set changes', () => {
+  it('maintains its checksums while the set changes', async () => {
     const changes = fc.array(fc.tuple(fc.constantFrom('a', 'b', 'c', '$SYS/x'), fc.nat({ max: 5 })));
-    fc.assert(
+    await fc.assert(
       fc.property(changes, (all) => {
         const kept = new RetainedDigest();
         const set = new Map<string, RetainedMessage>();
@@ -107,7 +107,7 @@ describe('the comparison of retained sets', () => {
     }
   });
 
-  it('refuses damaged frames with LINK_PROTOCOL and nothing else', () => {
+  it('refuses damaged frames with LINK_PROTOCOL and nothing else', async () => {
     const set = many(300);
     const ours = digestOf(many(200));
     const level1 = onDigest(beginComparison(digestOf(set)).subarray(5), ours, () => []);
@@ -120,7 +120,7 @@ describe('the comparison of retained sets', () => {
       return copy;
     });
     const random = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(mutated, random), (body) => {
         onlyProtocolErrors(() => onDigest(body, ours, () => set));
         onlyProtocolErrors(() => onKeys(body, () => set));

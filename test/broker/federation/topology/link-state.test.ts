@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Advertisement,
@@ -88,8 +88,8 @@ function expectRoutes(mesh: FloodingMesh): void {
 }
 
 describe('flooding', () => {
-  it('ends with equal databases and with routes that are shortest, free of loops, and without transit by leaves', () => {
-    fc.assert(
+  it('ends with equal databases and with routes that are shortest, free of loops, and without transit by leaves', async () => {
+    await fc.assert(
       fc.property(graph, ({ seed, leaves, changes }) => {
         const mesh = new FloodingMesh(seededRandom(seed));
         leaves.forEach((isLeaf, at) => {
@@ -162,8 +162,8 @@ describe('an impossibly high sequence', () => {
     expect([own.own.sequence, own.implausible]).toEqual([1, 2]);
   });
 
-  it('is removed again where it was the first one received', () => {
-    fc.assert(
+  it('is removed again where it was the first one received', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.subarray(['b', 'c', 'd', 'e'], { minLength: 1 }), (seed, infected) => {
         const mesh = new FloodingMesh(seededRandom(seed));
         const nodes = ['a', 'b', 'c', 'd', 'e'];

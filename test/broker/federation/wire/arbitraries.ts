@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { DATA_BYTES_MAX, type DataFrame, type DataMessage } from '../../../../broker/federation/wire/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';

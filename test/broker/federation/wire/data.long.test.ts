@@ -1,6 +1,6 @@
 import { hkdfSync } from 'node:crypto';
 import { zstdCompressSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DATA_BYTES_MAX, DataDecoder, DataEncoder } from '../../../../broker/federation/wire/index.ts';
 import { ByteWriter } from '../../../../core/bytes/index.ts';
@@ -26,8 +26,8 @@ function telemetry(seed: number, count: number) {
 }
 
 describe('data frames', () => {
-  it.each(encoders)('come out as they went in, one after the other, %o', (options) => {
-    fc.assert(
+  it.each(encoders)('come out as they went in, one after the other, %o', async (options) => {
+    await fc.assert(
       fc.property(fc.array(dataFrame, { minLength: 1, maxLength: 5 }), (frames) => {
         const encoder = new DataEncoder(options);
         const decoder = new DataDecoder();
@@ -92,9 +92,9 @@ describe('damaged data frames', () => {
     }
   });
 
-  it('decode to something or to LINK_PROTOCOL, whatever was changed in them', () => {
+  it('decode to something or to LINK_PROTOCOL, whatever was changed in them', async () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat({ max: 255 })), { minLength: 1, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(dataFrame, fc.constantFrom(...encoders), changes, (frame, options, mutations) => {
         const last = frame.messages.at(-1)?.sequence;
         const more = telemetry(1, 10).map((one, at) => {
@@ -109,8 +109,8 @@ describe('damaged data frames', () => {
     );
   });
 
-  it('of random bytes decode to LINK_PROTOCOL', () => {
-    fc.assert(
+  it('of random bytes decode to LINK_PROTOCOL', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         onlyProtocolErrors(() => new DataDecoder().decode(Buffer.from(bytes)));
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FRAME_KINDS, type FrameKind, HANDSHAKE_FRAME_BYTES_MAX } from '../../../../broker/federation/wire/frames.ts';
 import {
@@ -54,10 +54,10 @@ const datagram = fc.record({
 });
 
 describe('frames', () => {
-  it('round-trip, however the stream is split', () => {
+  it('round-trip, however the stream is split', async () => {
     const kinds = fc.constantFrom(...(Object.keys(FRAME_KINDS) as FrameKind[]));
     const frame = fc.tuple(kinds, fc.uint8Array({ maxLength: 600 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 8 }), (frames, places) => {
         const stream = Buffer.concat(frames.map(([kind, body]) => encodeFrame(kind, body)));
         const expected = frames.map(([kind, body]) => ({ kind, body: Buffer.from(body) }));
@@ -86,15 +86,15 @@ describe('frames', () => {
 });
 
 describe('acknowledgements, credit and datagrams', () => {
-  it('round-trip', () => {
-    fc.assert(fc.property(ack, (one) => void expect(decodeAck(encodeAck(one).subarray(5))).toEqual(one)));
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(fc.property(ack, (one) => void expect(decodeAck(encodeAck(one).subarray(5))).toEqual(one)));
+    await fc.assert(
       fc.property(datagram, (one) => void expect(decodeDatagram(encodeDatagram(one).subarray(5))).toEqual(one)),
     );
     for (const bytes of [0, 1, 2 ** 32 - 1]) expect(decodeCredit(encodeCredit(bytes).subarray(5))).toBe(bytes);
   });
 
-  it('of random or changed bytes decode to something or to LINK_PROTOCOL', () => {
+  it('of random or changed bytes decode to something or to LINK_PROTOCOL', async () => {
     const mutated = fc
       .tuple(fc.oneof(ack.map(encodeAck), datagram.map(encodeDatagram)), fc.nat(), fc.nat({ max: 255 }))
       .map(([frame, at, byte]) => {
@@ -103,7 +103,7 @@ describe('acknowledgements, credit and datagrams', () => {
         return body;
       });
     const random = fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(mutated, random), (body) => {
         for (const decode of [decodeControl, decodeAck, decodeCredit, decodeDatagram, (b: Buffer) => read([b])])
           onlyProtocolErrors(() => decode(body));

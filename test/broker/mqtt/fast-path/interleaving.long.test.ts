@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { isFeedOnly, RECEIPTS_VERSION } from '../../../../broker/persistence/state/receipts.ts';
@@ -61,7 +61,7 @@ describe.each([true, false])('publishes of every kind, interleaved and split any
     const { port } = await startBroker({ hotPath }, { openJournal });
     let run = 0;
     await fc.assert(
-      fc.asyncProperty(scripts, fc.nat(), fc.constantFrom(3, 40, 2_000), async (all, seed, cutMax) => {
+      fc.property(scripts, fc.nat(), fc.constantFrom(3, 40, 2_000), async (all, seed, cutMax) => {
         run += 1;
         const random = seededRandom(seed);
         const topicOf = (topic: number): string => `mesh/v1/r${run}/d${topic}/state`;

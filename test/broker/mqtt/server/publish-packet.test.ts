@@ -1,5 +1,5 @@
 import { Writable } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { writePublish } from '../../../../broker/mqtt/server/publish-packet.ts';
@@ -20,7 +20,7 @@ function written(packet: Parameters<typeof writePublish>[1]): Buffer {
 }
 
 describe('a PUBLISH packet', () => {
-  it('equals the output of mqtt-packet for every size of Remaining Length', () => {
+  it('equals the output of mqtt-packet for every size of Remaining Length', async () => {
     const payload = fc.oneof(
       fc.uint8Array({ maxLength: 300 }),
       fc.constantFrom(16_370, 16_384, 70_000, 2_097_152).map((bytes) => new Uint8Array(bytes)),
@@ -28,7 +28,7 @@ describe('a PUBLISH packet', () => {
     const topic = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 200 });
     const qos = fc.constantFrom(0 as const, 1 as const, 2 as const);
     const packetId = fc.integer({ min: 1, max: 65_535 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.record({ topic, payload, qos, retain: fc.boolean(), dup: fc.boolean(), packetId }), (each) => {
         const bytes = Buffer.from(each.payload);
         const dup = each.dup && each.qos > 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ShareRouter, toOfflineFilter } from '../../../../broker/mqtt/shared-subscriptions/index.ts';
 import { ShareGroups } from '../../../../broker/persistence/state/index.ts';
@@ -95,14 +95,14 @@ describe('the choice of a member', () => {
 });
 
 describe('share groups', () => {
-  it('match as their filters do, after any changes', () => {
+  it('match as their filters do, after any changes', async () => {
     const filters = ['a', 'a/b', 'a/+', '+/b', '#', 'a/#'].flatMap((each) => [`$share/g/${each}`, `$share/h/${each}`]);
     const change = fc.record({
       isAdd: fc.boolean(),
       filter: fc.constantFrom(...filters),
       member: fc.constantFrom('x', 'y'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(change, { maxLength: 60 }),
         fc.constantFrom('a', 'a/b', 'b', 'a/b/c', '$SYS/b'),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generate, type Packet, parser } from 'mqtt-packet';
 import { expect, test } from 'vitest';
 import { skippedBytes } from '../../../../broker/mqtt/validation/oversized.ts';
@@ -24,9 +24,9 @@ function scan(bytes: Buffer, chunkBytes: number, protocolVersion: 4 | 5 = 4): Bu
   return Buffer.concat(all);
 }
 
-test('shortens a list over the limit and no other, however it is split', () => {
+test('shortens a list over the limit and no other, however it is split', async () => {
   const names = fc.array(fc.string({ unit: fc.constantFrom(...'ü"\\{}[,') }), { minLength: 2, maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       names,
       fc.integer({ min: 1, max: 9_000 }),

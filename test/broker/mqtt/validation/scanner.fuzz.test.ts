@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generate, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { PacketScanner } from '../../../../broker/mqtt/validation/index.ts';
@@ -76,8 +76,8 @@ function cutsOf(places: number[], length: number): number[] {
 }
 
 describe('PacketScanner against mqtt-packet', () => {
-  it('forwards every valid stream byte for byte, however it is split', () => {
-    fc.assert(
+  it('forwards every valid stream byte for byte, however it is split', async () => {
+    await fc.assert(
       fc.property(validStream, fc.array(fc.nat(), { maxLength: 6 }), (stream, places) => {
         expect(scan(stream, cutsOf(places, stream.length))).toMatchObject({ passed: stream, violation: undefined });
       }),
@@ -85,9 +85,9 @@ describe('PacketScanner against mqtt-packet', () => {
     );
   });
 
-  it('reports a violation or nothing for a mutated stream, the same for every split, and forwards a prefix of it', () => {
+  it('reports a violation or nothing for a mutated stream, the same for every split, and forwards a prefix of it', async () => {
     const mutation = fc.record({ at: fc.nat(), with: fc.uint8Array({ maxLength: 3 }), removed: fc.nat({ max: 3 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         validStream,
         fc.array(mutation, { minLength: 1, maxLength: 4 }),
@@ -109,9 +109,9 @@ describe('PacketScanner against mqtt-packet', () => {
     );
   });
 
-  it('buffers at most one maximum-size packet, for any input', () => {
+  it('buffers at most one maximum-size packet, for any input', async () => {
     const limits = { packetBytesMax: 600, connectPacketBytesMax: 300 };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.boolean(), fc.array(fc.uint8Array({ maxLength: 2_000 }), { maxLength: 10 }), (open, chunks) => {
         const scanner = new PacketScanner(limits);
         if (open) scanner.feed(connect());

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SubscriptionIndex } from '../../../../broker/persistence/state/index.ts';
 import { FilterTree } from '../../../../broker/topic-filters/index.ts';
@@ -13,9 +13,9 @@ const filter = fc
 const qos = fc.constantFrom(0 as const, 1 as const, 2 as const);
 
 describe('subscriptions by topic', () => {
-  it('finds exactly the subscribers that have a matching filter, each at its highest QoS, through adds and removes', () => {
+  it('finds exactly the subscribers that have a matching filter, each at its highest QoS, through adds and removes', async () => {
     const subscription = fc.record({ filter, subscriber: fc.integer({ min: 0, max: 3 }), qos });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(subscription, { maxLength: 12 }), fc.array(fc.nat(11)), topic, (all, gone, published) => {
         const index = new SubscriptionIndex<number>();
         const model = new Map<string, (typeof all)[number]>();
@@ -64,8 +64,8 @@ describe('subscriptions by topic', () => {
 });
 
 describe('topics by filter', () => {
-  it('finds exactly the topics that the filter matches', () => {
-    fc.assert(
+  it('finds exactly the topics that the filter matches', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(topic, { maxLength: 12 }), fc.array(fc.nat(11)), filter, (topics, gone, asked) => {
         const tree = new FilterTree<string>();
         for (const each of topics) tree.set(each, each);

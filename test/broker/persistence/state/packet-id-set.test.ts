@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PacketIdSet } from '../../../../broker/persistence/state/packet-id-set.ts';
 
 describe('a set of packet ids', () => {
-  it('behaves like a Set, after any sequence of changes', () => {
+  it('behaves like a Set, after any sequence of changes', async () => {
     const id = fc.oneof(fc.constantFrom(1, 31, 32, 65_535), fc.integer({ min: 1, max: 65_535 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.record({ id, adds: fc.boolean() })), (changes) => {
         const ids = new PacketIdSet();
         const model = new Set<number>();

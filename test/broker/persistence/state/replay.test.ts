@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type BatchMessage,
@@ -204,15 +204,15 @@ describe('a checkpoint taken while the state changes', () => {
     },
   );
 
-  it('plus the journal since its start gives the same state as the whole journal', () => {
-    fc.assert(sameState, { numRuns: cases(2_000) });
+  it('plus the journal since its start gives the same state as the whole journal', async () => {
+    await fc.assert(sameState, { numRuns: cases(2_000) });
   });
 
   it.each([
     ['while it moved', -613297540, 700],
     ['before another part of it came', 89762746, 1_802],
-  ])('keeps the order of messages that came with a session %s (regression)', (_, seed, numRuns) => {
-    fc.assert(sameState, { seed, numRuns });
+  ])('keeps the order of messages that came with a session %s (regression)', async (_, seed, numRuns) => {
+    await fc.assert(sameState, { seed, numRuns });
   });
 });
 
@@ -224,8 +224,8 @@ function frozen<T>(frame: T): T {
 }
 
 describe('records', () => {
-  it('are read back as they were written', () => {
-    fc.assert(
+  it('are read back as they were written', async () => {
+    await fc.assert(
       fc.property(record, (written) => {
         expect(decodeRecord(encodeRecord(written))).toEqual(written);
       }),

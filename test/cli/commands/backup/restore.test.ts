@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { restore } from '../../../../cli/commands/backup/restore.ts';
 import { codeOf } from '../../../../core/errors/index.ts';
@@ -55,7 +55,7 @@ it('refuses a file name outside the known set', async () => {
 it('never returns altered records after a bit flip', async () => {
   const read = () => Readable.from(readArchive(file)).toArray().catch(codeOf);
   expect(await read()).toEqual(RECORDS);
-  const property = fc.asyncProperty(fc.nat(intact.length - 1), fc.nat(7), async (at, bit) => {
+  const property = fc.property(fc.nat(intact.length - 1), fc.nat(7), async (at, bit) => {
     writeFileSync(
       file,
       intact.map((byte, index) => (index === at ? byte ^ (1 << bit) : byte)),

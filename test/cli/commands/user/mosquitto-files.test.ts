@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { combine, parseAclFile, parsePasswordFile } from '../../../../cli/commands/user/mosquitto-files.ts';
 import { grantsSchema, mergeGrants, verifyPassword } from '../../../../core/auth/index.ts';
@@ -52,7 +52,7 @@ it('reports a pattern deny that is stricter than in Mosquitto', () => {
   });
 });
 
-it('parses any ACL text into valid grants or a coded error', () => {
+it('parses any ACL text into valid grants or a coded error', async () => {
   const word = fc.constantFrom(
     '\ntopic ',
     '\npattern ',
@@ -76,7 +76,7 @@ it('parses any ACL text into valid grants or a coded error', () => {
       expect(error).toMatchObject({ code: 'CONFIG_INVALID' });
     }
   });
-  fc.assert(property, { seed: 1, numRuns: cases(1_000) });
+  await fc.assert(property, { seed: 1, numRuns: cases(1_000) });
 });
 
 it.each(['\u00a0', ' \u00a0', '\u3000', '\u200b', ' \u200b'])('refuses a deny that is followed by %j', (space) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LineTracker, shownAt, TRACKER_DEFAULTS } from '../../../../core/clock-sync/mesh-time/index.ts';
 import { type Random, seededRandom } from '../../../../core/random/index.ts';
@@ -58,7 +58,7 @@ describe('LineTracker', () => {
     expect(estimate.uncertaintyMs).toBeLessThan(2.3);
   });
 
-  it('bounds the true time for any offset, rate, delays and losses', () => {
+  it('bounds the true time for any offset, rate, delays and losses', async () => {
     const arbitrary = fc.record({
       offsetMs: fc.double({ min: -1e9, max: 1e9, noNaN: true }),
       ppm: fc.double({ min: -200, max: 200, noNaN: true }),
@@ -70,7 +70,7 @@ describe('LineTracker', () => {
       holdoverMs: fc.integer({ min: 0, max: 60_000 }),
       seed: fc.integer(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, ({ outMs, backMs, jitterMs, everyMs, loss, holdoverMs, seed, ...clock }) => {
         const path: Path = { ...clock, out: exponential(outMs, jitterMs), back: exponential(backMs, jitterMs) };
         const random = seededRandom(seed);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Quality, SlewedClock } from '../../../../core/clock-sync/mesh-time/index.ts';
 import { cases } from '../../../support/tier.ts';
@@ -65,14 +65,14 @@ describe('SlewedClock', () => {
     expect(backwards).toBe(0);
   });
 
-  it('never goes backwards and stays within its rates, whatever it follows', () => {
+  it('never goes backwards and stays within its rates, whatever it follows', async () => {
     const change = fc.record({
       afterMs: fc.double({ min: 0.001, max: 20_000, noNaN: true }),
       offMs: fc.double({ min: -1e9, max: 1e9, noNaN: true }),
       ratePpm: fc.double({ min: -5_000, max: 5_000, noNaN: true }),
       readAfterMs: fc.array(fc.double({ min: 0, max: 5_000, noNaN: true }), { maxLength: 5 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 30 }), (changes) => {
         const clock = new SlewedClock(START);
         let nowMs = START.monotonicMs;

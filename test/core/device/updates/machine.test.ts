@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   NEW_DEVICE,
@@ -70,7 +70,7 @@ it('does not fall back to an unhealthy release when the running one is lost', ()
 });
 
 /** As in practice, a release is fetched only after it was requested. */
-it('always has an intact release to run, after any sequence of events', () => {
+it('always has an intact release to run, after any sequence of events', async () => {
   const version = fc.integer({ min: 1, max: 5 });
   const event = fc.oneof(
     fc.record({
@@ -80,7 +80,7 @@ it('always has an intact release to run, after any sequence of events', () => {
     fc.constantFrom<UpdateEvent>({ type: 'started' }, { type: 'well' }, { type: 'unwell', reason: 'x' }),
     fc.constant('fetched' as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 60 }), (events) => {
       let state = NEW_DEVICE;
       let fetching: { version: number; attempt: number } | undefined;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   afterFailure,
@@ -93,14 +93,14 @@ function simulate(releases: Release[], cuts: number[], outages: number[]): numbe
   return device.steps;
 }
 
-it('ends on a release that runs and takes the next, with a power cut at each step', () => {
+it('ends on a release that runs and takes the next, with a power cut at each step', async () => {
   const release = fc.record<Release>({
     fromStart: fc.integer({ min: 1, max: 9 }),
     fault: fc.constantFrom('none', 'at once', 'delayed', 'unhealthy'),
     attempt: fc.constantFrom(1, 2),
   });
   const steps = fc.array(fc.nat(80), { maxLength: 30, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(release, { minLength: 1, maxLength: 4 }), steps, steps, (releases, cuts, outages) => {
       for (let step = simulate(releases, [], []); step >= 0; step--) simulate(releases, [step], []);
       simulate(releases, cuts, outages);

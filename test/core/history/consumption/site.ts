@@ -45,7 +45,7 @@ function sourceOf(readings: Reading[], metric: string, isExpired: boolean): Sour
     firstMs: async (scan) => select(scan)[0]?.[0],
     lastPositiveMs: async (scan) => select(scan).findLast((row) => Number(row[2] ?? row[1]) > 0)?.[0],
     async *rows(scan) {
-      for (const rows = select(scan); rows.length > 0; ) yield rows.splice(0, 50);
+      for (const rows = select(scan); rows.length > 0;) yield rows.splice(0, 50);
     },
   };
 }

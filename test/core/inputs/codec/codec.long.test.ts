@@ -1,5 +1,5 @@
 import { encode } from 'cborg';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Sandbox } from '../../../../core/inputs/codec/sandbox.ts';
@@ -200,7 +200,7 @@ describe('the sandbox', () => {
     text: String(byte),
   });
 
-  it(`gives the same result for a message, whatever ran before and in any time zone (seed ${SEED})`, () => {
+  it(`gives the same result for a message, whatever ran before and in any time zone (seed ${SEED})`, async () => {
     const stateful = (extra: string): string => `let calls = 0; const seen = [], first = Math.random(); ${extra}
       function decodeUplink({ bytes: [byte] }) {
         const before = [calls++, seen.length, globalThis.mark, [].mark, first, typeof loadedMs === 'number' && loadedMs];
@@ -218,7 +218,7 @@ describe('the sandbox', () => {
     );
     process.env['TZ'] = 'Asia/Tokyo';
     const [one, other] = [0, 1].map(() => new Sandbox({ monotonicMs: () => 0 })) as [Sandbox, Sandbox];
-    const calls = fc.sample(fc.tuple(fc.constantFrom(...programs), fc.nat(255)), { seed: SEED, numRuns: 150 });
+    const calls = await fc.sample(fc.tuple(fc.constantFrom(...programs), fc.nat(255)), { seed: SEED, numRuns: 150 });
     const resultsOf = (sandbox: Sandbox, list: typeof calls) =>
       list.map(([each, byte]) => sandbox.run(each, input(byte, NOW_MS + byte)));
     const results = resultsOf(one, calls);
@@ -261,7 +261,7 @@ describe('the sandbox', () => {
 describe('CBOR', () => {
   const decode = decoder({ rules: [{ topic: 'c/{device}', format: 'cbor' }] });
 
-  it(`is read like the same JSON (seed ${SEED})`, () => {
+  it(`is read like the same JSON (seed ${SEED})`, async () => {
     const asJson = decoder({ rules: [{ topic: 'c/{device}' }] });
     const leaf = fc.oneof(
       fc.integer(),
@@ -274,7 +274,7 @@ describe('CBOR', () => {
     const property = fc.property(object(fc.oneof(leaf, object(leaf))), (value) => {
       expect(summary(decode('c/a', encode(value)))).toEqual(summary(asJson('c/a', value)));
     });
-    fc.assert(property, { seed: SEED });
+    await fc.assert(property, { seed: SEED });
   });
 
   it('is read as SenML if it has its keys', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { HTTP_KIND_NAMES } from '../../../../core/inputs/index.ts';
@@ -89,15 +89,12 @@ describe('the kind http', () => {
   it('reads the same numbers from every format', async () => {
     const name = fc.stringMatching(/^x[a-h]{1,6}$/);
     const number = fc.integer({ min: -1e8, max: 1e8 }).map((whole) => whole / 100);
-    const property = fc.asyncProperty(
-      fc.dictionary(name, number, { minKeys: 1, noNullPrototype: true }),
-      async (fields) => {
-        const pairs = Object.entries(fields).map(([key, value]) => `${key}=${value}`);
-        const form = pairs.join('&');
-        const requests = [[JSON.stringify(fields)], [form], ['', form], [pairs.join(' ')], [`box ${pairs.join()}`]];
-        for (const [body = '', query] of requests) expect((await upload('http', body, query)).values).toEqual([fields]);
-      },
-    );
+    const property = fc.property(fc.dictionary(name, number, { minKeys: 1, noNullPrototype: true }), async (fields) => {
+      const pairs = Object.entries(fields).map(([key, value]) => `${key}=${value}`);
+      const form = pairs.join('&');
+      const requests = [[JSON.stringify(fields)], [form], ['', form], [pairs.join(' ')], [`box ${pairs.join()}`]];
+      for (const [body = '', query] of requests) expect((await upload('http', body, query)).values).toEqual([fields]);
+    });
     await fc.assert(property, { numRuns: cases(60) });
   });
 });
@@ -125,7 +122,7 @@ it('every kind returns messages that decode or throws a coded error, and neither
     '__proto__',
   ];
   const text = fc.array(fc.constantFrom(...pieces), { maxLength: 12 }).map((list) => list.join(''));
-  const property = fc.asyncProperty(fc.constantFrom(...HTTP_KIND_NAMES), text, text, async (kind, body, query) => {
+  const property = fc.property(fc.constantFrom(...HTTP_KIND_NAMES), text, text, async (kind, body, query) => {
     const result = await upload(kind, body, `${query}&PASSWORD=hunter2`).then(
       ({ messages }) => messages.map(({ payload }) => payload).join(),
       (error) => {

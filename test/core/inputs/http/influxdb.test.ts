@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isReserved } from '../../../../broker/mqtt/auth/acl.ts';
 import { readInfluxWrite } from '../../../../core/inputs/http/influxdb.ts';
@@ -79,7 +79,7 @@ test('keeps the valid lines of a batch, and names the first invalid one', () => 
   expect(read(lines, 'precision=s').refusal?.message).toMatch(/^partial write: Line 2: .* dropped=2$/);
 });
 
-test('stores every value, and gives each series one field of its own, however the lines are batched', () => {
+test('stores every value, and gives each series one field of its own, however the lines are batched', async () => {
   const keys = [
     'air,device=a',
     'air,device=a,probe=1',
@@ -98,7 +98,7 @@ test('stores every value, and gives each series one field of its own, however th
     const { size } = new Set(batches.flat());
     expect([new Set(values.map(String)).size, new Set(values.map(([name]) => name)).size]).toEqual([size, size]);
   });
-  fc.assert(property, { numRuns: cases(200) });
+  await fc.assert(property, { numRuns: cases(200) });
 });
 
 test('lets a rule refine a device', () => {

@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ReplayWindow } from '../../../../core/net/datagram/index.ts';
 
 describe('the replay window', () => {
-  it('accepts each sequence once, and none 64 or more behind the highest', () => {
+  it('accepts each sequence once, and none 64 or more behind the highest', async () => {
     const steps = fc.array(fc.oneof(fc.integer({ min: -80, max: 80 }), fc.integer({ min: -5, max: 5 })), {
       maxLength: 200,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 100_000, max: 2 ** 47 }), steps, (first, offsets) => {
         const window = new ReplayWindow();
         const seen = new Set<number>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generate, type IPublishPacket, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { PublishScanner } from '../../../../core/net/mqtt/publish-scanner.ts';
@@ -20,7 +20,7 @@ const others: fc.Arbitrary<Packet> = fc.constantFrom(
 );
 
 describe('PublishScanner', () => {
-  it('extracts PUBLISH of QoS 0 and 1, and passes the rest through, however the bytes are split', () => {
+  it('extracts PUBLISH of QoS 0 and 1, and passes the rest through, however the bytes are split', async () => {
     const packets = fc.array(fc.oneof(publish, others), { maxLength: 12 });
     const property = fc.property(packets, fc.array(fc.integer({ min: 1, max: 90 })), (sent, cuts) => {
       const taken: unknown[] = [];
@@ -40,7 +40,7 @@ describe('PublishScanner', () => {
       const rest = sent.filter((packet) => !isOurs(packet)).map((packet) => generate(packet));
       expect(Buffer.concat(left)).toEqual(Buffer.concat(rest));
     });
-    fc.assert(property, { numRuns: cases(1_000) });
+    await fc.assert(property, { numRuns: cases(1_000) });
   });
 
   it('passes an invalid length through to the downstream reader', () => {

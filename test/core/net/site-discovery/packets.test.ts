@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   encodeQuery,
@@ -44,8 +44,8 @@ it('ignores another site, another query, and its own kind of message', () => {
   expect(parseResponse(site, 7, encodeQuery(site, 7))).toBeUndefined();
 });
 
-it('reads what it wrote', () => {
-  fc.assert(
+it('reads what it wrote', async () => {
+  await fc.assert(
     fc.property(fc.nat(65_535), fc.ipV4(), fc.integer({ min: 1, max: 65_535 }), (id, host, port) => {
       expect(parseQuery(site, encodeQuery(site, id))).toBe(id);
       expect(parseResponse(site, id, encodeResponse(site, id, { host, port }))).toEqual({ host, port });
@@ -53,8 +53,8 @@ it('reads what it wrote', () => {
   );
 });
 
-it('gives an IPv4 address or nothing for a damaged packet', () => {
-  fc.assert(
+it('gives an IPv4 address or nothing for a damaged packet', async () => {
+  await fc.assert(
     fc.property(fc.nat(response.length), fc.uint8Array({ maxLength: 80, size: 'max' }), (length, rest) => {
       const packet = Buffer.concat([response.subarray(0, length), rest]);
       expect(parseQuery(site, packet)).toBeUndefined();

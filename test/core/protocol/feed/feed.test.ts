@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decodeFeedResponse, encodeFeedResponse, type FeedMessage } from '../../../../core/protocol/index.ts';
 import { feedMessagesOf } from './feed-messages-of.ts';
@@ -18,7 +18,7 @@ const message: fc.Arbitrary<FeedMessage> = fc.record({
   properties: fc.option(bytes, { nil: undefined }),
 });
 
-it('a batch decodes to what was encoded, and a truncated one is refused', () => {
+it('a batch decodes to what was encoded, and a truncated one is refused', async () => {
   const property = fc.property(fc.array(message, { minLength: 1 }), (messages) => {
     const header = { id: 1, type: 'batch' as const, advances: [], hasMore: false };
     const encoded = encodeFeedResponse({ ...header, messages: feedMessagesOf(messages) });
@@ -29,5 +29,5 @@ it('a batch decodes to what was encoded, and a truncated one is refused', () => 
       expect.objectContaining({ code: 'PACKET_MALFORMED' }),
     );
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

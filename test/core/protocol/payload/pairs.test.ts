@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parsePairs } from '../../../../core/protocol/index.ts';
 import { fieldsOf, readingOf } from './support.ts';
@@ -44,11 +44,11 @@ it('refuses a long list of words in linear time', () => {
   expect(parsePairs(`a=${',a'.repeat(200_000)}`)).toBeUndefined();
 });
 
-it('reads back any numbers under any separator', () => {
+it('reads back any numbers under any separator', async () => {
   const numbers = fc.double({ min: -1e9, max: 1e9, noNaN: true }).map((value) => Number(value.toFixed(3)) + 0);
   const records = fc.dictionary(fc.stringMatching(/^[a-z]\w{0,8}$/), numbers, { minKeys: 1, noNullPrototype: true });
   const separators = fc.constantFrom(' ', ',', ', ', ';', '&', '\n', '\r\n', '\t');
-  fc.assert(
+  await fc.assert(
     fc.property(records, separators, fc.constantFrom('=', ':'), (record, separator, sign) => {
       const pairs = Object.entries(record).map((pair) => pair.join(sign));
       expect(parsePairs(pairs.join(separator))).toEqual(record);

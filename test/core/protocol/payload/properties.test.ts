@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { deviceId, fieldName, isFieldName, isMeshName, type NormalReading } from '../../../../core/protocol/index.ts';
@@ -53,8 +53,8 @@ function numbersIn(value: unknown): unknown[] {
   return typeof value === 'number' ? [value] : [];
 }
 
-it('gives readings or a coded error for any input, the same each time', () => {
-  fc.assert(
+it('gives readings or a coded error for any input, the same each time', async () => {
+  await fc.assert(
     fc.property(payloads, payloads, topics, (payload, other, topic) => {
       const first = outcomes(payload, topic);
       outcomes(other, topic);
@@ -64,8 +64,8 @@ it('gives readings or a coded error for any input, the same each time', () => {
   );
 });
 
-it("derives a field's type from its name alone, so that devices cannot conflict", () => {
-  fc.assert(
+it("derives a field's type from its name alone, so that devices cannot conflict", async () => {
+  await fc.assert(
     fc.property(payloads, topics, (payload, topic) => {
       for (const reading of outcomes(payload, topic).filter((each) => typeof each !== 'string')) {
         for (const [name, value] of Object.entries(pointOf(reading).fields)) {
@@ -78,8 +78,8 @@ it("derives a field's type from its name alone, so that devices cannot conflict"
   );
 });
 
-it('stores every number or reports a limit', () => {
-  fc.assert(
+it('stores every number or reports a limit', async () => {
+  await fc.assert(
     fc.property(tree, fc.constantFrom('d1/state', 'd1/level'), (value, topic) => {
       const readings = outcomes(JSON.stringify(value), topic).filter((each) => typeof each !== 'string');
       if (readings.some(({ issues }) => issues?.some(({ reason }) => reason.includes('limit')))) return;
@@ -90,12 +90,12 @@ it('stores every number or reports a limit', () => {
   );
 });
 
-it('gives the same reading on the fast path and the general one', () => {
+it('gives the same reading on the fast path and the general one', async () => {
   const flat = fc.record(
     { ts: fc.constant(NOW_MS), seq: fc.nat(3), a: leaf, power: leaf, id: leaf },
     { requiredKeys: [] },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(flat, (object) => {
       const fast = canonicalReading(object, NOW_MS);
       fc.pre(fast !== undefined);
@@ -108,8 +108,8 @@ it('gives the same reading on the fast path and the general one', () => {
   );
 });
 
-it('parses valid JSON as the strict parser does', () => {
-  fc.assert(
+it('parses valid JSON as the strict parser does', async () => {
+  await fc.assert(
     fc.property(fc.json({ maxDepth: 5, stringUnit: 'binary' }), (valid) => {
       expect(new LooseJson(valid).values()).toEqual([parseJsonExactly(valid)]);
     }),
@@ -117,8 +117,10 @@ it('parses valid JSON as the strict parser does', () => {
   );
 });
 
-it('maps different names to different valid names', () => {
-  const names = [...new Set(fc.sample(text, { ...RUNS, numRuns: cases(5_000) }).map((name) => name.normalize()))];
+it('maps different names to different valid names', async () => {
+  const names = [
+    ...new Set((await fc.sample(text, { ...RUNS, numRuns: cases(5_000) })).map((name) => name.normalize())),
+  ];
   expect(new Set(names.map(fieldName).filter(isFieldName)).size).toBe(names.length);
   expect(new Set(names.map(deviceId).filter(isMeshName)).size).toBe(names.length);
 });

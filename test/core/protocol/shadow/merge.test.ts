@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { difference, isSame, mergePatch, type ShadowState } from '../../../../core/protocol/index.ts';
 
@@ -12,8 +12,8 @@ const value = fc.letrec<{ value: unknown; state: ShadowState }>((tie) => ({
   state: fc.dictionary(fc.constantFrom('a', 'b', 'c', '__proto__'), tie('value')) as fc.Arbitrary<ShadowState>,
 }));
 
-test('a device that applies its delta has no delta left', () => {
-  fc.assert(
+test('a device that applies its delta has no delta left', async () => {
+  await fc.assert(
     fc.property(value.state, value.state, (desired, reported) => {
       const delta = difference(desired, reported);
       expect(delta === undefined || !isSame(delta, {})).toBe(true);

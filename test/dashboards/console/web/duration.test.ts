@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { exactDuration } from '../../../../dashboards/console/web/format.ts';
 import { durationMsOf } from '../../../../dashboards/console/web/input.ts';
@@ -19,8 +19,8 @@ it.each(['', '5', '-5m', '5 months', '5M', '1h 30', 'm'])('refuses %j', (text) =
   expect(() => durationMsOf('Duration', text)).toThrow('Duration must be a duration');
 });
 
-it('reads every duration that the page shows', () => {
-  fc.assert(
+it('reads every duration that the page shows', async () => {
+  await fc.assert(
     fc.property(fc.nat(), (ms) => durationMsOf('Duration', exactDuration(ms)) === ms),
     { seed: 30 },
   );

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { answerQuery, parseQuery } from '../../../../gateway/analytics/queries/index.ts';
@@ -334,7 +334,7 @@ describe('a gateway gathering statistics', () => {
   });
 });
 
-it('converges on every gateway, regardless of gossip order and repeats', () => {
+it('converges on every gateway, regardless of gossip order and repeats', async () => {
   const step = fc.oneof(
     fc.record({
       kind: fc.constant('read' as const),
@@ -346,7 +346,7 @@ it('converges on every gateway, regardless of gossip order and repeats', () => {
     fc.record({ kind: fc.constant('tell' as const), at: fc.nat(2), to: fc.nat(2) }),
     fc.record({ kind: fc.constant('wait' as const), minutes: fc.nat(15) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       clock = new VirtualClock(1_800_000_000_000);
       const gateways = ['a', 'b', 'c'].map((name) => new CountingGateway(clock, name));

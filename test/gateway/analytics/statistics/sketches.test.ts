@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deviceName } from '../../../../core/protocol/index.ts';
 import { Devices, DISTINCT_ERROR, Numbers, RELATIVE_ERROR } from '../../../../gateway/analytics/statistics/index.ts';
@@ -33,8 +33,8 @@ function merged<T extends { merge(other: T): void }>(into: T, ...others: T[]): T
 }
 
 describe('a metric summary', () => {
-  it('estimates every quantile within the error bound', () => {
-    fc.assert(
+  it('estimates every quantile within the error bound', async () => {
+    await fc.assert(
       fc.property(values, fc.double({ min: 0, max: 1, noNaN: true }), (given, part) => {
         const exact = [...given].sort((one, other) => one - other)[Math.floor(part * (given.length - 1))] as number;
         const told = numbersOf(given).quantile(part) as number;
@@ -43,8 +43,8 @@ describe('a metric summary', () => {
     );
   });
 
-  it('merges to the same result in any order and grouping', () => {
-    fc.assert(
+  it('merges to the same result in any order and grouping', async () => {
+    await fc.assert(
       fc.property(values, values, values, (one, other, third) => {
         const whole = numbersOf([...one, ...other, ...third]);
         const left = merged(numbersOf(one), numbersOf(other), numbersOf(third));
@@ -60,8 +60,8 @@ describe('a metric summary', () => {
     );
   });
 
-  it('round-trips through a compact encoding', () => {
-    fc.assert(
+  it('round-trips through a compact encoding', async () => {
+    await fc.assert(
       fc.property(values, (given) => {
         const bytes = numbersOf(given).encode();
         expect(Numbers.decode(bytes)?.encode()).toEqual(bytes);
@@ -88,9 +88,9 @@ describe('distinct devices', () => {
     }
   });
 
-  it('are not recounted when seen again or merged in any order', () => {
+  it('are not recounted when seen again or merged in any order', async () => {
     const names = fc.array(fc.string({ minLength: 1, maxLength: 8 }), { maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(names, names, (one, other) => {
         const whole = devicesOf(new Set([...one, ...other]));
         const left = merged(devicesOf(one), devicesOf(other), devicesOf(one));

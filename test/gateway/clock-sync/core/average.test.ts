@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AVERAGE_NAMES, faultTolerantAverage, medianOf } from '../../../../gateway/clock-sync/core/index.ts';
 
@@ -27,7 +27,7 @@ describe.each(AVERAGE_NAMES)('the average of %s', (name) => {
     expect(average([])).toBeUndefined();
   });
 
-  it('lies within gamma of the honest clocks, whatever a minority reports', () => {
+  it('lies within gamma of the honest clocks, whatever a minority reports', async () => {
     const honest = fc.double({ min: -5, max: 5, noNaN: true });
     const lie = fc.double({ min: -1e7, max: 1e7, noNaN: true });
     const clocks = fc
@@ -38,7 +38,7 @@ describe.each(AVERAGE_NAMES)('the average of %s', (name) => {
           fc.array(lie, { minLength: lies, maxLength: lies }),
         ),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(clocks, ([truths, lies]) => {
         const averaged = average([...truths, ...lies]);
         expect(averaged).toBeDefined();
@@ -48,9 +48,9 @@ describe.each(AVERAGE_NAMES)('the average of %s', (name) => {
     );
   });
 
-  it('does not depend on the order, and moves with the clocks', () => {
+  it('does not depend on the order, and moves with the clocks', async () => {
     const offsets = fc.array(fc.integer({ min: -100, max: 100 }), { minLength: 1, maxLength: 9 });
-    fc.assert(
+    await fc.assert(
       fc.property(offsets, fc.integer({ min: -1_000, max: 1_000 }), (all, shift) => {
         const straight = faultTolerantAverage(name, readings(all), OPTIONS);
         const turned = faultTolerantAverage(name, readings(all).toReversed(), OPTIONS);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   ASSOCIATION_DEFAULTS,
@@ -154,10 +154,10 @@ describe('a response', () => {
     expect(association.receive(answer(request, 5, { origin: 77n }), 11)).toEqual({ rejected: 'unsolicited' });
   });
 
-  it('of any bytes is a sample or a rejection with a counter', () => {
+  it('of any bytes is a sample or a rejection with a counter', async () => {
     const { association, ask } = exchange();
     let total = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 40, maxLength: 60 }), (bytes) => {
         ask(total);
         total += 1;
@@ -168,7 +168,7 @@ describe('a response', () => {
     );
   });
 
-  it('with the right nonce and arbitrary fields is a sample near UTC or a rejection', () => {
+  it('with the right nonce and arbitrary fields is a sample near UTC or a rejection', async () => {
     const byte = fc.integer({ min: 0, max: 255 });
     const near = fc.integer({ min: -4, max: 9 }).map((ms) => stampOfMs(TRUE_OFFSET_MS + ms));
     const stamp = fc.oneof({ weight: 9, arbitrary: near }, fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }));
@@ -188,7 +188,7 @@ describe('a response', () => {
       transmit: stamp,
     });
     let samples = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fields, (change) => {
         const { association, poll } = exchange();
         const reception = poll(0, change);
@@ -206,7 +206,7 @@ describe('a response', () => {
 });
 
 describe('the stated interval', () => {
-  it('contains the true time for any delay, drift and age, if the server is correct', () => {
+  it('contains the true time for any delay, drift and age, if the server is correct', async () => {
     const ms = (max: number) => fc.double({ min: 0, max, noNaN: true });
     const rounds = fc.array(fc.record({ out: ms(80), held: ms(20), back: ms(80), wait: ms(20_000) }), {
       minLength: 1,
@@ -218,7 +218,7 @@ describe('the stated interval', () => {
       lie: fc.double({ min: -1, max: 1, noNaN: true }),
     });
     const ppm = fc.double({ min: -15, max: 15, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(rounds, server, ppm, (all, { rootDelayMs, rootDispersionMs, lie }, driftPpm) => {
         const { association, ask, answer } = exchange();
         // True time starts at 0, and the monotonic clock drifts from it.

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodePacket, encodePacket, type NtpPacket, PACKET_BYTES } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { refidOfText, refidText } from '../../../../gateway/clock-sync/ntp/refid.ts';
@@ -24,8 +24,8 @@ const packets: fc.Arbitrary<NtpPacket> = fc.record({
 });
 
 describe('a packet', () => {
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(packets, (packet) => {
         expect(decodePacket(encodePacket(packet))).toEqual({ packet });
       }),
@@ -57,8 +57,8 @@ describe('a packet', () => {
     );
   });
 
-  it('may be followed by extension fields and a MAC', () => {
-    fc.assert(
+  it('may be followed by extension fields and a MAC', async () => {
+    await fc.assert(
       fc.property(packets, fc.integer({ min: 0, max: 20 }), (packet, words) => {
         expect(decodePacket(Buffer.concat([encodePacket(packet), Buffer.alloc(words * 4, 7)]))).toEqual({ packet });
       }),
@@ -73,8 +73,8 @@ describe('a packet', () => {
     ['versionUnsupported', Buffer.alloc(PACKET_BYTES, 0x2c)],
   ])('is refused as %s', (fault, bytes) => expect(decodePacket(bytes)).toEqual({ fault }));
 
-  it('of any bytes is a packet or a fault, never a throw', () => {
-    fc.assert(
+  it('of any bytes is a packet or a fault, never a throw', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 96 }), (bytes) => {
         const decoded = decodePacket(bytes);
         if (decoded.fault !== undefined) return;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { refidOfText, refidText } from '../../../../gateway/clock-sync/ntp/refid.ts';
@@ -120,14 +120,14 @@ describe('a non-request packet', () => {
     expect(responder.counters[fault]).toBe(1);
   });
 
-  it('or a request gets at most one reply, no longer than itself, and is counted once', () => {
+  it('or a request gets at most one reply, no longer than itself, and is counted once', async () => {
     const responder = respond();
     let total = 0;
     const anything = fc.oneof(
       fc.uint8Array({ maxLength: 100 }),
       fc.uint8Array({ minLength: 47, maxLength: 47 }).map((rest) => Uint8Array.of(0x23, ...rest)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(anything, fc.integer({ min: 0, max: 5 }), (bytes, host) => {
         total += 1;
         const reply = responder.reply(bytes, `host ${host}`, total * 20);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { NO_STAMP, shortOfMs, shortToMs, stampOfMs, stampToMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 import { cases } from '../../../support/tier.ts';
@@ -30,9 +30,9 @@ describe('a timestamp', () => {
     expect(stampOfMs(999.999_999_99)).toBe((2_208_988_801n << 32n) + 0n);
   });
 
-  it('round-trips every double from 2001 to 2104', () => {
+  it('round-trips every double from 2001 to 2104', async () => {
     const ms = fc.double({ min: msFrom('2001-09-10T00:00:00Z'), max: msFrom('2104-02-26T00:00:00Z'), noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(ms, (it) => {
         expect(stampToMs(stampOfMs(it))).toBe(it);
       }),
@@ -40,19 +40,19 @@ describe('a timestamp', () => {
     );
   });
 
-  it('keeps any moment since 1968 to a quarter of a ns', () => {
+  it('keeps any moment since 1968 to a quarter of a ns', async () => {
     const ms = fc.double({ min: msFrom('1968-01-21T00:00:00Z'), max: msFrom('2001-09-10T00:00:00Z'), noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(ms, (it) => {
         expect(Math.abs(stampToMs(stampOfMs(it)) - it)).toBeLessThanOrEqual(0.000_25);
       }),
     );
   });
 
-  it('round-trips where a double can hold it', () => {
+  it('round-trips where a double can hold it', async () => {
     // A double resolves current dates to about 21 fractional bits of a second.
     const stamp = fc.tuple(fc.integer({ min: 0x8000_0000, max: 0xffff_ffff }), fc.integer({ min: 0, max: 2 ** 20 }));
-    fc.assert(
+    await fc.assert(
       fc.property(stamp, ([seconds, part]) => {
         const exact = (BigInt(seconds) << 32n) + (BigInt(part) << 11n);
         const back = stampOfMs(stampToMs(exact));
@@ -65,8 +65,8 @@ describe('a timestamp', () => {
 });
 
 describe('an NTP short', () => {
-  it('is rounded up, so encoding never shrinks uncertainty', () => {
-    fc.assert(
+  it('is rounded up, so encoding never shrinks uncertainty', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 0, max: 65_000_000, noNaN: true }), (ms) => {
         const told = shortToMs(shortOfMs(ms));
         expect(told).toBeGreaterThanOrEqual(ms - 2e-8);
@@ -75,8 +75,8 @@ describe('an NTP short', () => {
     );
   });
 
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 32 - 1 }), (short) => {
         expect(shortOfMs(shortToMs(short))).toBe(short);
       }),

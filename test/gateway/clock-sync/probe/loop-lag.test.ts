@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LoopLag } from '../../../../gateway/clock-sync/probe/loop-lag.ts';
 import { cases } from '../../../support/tier.ts';
@@ -18,7 +18,7 @@ describe('the lag of the event loop', () => {
     expect(lag.enter(160.06, 110.001)).toBeCloseTo(0.01);
   });
 
-  it('is never less than a datagram has waited', () => {
+  it('is never less than a datagram has waited', async () => {
     const durationMs = (maxMs: number) => fc.double({ min: 0.001, max: maxMs, noNaN: true });
     const datagrams = fc.array(
       fc.record({
@@ -28,7 +28,7 @@ describe('the lag of the event loop', () => {
       { minLength: 1, maxLength: 80 },
     );
     const awakeMs = fc.array(durationMs(0.5), { minLength: 1, maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(datagrams, awakeMs, (gaps, overheads) => {
         let arrivesMs = 0;
         const queue = gaps.map(({ afterMs, runsMs }) => {

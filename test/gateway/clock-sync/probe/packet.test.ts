@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodePacket,
@@ -48,16 +48,16 @@ function sealed(change: (bytes: Buffer) => void, packet: Probe | Reply = probeOf
 }
 
 describe('packets of clock probes', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(fc.oneof(anyProbe, anyReply), (packet) => {
         expect(decodePacket(encode(packet), KEY)).toEqual({ packet });
       }),
     );
   });
 
-  it('have a fixed size, to prevent amplification attacks', () => {
-    fc.assert(
+  it('have a fixed size, to prevent amplification attacks', async () => {
+    await fc.assert(
       fc.property(fc.oneof(anyProbe, anyReply), (packet) => {
         expect(encode(packet)).toHaveLength(PACKET_BYTES);
       }),
@@ -66,8 +66,8 @@ describe('packets of clock probes', () => {
     expect(decodePacket(Buffer.concat([encode(probeOf()), Buffer.alloc(1)]), KEY)).toEqual({ fault: 'length' });
   });
 
-  it('are rejected if a single bit changes', () => {
-    fc.assert(
+  it('are rejected if a single bit changes', async () => {
+    await fc.assert(
       fc.property(fc.oneof(anyProbe, anyReply), fc.nat(PACKET_BYTES * 8 - 1), (packet, bit) => {
         const bytes = encode(packet);
         bytes.writeUInt8(bytes.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
@@ -77,12 +77,12 @@ describe('packets of clock probes', () => {
     );
   });
 
-  it('are refused without a throw, whatever the bytes', () => {
+  it('are refused without a throw, whatever the bytes', async () => {
     const framed = fc.uint8Array({ minLength: PACKET_BYTES, maxLength: PACKET_BYTES }).map((bytes) => {
       bytes.set(Buffer.from('LCP\x01'));
       return bytes;
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 700 }), framed), (bytes) => {
         expect(decodePacket(Buffer.from(bytes), KEY)).toHaveProperty('fault');
       }),
@@ -90,9 +90,9 @@ describe('packets of clock probes', () => {
     );
   });
 
-  it('are fully parsed even if an authenticated peer sends garbage', () => {
+  it('are fully parsed even if an authenticated peer sends garbage', async () => {
     const framed = fc.uint8Array({ minLength: PACKET_BYTES, maxLength: PACKET_BYTES });
-    fc.assert(
+    await fc.assert(
       fc.property(framed, fc.nat(PACKET_BYTES), (noise, from) => {
         const bytes = sealed((packet) => packet.set(noise.subarray(from), from), replyOf(probeOf()));
         const decoded = decodePacket(bytes, KEY);

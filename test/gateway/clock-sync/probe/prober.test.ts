@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { PROBE_LIMITS } from '../../../../gateway/clock-sync/probe/limits.ts';
@@ -92,7 +92,7 @@ describe('the prober', () => {
     expect(prober.make('b')).toBeDefined();
   });
 
-  it('accounts for every probe once, whatever is lost, repeated or late', () => {
+  it('accounts for every probe once, whatever is lost, repeated or late', async () => {
     const fates = fc.array(
       fc.record({
         peer: fc.constantFrom('b', 'c'),
@@ -100,7 +100,7 @@ describe('the prober', () => {
       }),
       { minLength: 1, maxLength: 60 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fates, (probes) => {
         const prober = newProber({ timeoutMs: 100 });
         const arrivals: { atMs: number; nth: number; probe: Probe }[] = [];

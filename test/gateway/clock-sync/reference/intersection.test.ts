@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Intersection,
@@ -130,9 +130,9 @@ describe('with any falsetickers', () => {
   /** The resolution of a double for current dates, plus a margin. */
   const ROUNDING_MS = 0.001;
 
-  it('the stated interval contains the true time, and no honest source is rejected', () => {
+  it('the stated interval contains the true time, and no honest source is rejected', async () => {
     let withFalsetickers = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(scenes, ({ told, lied }) => {
         const { offsetMs, uncertaintyMs, truechimers, falsetickers } = agreed([...lied, ...told]);
         expect(Math.abs(offsetMs - UTC_MINUS_MONOTONIC_MS)).toBeLessThanOrEqual(uncertaintyMs + ROUNDING_MS);
@@ -146,8 +146,8 @@ describe('with any falsetickers', () => {
     expect(withFalsetickers).toBeGreaterThan(500);
   });
 
-  it('the stated interval stays within the honest sources', () => {
-    fc.assert(
+  it('the stated interval stays within the honest sources', async () => {
+    await fc.assert(
       fc.property(scenes, ({ told, lied }) => {
         const { offsetMs, uncertaintyMs } = agreed([...lied, ...told]);
         const low = Math.min(...told.map((it) => it.offsetMs - it.uncertaintyMs));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { canonicalJson, type Json } from '../../../../gateway/cluster/audit-log/canonical-json.ts';
 
@@ -11,8 +11,8 @@ it('writes the examples of RFC 8785', () => {
   );
 });
 
-it('gives equal values one text, which reads back as the value', () => {
-  fc.assert(
+it('gives equal values one text, which reads back as the value', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const text = canonicalJson(value as Json);
       expect(canonicalJson(JSON.parse(text))).toBe(text);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { codeOf } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
@@ -20,8 +20,8 @@ const value: fc.Arbitrary<StateValue> = fc.oneof(
   fc.jsonValue({ maxDepth: 2 }).filter((json) => typeof json === 'object' && json !== null) as fc.Arbitrary<StateValue>,
 );
 
-test('every value round-trips', () => {
-  fc.assert(
+test('every value round-trips', async () => {
+  await fc.assert(
     fc.property(fc.array(value, { minLength: 1, maxLength: 20 }), (values) => {
       const state = replicaNamed('a');
       for (const [nth, each] of values.entries()) state.write(at(`=${nth}`), each);

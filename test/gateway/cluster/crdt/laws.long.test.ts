@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeDelta, encodeDelta } from '../../../../gateway/cluster/crdt/codec/index.ts';
 import { DIGEST_FANOUT, type State, SUM_BYTES } from '../../../../gateway/cluster/crdt/core/index.ts';
@@ -80,8 +80,8 @@ describe.each([
   ...Object.keys(DOINGS).map((type) => [type, [type]] as const),
   ['all together', Object.keys(DOINGS)] as const,
 ])('joining %s', (_, types) => {
-  test('is commutative, associative and idempotent', () => {
-    fc.assert(
+  test('is commutative, associative and idempotent', async () => {
+    await fc.assert(
       fc.property(steps, (history) => {
         const [a, b, c] = play(history, types);
         expect(bytesOf(joined(a, b))).toEqual(bytesOf(joined(b, a)));
@@ -93,8 +93,8 @@ describe.each([
     );
   });
 
-  test('a delta gives the same result as the whole state', () => {
-    fc.assert(
+  test('a delta gives the same result as the whole state', async () => {
+    await fc.assert(
       fc.property(steps, steps, (before, after) => {
         const [a, b] = play(before, types);
         const known = b.vector();
@@ -109,8 +109,8 @@ describe.each([
     );
   });
 
-  test('a repair from a replica that dropped its removals gives the same result as the whole state', () => {
-    fc.assert(
+  test('a repair from a replica that dropped its removals gives the same result as the whole state', async () => {
+    await fc.assert(
       fc.property(steps, steps, (before, after) => {
         const [, behind] = play(before, types);
         const [a, b, c] = play([...before, ...after], types);
@@ -125,8 +125,8 @@ describe.each([
     );
   });
 
-  test('fully joined replicas are byte-identical, in any order', () => {
-    fc.assert(
+  test('fully joined replicas are byte-identical, in any order', async () => {
+    await fc.assert(
       fc.property(steps, fc.array(fc.tuple(fc.nat(2), fc.nat(2)), { maxLength: 12 }), (history, order) => {
         const replicas = play(history, types);
         for (const [to, from] of order)

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { covers, keepsSiblings, type State, type VersionVector } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { cases } from '../../../support/tier.ts';
@@ -35,8 +35,8 @@ const step = fc.record({
   leaf: fc.constantFrom(...LEAVES),
 });
 
-test('the value of a leaf follows from the known writes', () => {
-  fc.assert(
+test('the value of a leaf follows from the known writes', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (history) => {
       const clock = { ms: 1_000 };
       const replicas = ['a', 'b', 'c', 'd'].map((name, nth) => replicaNamed(name, clock, (nth % 3) * 5));

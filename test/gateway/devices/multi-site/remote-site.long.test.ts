@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { pino } from 'pino';
 import { afterEach, describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
@@ -88,7 +88,7 @@ describe('a call to another site', () => {
     const site = callerOf(at);
     let done = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.constantFrom('answers', 'is mute once'), { minLength: 3, maxLength: 3 }),
         async (moods) => {
           const restore = at.group('b').all.map(({ transport }, index) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { FieldRow, Scan } from '../../../../core/history/source.ts';
 import { automationRequestSchema } from '../../../../core/protocol/automations/automations.ts';
@@ -105,7 +105,7 @@ describe('a preview', () => {
     };
     await site.add(rule);
     const [rows, seen] = [[] as FieldRow[], [] as [number, boolean][]];
-    for (const temperature of fc.sample(fc.constantFrom(25, 28, 31, 33, undefined), { seed: 55, numRuns: 40 })) {
+    for (const temperature of await fc.sample(fc.constantFrom(25, 28, 31, 33, undefined), { seed: 55, numRuns: 40 })) {
       if (temperature) rows.push([site.clock.wallMs(), temperature]);
       if (temperature) site.send('greenhouse', { temperature });
       await site.pass(58_000);

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { openTextFile } from '../../../../core/data-files/index.ts';
 import * as history from '../../../../core/history/index.ts';
@@ -71,7 +71,7 @@ const reading = fc.record({
 
 it('imports any readings unchanged from each text format', async () => {
   const zones = fc.constantFrom('UTC', 'Europe/Berlin', 'America/St_Johns');
-  const property = fc.asyncProperty(fc.array(reading, { minLength: 1 }), zones, async (readings, timeZone) => {
+  const property = fc.property(fc.array(reading, { minLength: 1 }), zones, async (readings, timeZone) => {
     const of = (name: string) => readings.filter(({ device }) => device === name).sort((a, b) => a.ms - b.ms);
     const source: history.Source = {
       hasRollups: false,

@@ -227,7 +227,7 @@ it.each([1, 2, 3, 4])('names each change within a minute, and a first alarm with
   await site.add({ ...WARM, contacts: ['ada'] });
   const [warm, changes] = [new Set<string>(), []];
   // Each device fires and recovers once, so that none is damped as flapping.
-  for (const left = [...devices, ...devices]; left.length > 0; ) {
+  for (const left = [...devices, ...devices]; left.length > 0;) {
     const [device] = left.splice(random.below(left.length), 1);
     const isFirst = ![...warm].some((other) => other.startsWith(device.slice(0, 3)));
     const isWarm = !warm.delete(device) && !!warm.add(device);

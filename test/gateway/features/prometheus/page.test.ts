@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { UNKNOWN_PACE } from '../../../../core/liveness/index.ts';
 import { METRICS, rolesOf } from '../../../../core/protocol/index.ts';
@@ -114,15 +114,16 @@ describeWithPeers('promtool', ['promtool'], () => {
       fc.oneof(fc.constantFrom('', 'kWh', '°F', '%', 'L', 'ms', 'constructor'), text),
       fc.boolean(),
     );
-    const devices = fc.sample(fc.tuple(fc.array(metric, { minLength: 10 }), text), 150).map(([metrics, location], at) =>
-      entry(Object.fromEntries(metrics), {
-        device: `d${at}`,
-        location,
-        label: location,
-        availability: 'online',
-        units: Object.fromEntries(metrics.map(([name, , unit]) => [name, unit])),
-        roles: Object.fromEntries(metrics.filter((each) => each[3]).map(([name]) => [name, 'counter'])),
-      }),
+    const devices = (await fc.sample(fc.tuple(fc.array(metric, { minLength: 10 }), text), 150)).map(
+      ([metrics, location], at) =>
+        entry(Object.fromEntries(metrics), {
+          device: `d${at}`,
+          location,
+          label: location,
+          availability: 'online',
+          units: Object.fromEntries(metrics.map(([name, , unit]) => [name, unit])),
+          roles: Object.fromEntries(metrics.filter((each) => each[3]).map(([name]) => [name, 'counter'])),
+        }),
     );
     const known = entry(
       Object.fromEntries([...Object.keys(METRICS), '__proto__', 'constructor'].map((name) => [name, 1])),

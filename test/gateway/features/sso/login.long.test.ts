@@ -8,7 +8,7 @@ const email = 'owner@farm.example';
 /** Follows the redirects of a login as a new browser would, and resolves with the last response's text. */
 async function logIn(origin: string, subject: string): Promise<string> {
   const cookies = new Map<string | undefined, string | undefined>();
-  for (let url = new URL('/login/sso', origin); ; ) {
+  for (let url = new URL('/login/sso', origin); ;) {
     if (url.pathname.startsWith('/interaction/')) url.search = subject;
     const response = await fetch(url, { redirect: 'manual', headers: { cookie: [...cookies.values()].join('; ') } });
     for (const cookie of response.headers.getSetCookie()) cookies.set(cookie.split('=')[0], cookie.split(';')[0]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { AccountEditor } from '../../../../core/accounts/index.ts';
 import { AccountDirectory, type AccountRecord } from '../../../../core/auth/index.ts';
@@ -43,7 +43,7 @@ it('gives each subject exactly the access of their groups, and leaves local acco
     name: fc.constantFrom('operator', 'Operator@sso', '../../#', '名'),
     groups: fc.subarray(['owners', 'cold', 'warm', 'all', 'other']),
   });
-  const property = fc.asyncProperty(fc.array(step, { minLength: 20 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 20 }), async (steps) => {
     const editor = new MemoryAccounts('home', systemClock);
     const settings = { provider, groups: RULES };
     const allowed = (groups: string[]) => groups.filter((it) => settings.groups.some(({ group }) => group === it));

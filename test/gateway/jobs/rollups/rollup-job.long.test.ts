@@ -101,7 +101,7 @@ describe('rollups', () => {
     await bench.measure(course(now - 3 * HOUR, now));
     bench.clock.advance(3 * MINUTE);
     let runs = 0;
-    for (let isOver = false; !isOver; ) {
+    for (let isOver = false; !isOver;) {
       const lead = new AbortController();
       const { store } = bench;
       const job = bench.job({

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { BootDedupIndex } from '../../../../gateway/pipeline/accounting/boot-dedup-index.ts';
 import { cases } from '../../../support/tier.ts';
@@ -40,7 +40,7 @@ describe('BootDedupIndex', () => {
     expect(dedupIndex.count()).toMatchObject({ sent: 400, taken: 300, dropped: 100, missing: 0 });
   });
 
-  it('keeps its counts balanced and non-negative under any operations and merges', () => {
+  it('keeps its counts balanced and non-negative under any operations and merges', async () => {
     const seq = fc.integer({ min: 1, max: 3_000 });
     const event = fc.oneof(
       fc.record({ kind: fc.constantFrom('take', 'stored', 'rejected', 'overflow'), seq }),
@@ -57,7 +57,7 @@ describe('BootDedupIndex', () => {
       // Mark a reading as stored or rejected only if this gateway has ingested it, as a real gateway does.
       else if (dedupIndex.has(it.seq as number)) dedupIndex.settle(it.seq as number, it.kind as 'stored' | 'rejected');
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.boolean(), event), { maxLength: 400 }), (events) => {
         const dedupIndexes = [new BootDedupIndex(), new BootDedupIndex()];
         events.forEach(([first, it], index) => {
@@ -81,7 +81,7 @@ describe('BootDedupIndex', () => {
 
 /** Sequence numbers 1 to n of one boot pass through two gateways in turn, as their shard moves. */
 describe('the accounting of a boot whose shard moves', () => {
-  it('reconciles once both have stored their readings, however split, and counts each number once', () => {
+  it('reconciles once both have stored their readings, however split, and counts each number once', async () => {
     const course = fc.record({
       n: fc.integer({ min: 1, max: 60 }),
       /** How many readings the first gateway ingested, how many it stored before it died, and how many it reported as stored. */
@@ -91,7 +91,7 @@ describe('the accounting of a boot whose shard moves', () => {
       /** The first sequence number that the second gateway had kept as a standby. */
       keptFrom: fc.integer({ min: 1, max: 60 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(course, (given) => {
         const taken = Math.min(given.taken, given.n);
         const stored = Math.min(given.stored, taken);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IntervalSet } from '../../../../gateway/pipeline/accounting/index.ts';
 
@@ -10,8 +10,8 @@ const operation = fc.oneof(
 );
 
 describe('IntervalSet', () => {
-  it('behaves like a set of numbers, whatever is added in whatever order', () => {
-    fc.assert(
+  it('behaves like a set of numbers, whatever is added in whatever order', async () => {
+    await fc.assert(
       fc.property(fc.array(operation, { maxLength: 40 }), (operations) => {
         const set = new IntervalSet();
         const model = new Set<number>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { type StampedReading, shardOf, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
@@ -45,7 +45,7 @@ function setUp(groupBytesMax?: number, busy?: { bytes: number; syncMs: number })
   return { log, clock, buffer, positions, append, onDisk };
 }
 
-it('encodes a batch as records that decode to its readings', () => {
+it('encodes a batch as records that decode to its readings', async () => {
   const text = fc.oneof(
     fc.constantFrom('home', 'temperature', 'power'),
     fc.string({ unit: 'grapheme', size: 'large' }),
@@ -77,7 +77,7 @@ it('encodes a batch as records that decode to its readings', () => {
     const records = [...readings.map((one): Readable => ({ type: 'reading', reading: one })), gapOf(1)];
     expect(records.map((_, at) => decodeRecord(bytes.subarray(offsets[at], offsets[at + 1])))).toEqual(records);
   });
-  fc.assert(property, { seed: 1, numRuns: cases(200) });
+  await fc.assert(property, { seed: 1, numRuns: cases(200) });
 });
 
 it('serves lazy appends at once, and writes them in one sync later', async () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { shardOf, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
 import { decodeRecord, encodeRecord, type Readable, recordText } from '../../../../gateway/pipeline/buffer/index.ts';
@@ -36,8 +36,8 @@ const GAP: Readable = {
 };
 
 describe('records of the buffer', () => {
-  it("keep the shard of a decoded device's message", () => {
-    fc.assert(
+  it("keep the shard of a decoded device's message", async () => {
+    await fc.assert(
       fc.property(reading, fc.nat(63), (of, shard) => {
         // Skip the device's own shard: a record holds a shard number only if it differs from that one.
         fc.pre(shard !== shardOf(of.site, of.device));
@@ -47,8 +47,8 @@ describe('records of the buffer', () => {
     );
   });
 
-  it('round-trip, also in the format of earlier versions', () => {
-    fc.assert(
+  it('round-trip, also in the format of earlier versions', async () => {
+    await fc.assert(
       fc.property(reading, (of) => {
         const record: Readable = { type: 'reading', reading: of };
         expect(decodeRecord(encodeRecord(record))).toEqual(record);

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Stamps, stampOf } from '../../../../gateway/pipeline/ingest/stamps.ts';
 import { cases } from '../../../support/tier.ts';
 
-test('never takes a new stamp for a known one, and knows all above its horizon', () => {
-  fc.assert(
+test('never takes a new stamp for a known one, and knows all above its horizon', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 1_500 }), { minLength: 1_000 }), (list) => {
       const [stamps, model] = [new Stamps(), new Set<number>()];
       return list.every((stamp, at) => {

@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Coverage } from '../../../../gateway/pipeline/replication/coverage.ts';
 
 const END = 60;
 
 describe('Coverage', () => {
-  it('is the set of what was added, with its floor and its holes, also after it was saved', () => {
+  it('is the set of what was added, with its floor and its holes, also after it was saved', async () => {
     const span = fc.tuple(fc.nat(END), fc.nat(12)).map(([from, length]) => ({ from, to: from + length }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(10), fc.array(span, { maxLength: 20 }), (floor, spans) => {
         const coverage = new Coverage({ floor, ranges: [] });
         const done = new Set(Array(floor).keys());

@@ -113,7 +113,7 @@ it(`gives every store everything and settles each reading once, whatever fails: 
       while (!hasEnded) await step(10);
     };
     let replicator = begin();
-    for (let seq = 0; seq < READINGS || replicator.status().some(({ behind }) => behind > 0); ) {
+    for (let seq = 0; seq < READINGS || replicator.status().some(({ behind }) => behind > 0);) {
       for (let count = random.below(40); count > 0 && seq < READINGS; count--) {
         const reading = { site: 'home', device: 'd', boot: 'b', seq: ++seq, tsMs: 1_800_000_000_000 };
         const record = { type: 'reading', reading: { ...reading, timeQuality: 'sync', metrics: { t: seq } } } as const;

@@ -54,7 +54,7 @@ const ownedBy = ({ shards }: ShardMap, name: string): number => shards.filter(({
 
 /** Lets the gateways respond to each new map until it is stable. */
 async function settled(): Promise<ShardMap> {
-  for (let epoch = -1; ; ) {
+  for (let epoch = -1; ;) {
     for (let turns = 0; turns < 12; turns++) await nextTurn();
     const map = (await currentMap(group())) as ShardMap;
     if (map.epoch === epoch) return map;

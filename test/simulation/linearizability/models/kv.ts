@@ -1,9 +1,7 @@
 import type { Model } from '../types.ts';
 
 export type KvInput =
-  | { op: 'get'; key: string }
-  | { op: 'put'; key: string; value: string }
-  | { op: 'append'; key: string; value: string };
+  { op: 'get'; key: string } | { op: 'put'; key: string; value: string } | { op: 'append'; key: string; value: string };
 
 /** A get's value, which is '' for an unwritten key. Other operations return ''. */
 export type KvOutput = string;

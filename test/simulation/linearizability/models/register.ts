@@ -1,9 +1,7 @@
 import type { Model } from '../types.ts';
 
 export type RegisterInput =
-  | { op: 'read' }
-  | { op: 'write'; value: number }
-  | { op: 'cas'; expected: number; value: number };
+  { op: 'read' } | { op: 'write'; value: number } | { op: 'cas'; expected: number; value: number };
 
 /** A read's value (null for nil), or whether a write or compare-and-set succeeded. */
 export type RegisterOutput = number | null | boolean;

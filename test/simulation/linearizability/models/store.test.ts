@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isLinearizableByDefinition } from '../brute-force.ts';
 import { checkHistory, type Operation, type StoreInput, type StoreOutput, storeModel } from '../index.ts';
@@ -90,7 +90,7 @@ describe('the model of a store with revisions', () => {
     expect(checkHistory(storeModel, operations)).toBe('not-linearizable');
   });
 
-  it('is searched as the definition says', () => {
+  it('is searched as the definition says', async () => {
     const revision = fc.integer({ min: 0, max: 4 });
     const value = fc.constantFrom('a', 'b');
     const call = fc.oneof(
@@ -103,7 +103,7 @@ describe('the model of a store with revisions', () => {
     );
     const span = fc.tuple(call, fc.integer({ min: 0, max: 6 }), fc.integer({ min: 0, max: 4 }));
     let linearizable = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(span, { maxLength: 5 }), (spans) => {
         const operations = spans.map(([[input, output], from, length]) => ({
           process: 1,

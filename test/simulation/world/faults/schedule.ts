@@ -25,7 +25,7 @@ export function faultSchedule(random: Random, options: ScheduleOptions): Fault[]
   if (weights.length === 0) return [];
   const gapMs = between(random, GAP_MS);
   const faults: Fault[] = [];
-  for (let atMs = 0; ; ) {
+  for (let atMs = 0; ;) {
     atMs += -Math.log(1 - random.next()) * gapMs;
     if (atMs >= options.endMs) break;
     faults.push(...faultsOf(pick(random, weights), random, Math.round(atMs), options));

@@ -20,9 +20,9 @@ export function shrinkSchedule(
 
 function leaveOut(faults: Fault[], stillFails: (faults: readonly Fault[]) => boolean): Fault[] {
   let rest = faults;
-  for (let size = Math.ceil(rest.length / 2); rest.length > 0; ) {
+  for (let size = Math.ceil(rest.length / 2); rest.length > 0;) {
     const before = rest.length;
-    for (let start = 0; start < rest.length; ) {
+    for (let start = 0; start < rest.length;) {
       const candidate = rest.toSpliced(start, size);
       if (stillFails(candidate)) rest = candidate;
       else start += size;

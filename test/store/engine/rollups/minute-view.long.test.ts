@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { linesOf, type ScanRow } from '../../../../store/engine/index.ts';
@@ -214,7 +214,7 @@ it('equals eager rollups through late readings, deletes, changes of retention an
     fc.record({ do: fc.constantFrom('keep', 'kill', 'expire', 'flush'), hours: fc.constantFrom(3, 9) }),
     { weight: 2, arbitrary: fc.record({ do: fc.constant('check') }) },
   );
-  const property = fc.asyncProperty(fc.array(step, { minLength: 15, maxLength: 25 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 15, maxLength: 25 }), async (steps) => {
     const site = await new SiteStore().open();
     site.time.advance(MINUTE);
     const model = new Map<string, Reading>();

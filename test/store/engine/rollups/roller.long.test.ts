@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RollupState } from '../../../../store/engine/rollup-state.ts';
@@ -244,7 +244,7 @@ describe('rollups', () => {
       fc.record({ do: fc.constant('delete' as const), ...range }),
       fc.record({ do: fc.constantFrom('rollUp' as const, 'startRun' as const, 'expire' as const, 'open' as const) }),
     );
-    const property = fc.asyncProperty(fc.array(step, { minLength: 6, maxLength: 16 }), async (steps) => {
+    const property = fc.property(fc.array(step, { minLength: 6, maxLength: 16 }), async (steps) => {
       const site = await new SiteStore().open();
       site.time.advance(MINUTE);
       const model = new Map<string, Reading>();

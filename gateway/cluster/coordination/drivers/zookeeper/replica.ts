@@ -44,7 +44,7 @@ export class Replica {
 
   /** Applies everything that the member has, and sets a watch for more. Rejects if the log cannot continue this state. */
   async catchUp(znodes: Znodes): Promise<void> {
-    for (let failedAt: string | undefined; ; ) {
+    for (let failedAt: string | undefined; ;) {
       const { names, rootId } = await znodes.list(true);
       const children = childrenOf(names);
       const snapshot = children.findLast(({ kind }) => kind === 'snapshot');

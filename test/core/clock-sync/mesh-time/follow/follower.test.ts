@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { cases } from '../../../../support/tier.ts';
 import { START_MS, VirtualServers } from './virtual-servers.ts';
@@ -21,7 +21,7 @@ describe('TimeFollower', () => {
     expect(world.follower.clock.frequencyPpm).toBeCloseTo(-80, -1);
   });
 
-  it('bounds the true time and never goes backwards, for any clock, network and servers', () => {
+  it('bounds the true time and never goes backwards, for any clock, network and servers', async () => {
     const arbitrary = fc.record({
       seed: fc.integer(),
       ppm: fc.double({ min: -150, max: 150, noNaN: true }),
@@ -35,7 +35,7 @@ describe('TimeFollower', () => {
       }),
       deadFor: fc.integer({ min: 0, max: 600 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, ({ deadFor, ...world }) => {
         const run = new VirtualServers(world);
         let shownMs = Number.NEGATIVE_INFINITY;

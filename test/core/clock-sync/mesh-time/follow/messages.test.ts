@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeTimeAnswer,
@@ -47,8 +47,8 @@ describe('requests and responses as JSON', () => {
     }
   });
 
-  it('never throw', () => {
-    fc.assert(
+  it('never throw', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => {
         expect(decodeTimeQuestion(bytes)).toBeUndefined();
         expect(decodeTimeAnswer(bytes)).toBeUndefined();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { derivedPassword } from '../../../../../core/auth/index.ts';
 import {
@@ -58,14 +58,14 @@ describe('requests and responses over UDP', () => {
     expect(decodeQuestionPacket(posing, keyOf)).toEqual({ fault: 'tag' });
   });
 
-  it('never throw', () => {
+  it('never throw', async () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 400 }),
       fc
         .uint8Array({ minLength: TIME_PACKET_BYTES - 5, maxLength: TIME_PACKET_BYTES - 5 })
         .map((rest) => [...asked.subarray(0, 5), ...rest]),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (it) => {
         expect(decodeQuestionPacket(Buffer.from(it), keyOf)).toHaveProperty('fault');
         expect(decodeAnswerPacket(Buffer.from(it), 'pi', keyOf('pi'))).toHaveProperty('fault');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   momentIn,
@@ -116,7 +116,7 @@ describe('readings from before the first sync ever', () => {
   });
 });
 
-it('keeps timestamps ordered, within their boot and stable, over any number of boots', () => {
+it('keeps timestamps ordered, within their boot and stable, over any number of boots', async () => {
   const osBootIdOf = fc.record({
     runMs: fc.integer({ min: 1, max: 1e7 }),
     offMs: fc.integer({ min: 0, max: 1e7 }),
@@ -125,7 +125,7 @@ it('keeps timestamps ordered, within their boot and stable, over any number of b
     wall: fc.option(fc.integer({ min: -1e8, max: 1e8 }), { nil: undefined }),
     readings: fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 5 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(osBootIdOf, { minLength: 1, maxLength: 8 }), (plan) => {
       let osBoots: OsBoot[] = [];
       let bootMs = T;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import {
@@ -53,16 +53,16 @@ const CODECS = [
 }[];
 
 describe.each(CODECS)('$name', ({ values, encode, decode }) => {
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         expect(decode(encode(value))).toEqual(value);
       }),
     );
   });
 
-  it('that is truncated or has trailing bytes is PEER_FRAME_INVALID', () => {
-    fc.assert(
+  it('that is truncated or has trailing bytes is PEER_FRAME_INVALID', async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         const bytes = encode(value);
         for (let length = 0; length < bytes.length; length++) {
@@ -74,7 +74,7 @@ describe.each(CODECS)('$name', ({ values, encode, decode }) => {
     );
   });
 
-  it('of random bytes, or with some changed, is a value or PEER_FRAME_INVALID', () => {
+  it('of random bytes, or with some changed, is a value or PEER_FRAME_INVALID', async () => {
     const changed = fc
       .tuple(values, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }))
       .map(([value, changes]) => {
@@ -82,7 +82,7 @@ describe.each(CODECS)('$name', ({ values, encode, decode }) => {
         for (const [at, byte] of changes) bytes[at % bytes.length] = byte;
         return bytes;
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ maxLength: 400 }), changed), (bytes) => {
         expect([undefined, 'PEER_FRAME_INVALID']).toContain(faultOf(decode, bytes));
       }),

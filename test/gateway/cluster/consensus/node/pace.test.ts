@@ -36,7 +36,7 @@ class Follower {
   }
 
   hearsOften(forMs: number): this {
-    for (const endMs = this.#nowMs + forMs; this.#nowMs < endMs; ) this.hears(HEARTBEAT_MS);
+    for (const endMs = this.#nowMs + forMs; this.#nowMs < endMs;) this.hears(HEARTBEAT_MS);
     return this;
   }
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeConfChange,
@@ -23,8 +23,8 @@ const one = fc.record({ type, nodeId, context });
 const many = fc.record({ transition, changes: fc.array(fc.record({ type, nodeId })), context });
 
 describe('membership changes as data of entries', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(fc.oneof(one, many), (change) => {
         expect(decodeConfChange({ term: 1, index: 1, ...encodeConfChange(change) })).toEqual(change);
       }),

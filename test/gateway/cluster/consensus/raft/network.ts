@@ -29,7 +29,7 @@ export class Network {
 
   /** Delivers until no message is in flight. */
   settle(): this {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false;
       for (const member of this.members.values()) {
         for (const sent of member.flush()) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import type { Entry, Message, NodeId } from '../../../../../gateway/cluster/consensus/raft/index.ts';
@@ -68,9 +68,9 @@ function tolerate(act: () => Message[]): Message[] {
 it.each<[string, MemberOptions]>([
   ['plain', {}],
   ['with PreVote and CheckQuorum', { preVote: true, checkQuorum: true }],
-])('%s: one leader per term, and one entry per index, whatever the network does', (_, options) => {
+])('%s: one leader per term, and one entry per index, whatever the network does', async (_, options) => {
   let committed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(), (seed) => {
       committed += run(seed, options);
     }),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
@@ -124,17 +124,17 @@ describe('a record', () => {
     entries: fc.array(entry, { maxLength: 5 }),
   });
 
-  test('round-trips', () => {
-    fc.assert(
+  test('round-trips', async () => {
+    await fc.assert(
       fc.property(record, (written) => {
         expect(decodeRecord(encodeRecord(written))).toEqual(written);
       }),
     );
   });
 
-  test('that is cut, longer or altered is another record or RAFT_STORAGE_DAMAGED, and nothing else', () => {
+  test('that is cut, longer or altered is another record or RAFT_STORAGE_DAMAGED, and nothing else', async () => {
     const at = fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true });
-    fc.assert(
+    await fc.assert(
       fc.property(record, at, fc.constantFrom('cut', 'flip', 'extend'), (written, where, how) => {
         const bytes = encodeRecord(written);
         const offset = Math.floor(where * bytes.length);
@@ -149,8 +149,8 @@ describe('a record', () => {
     );
   });
 
-  test('of any bytes at all is a record or RAFT_STORAGE_DAMAGED', () => {
-    fc.assert(
+  test('of any bytes at all is a record or RAFT_STORAGE_DAMAGED', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(['read', 'RAFT_STORAGE_DAMAGED']).toContain(outcomeOf(Uint8Array.of(1, ...bytes)));
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { claimFence, fencedTransaction } from '../../../../../gateway/cluster/coordination/index.ts';
@@ -27,7 +27,7 @@ describe('a fence in the coordinator', () => {
   it('ends with the greatest of any claims in any order, one after the other or at once', async () => {
     const tokens = fc.array(fc.oneof(fc.nat(20), fc.nat(Number.MAX_SAFE_INTEGER - 1)), { minLength: 1, maxLength: 8 });
     await fc.assert(
-      fc.asyncProperty(tokens, fc.boolean(), async (claimed, atOnce) => {
+      fc.property(tokens, fc.boolean(), async (claimed, atOnce) => {
         const group = memoryCoordinator(new MemorySite());
         const claim = (token: number) => claimFence(group, leader(token)).catch(codeOf);
         let highest = -1;

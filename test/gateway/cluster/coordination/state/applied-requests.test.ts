@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   AppliedRequests,
@@ -58,12 +58,12 @@ describe('AppliedRequests', () => {
     expect(requests.find({ client: 'a', sequence: 2 })).toEqual(answer(2));
   });
 
-  it('goes on from its records as if it had never stopped', () => {
+  it('goes on from its records as if it had never stopped', async () => {
     const request = fc.record({
       client: fc.constantFrom('a', 'b', 'c', 'd'),
       sequence: fc.integer({ min: 1, max: 12 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(request, { maxLength: 40 }), fc.array(request, { maxLength: 40 }), (before, after) => {
         const limits = { ...STATE_LIMITS, clientsMax: 3, requestsPerClientMax: 4, answerBytesMax: 1_100 };
         const straight = new AppliedRequests(limits);

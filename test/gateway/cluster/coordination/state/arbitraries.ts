@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Command } from '../../../../../gateway/cluster/coordination/state/index.ts';
 import type { Compare, KeyRange, Operation } from '../../../../../gateway/cluster/coordination/types.ts';
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KeyIndex } from '../../../../../gateway/cluster/coordination/state/key-index.ts';
 import { compareKeys, rangeIncludes } from '../../../../../gateway/cluster/coordination/state/keys.ts';
@@ -11,8 +11,8 @@ function byBytes(a: string, b: string): number {
 }
 
 describe('the order of keys', () => {
-  it('is that of their UTF-8 bytes', () => {
-    fc.assert(
+  it('is that of their UTF-8 bytes', async () => {
+    await fc.assert(
       fc.property(text, text, (a, b) => {
         expect(Math.sign(compareKeys(a, b))).toBe(byBytes(a, b));
       }),
@@ -29,9 +29,9 @@ describe('the order of keys', () => {
 });
 
 describe('KeyIndex', () => {
-  it('walks in order from any key on, whatever was added and deleted, over many chunks', () => {
+  it('walks in order from any key on, whatever was added and deleted, over many chunks', async () => {
     const key = fc.integer({ min: 0, max: 4_000 }).map((number) => `k${number * 7_919}`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(key, { maxLength: 3_000, size: 'max' }), fc.array(key), key, (added, deleted, from) => {
         const index = new KeyIndex<{ key: string }>();
         const model = new Set<string>();

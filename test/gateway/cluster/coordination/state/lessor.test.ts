@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Lessor } from '../../../../../gateway/cluster/coordination/state/index.ts';
 
@@ -50,14 +50,14 @@ describe('Lessor', () => {
     expect(lessor.tick(10_000)).toEqual([]);
   });
 
-  it('expires exactly what a model list of deadlines does, for any operations', () => {
+  it('expires exactly what a model list of deadlines does, for any operations', async () => {
     const step = fc.record({
       waitMs: fc.integer({ min: 0, max: 900 }),
       what: fc.constantFrom('grant', 'renew', 'revoke', 'tick'),
       id: fc.constantFrom('a', 'b', 'c'),
       ttlMs: fc.integer({ min: 1_000, max: 3_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const lessor = new Lessor();
         lessor.becameLeader([], 0);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Command,
@@ -26,8 +26,8 @@ function sorted(events: readonly WatchEvent[]): WatchEvent[] {
 }
 
 describe('CoordinationMachine', () => {
-  it('matches a model that copies all keys at each revision', () => {
-    fc.assert(
+  it('matches a model that copies all keys at each revision', async () => {
+    await fc.assert(
       fc.property(commands, range, (all, someRange) => {
         const machine = new CoordinationMachine();
         const naive = new NaiveStore();
@@ -57,8 +57,8 @@ describe('CoordinationMachine', () => {
     );
   });
 
-  it('replays the events of a retained revision in their original order', () => {
-    fc.assert(
+  it('replays the events of a retained revision in their original order', async () => {
+    await fc.assert(
       fc.property(commands, (all) => {
         const machine = new CoordinationMachine();
         const made = new Map<number, WatchEvent[]>();
@@ -76,8 +76,8 @@ describe('CoordinationMachine', () => {
     );
   });
 
-  it('restored at any point, is byte-identical and stays so', () => {
-    fc.assert(
+  it('restored at any point, is byte-identical and stays so', async () => {
+    await fc.assert(
       fc.property(commands, fc.nat(), (all, cut) => {
         const straight = new CoordinationMachine();
         let restored = new CoordinationMachine();
@@ -105,8 +105,8 @@ describe('CoordinationMachine', () => {
     );
   });
 
-  it('takes a point-in-time snapshot, whatever is applied while it is read', () => {
-    fc.assert(
+  it('takes a point-in-time snapshot, whatever is applied while it is read', async () => {
+    await fc.assert(
       fc.property(commands, commands, (before, meanwhile) => {
         const machine = new CoordinationMachine();
         for (const one of before) apply(machine, one);
@@ -131,8 +131,8 @@ describe('CoordinationMachine', () => {
     expect(one!.outcomeHash).toBe(other!.outcomeHash);
   });
 
-  it('counts retained data: zero after deleting everything and compacting twice', () => {
-    fc.assert(
+  it('counts retained data: zero after deleting everything and compacting twice', async () => {
+    await fc.assert(
       fc.property(commands, (all) => {
         const machine = new CoordinationMachine();
         for (const one of all) apply(machine, one);
@@ -189,8 +189,8 @@ describe('CoordinationMachine', () => {
     expect(machine.query({ prefix: '' }).keyValues.map(({ key }) => key)).toEqual(['b', 'e']);
   });
 
-  it('gives the same error for any invalid request bytes, and continues', () => {
-    fc.assert(
+  it('gives the same error for any invalid request bytes, and continues', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1 }), (bytes) => {
         const machine = new CoordinationMachine();
         const { result } = machine.apply(bytes, 1);

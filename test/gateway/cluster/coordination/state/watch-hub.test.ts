@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Command,
@@ -118,7 +118,7 @@ describe('WatchHub', () => {
     expect(hub.size).toBe(0);
   });
 
-  it('gives every watcher each revision of its range once and in order, however it reads', () => {
+  it('gives every watcher each revision of its range once and in order, however it reads', async () => {
     const notCompact = command.filter(({ type }) => type !== 'compact');
     const step = fc.oneof(
       notCompact.map((what) => ({ what })),
@@ -132,7 +132,7 @@ describe('WatchHub', () => {
       minLength: 3,
       maxLength: 3,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(watchers, fc.array(step, { maxLength: 60 }), (watched, steps) => {
         const { hub, apply } = makeHub();
         const taken: WatchBatch[][] = watched.map(() => []);

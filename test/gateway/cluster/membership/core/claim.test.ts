@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type Claim,
@@ -14,8 +14,8 @@ const claim = fc.record<Claim>({
 });
 
 describe('claims about a member', () => {
-  it('merge associatively, commutatively and idempotently', () => {
-    fc.assert(
+  it('merge associatively, commutatively and idempotently', async () => {
+    await fc.assert(
       fc.property(claim, claim, claim, (a, b, c) => {
         expect(mergeClaims(a, b)).toEqual(mergeClaims(b, a));
         expect(mergeClaims(mergeClaims(a, b), c)).toEqual(mergeClaims(a, mergeClaims(b, c)));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LatticeError } from '../../../../../core/errors/index.ts';
 import { claimBytes, updateBytes } from '../../../../../gateway/cluster/membership/core/codec.ts';
@@ -44,17 +44,17 @@ function isRefused(bytes: Uint8Array): boolean {
 }
 
 describe('messages as bytes', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(message, (said) => {
         expect(decodeMessage(encodeMessage(said))).toEqual(said);
       }),
     );
   });
 
-  it('are as long as their parts say', () => {
+  it('are as long as their parts say', async () => {
     const empty = encodeMessage({ type: 'gossip', incarnation: 0, updates: [] }).length;
-    fc.assert(
+    await fc.assert(
       fc.property(update, (said) => {
         expect(encodeMessage({ type: 'gossip', incarnation: 0, updates: [said] }).length - empty).toBe(
           updateBytes(said),
@@ -67,8 +67,8 @@ describe('messages as bytes', () => {
     );
   });
 
-  it('are refused when truncated or followed by extra bytes', () => {
-    fc.assert(
+  it('are refused when truncated or followed by extra bytes', async () => {
+    await fc.assert(
       fc.property(message, fc.nat(), (said, cut) => {
         const bytes = encodeMessage(said);
         expect(isRefused(bytes.subarray(0, cut % bytes.length))).toBe(true);
@@ -77,8 +77,8 @@ describe('messages as bytes', () => {
     );
   });
 
-  it('are a message or refused by their code, whatever the bytes', () => {
-    fc.assert(
+  it('are a message or refused by their code, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         if (isRefused(bytes)) return;
         const said = decodeMessage(Buffer.from(bytes));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { GossipQueue } from '../../../../../gateway/cluster/membership/core/gossip-queue.ts';
 import { MEMBER_STATES, precedence, type Update } from '../../../../../gateway/cluster/membership/core/index.ts';
@@ -19,8 +19,8 @@ const suspect = (name: string, by: string, incarnation = 0): Update => ({ name, 
 const BYTES = 10;
 
 describe('GossipQueue', () => {
-  it('respects its count and byte limits, and the retransmit limit of each update', () => {
-    fc.assert(
+  it('respects its count and byte limits, and the retransmit limit of each update', async () => {
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 200 }), (actions) => {
         const queue = new GossipQueue(5);
         const sent = new Map<Update, number>();
@@ -39,8 +39,8 @@ describe('GossipQueue', () => {
     );
   });
 
-  it('sends only the prevailing claim about each member', () => {
-    fc.assert(
+  it('sends only the prevailing claim about each member', async () => {
+    await fc.assert(
       fc.property(fc.array(update, { minLength: 1, maxLength: 50 }), (updates) => {
         const queue = new GossipQueue(1_000);
         for (const one of updates) queue.put(one, BYTES);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import { ProbeOrder, sample } from '../../../../../gateway/cluster/membership/core/probe-order.ts';
@@ -7,8 +7,8 @@ const names = (count: number): string[] => Array.from({ length: count }, (_, nth
 const all = (): boolean => true;
 
 describe('ProbeOrder', () => {
-  it('visits each member once per round, in varying order', () => {
-    fc.assert(
+  it('visits each member once per round, in varying order', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 40 }), fc.nat(), (count, seed) => {
         const order = new ProbeOrder(seededRandom(seed));
         order.setNames(new Set(names(count)));
@@ -46,8 +46,8 @@ describe('ProbeOrder', () => {
 });
 
 describe('sample', () => {
-  it('picks the requested number of distinct eligible items', () => {
-    fc.assert(
+  it('picks the requested number of distinct eligible items', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 60 }), fc.integer({ min: 0, max: 5 }), fc.nat(), (count, wanted, seed) => {
         const isWanted = (name: string): boolean => name !== 'g1';
         const taken = sample(names(count), wanted, seededRandom(seed), isWanted);

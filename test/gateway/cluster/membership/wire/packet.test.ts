@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { VirtualClock } from '../../../../../core/time/index.ts';
 import {
@@ -19,8 +19,8 @@ const KEY = membershipKey('the key of the site home, for tests', 'home');
 const name = fc.stringMatching(/^[A-Za-z0-9._-]{1,64}$/);
 
 describe('a packet', () => {
-  it('round-trips, each with its own counter', () => {
-    fc.assert(
+  it('round-trips, each with its own counter', async () => {
+    await fc.assert(
       fc.property(
         name,
         fc.oneof(name, fc.constant('')),
@@ -58,8 +58,8 @@ describe('a packet', () => {
     expect(openPacket(KEY, bytes)).toEqual({ fault: 'version' });
   });
 
-  it('is a packet or refused, whatever the bytes, with a good tag too', () => {
-    fc.assert(
+  it('is a packet or refused, whatever the bytes, with a good tag too', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
         const begun = Buffer.concat([Buffer.from('LSM\x01'), noise]);
         const tag = createHmac('sha256', KEY).update(begun).digest().subarray(0, 16);

@@ -138,7 +138,7 @@ describe.each([
       socket.on('session', (ticket) => (session = ticket));
       const content = encodeHandshake(hello(name, B));
       socket.write(Buffer.concat([lengthPrefix(content.length), content]));
-      return once(socket, 'data')
+      return Promise.race([once(socket, 'data'), once(socket, 'close').then(() => Promise.reject())])
         .then(String, () => 'TLS failed')
         .finally(() => socket.destroy());
     };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { HLC_COUNTS } from '../../../../../core/time/index.ts';
@@ -60,8 +60,8 @@ describe('frames', () => {
     fc.record({ kind: fc.constant('streamFailed'), stream: number, reason: text }),
   ) as fc.Arbitrary<Frame>;
 
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(frame, (one) => {
         const content = Buffer.concat([encodeHead(one), ...('body' in one ? [one.body] : [])]);
         expect(decodeFrame(content)).toEqual(one);
@@ -70,8 +70,8 @@ describe('frames', () => {
     );
   });
 
-  it('of random bytes are a frame or PEER_FRAME_INVALID', () => {
-    fc.assert(
+  it('of random bytes are a frame or PEER_FRAME_INVALID', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         try {
           decodeFrame(Buffer.from(bytes));

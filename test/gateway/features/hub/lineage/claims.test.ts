@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import {
@@ -172,10 +172,10 @@ it('protects every reading that the sender lacks, through restores, reinstallati
   }
 });
 
-it('reads what it writes', () => {
+it('reads what it writes', async () => {
   const position = fc.integer({ min: 0, max: 9e12 });
   const identity = fc.record({ installation: fc.uuid(), gaps: fc.array(fc.tuple(position, position)) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.record({ position, identity, isBehind: fc.boolean(), isContested: fc.boolean() }), (admission) => {
       expect(decodeAdmission(encodeAdmission(admission))).toEqual(admission);
       const renewal = { run: '00ff00ff00ff', position: admission.position };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ShardMap } from '../../../../../core/protocol/index.ts';
 import {
@@ -77,14 +77,14 @@ describe('weights that follow the load', () => {
     expect(Math.max(...movedPerHour.slice(1)), `moved: ${movedPerHour}`).toBeLessThanOrEqual(8);
   });
 
-  it('stay within their limits, and move one step at a time', () => {
+  it('stay within their limits, and move one step at a time', async () => {
     const load = fc.record({
       readingsPerS: fc.nat(20_000),
       bufferBytes: fc.nat(1_000),
       bufferBytesMax: fc.constant(1_000),
       loopLagMs: fc.nat(400),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.dictionary(fc.constantFrom('a', 'b', 'c'), load), { maxLength: 60 }), (all) => {
         let before = new Map<string, Balance>();
         for (const loads of all) {

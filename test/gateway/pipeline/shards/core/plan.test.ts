@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SHARD_COUNT, type ShardEntry, shardPreference } from '../../../../../core/protocol/index.ts';
 import { type PlanInput, planShards } from '../../../../../gateway/pipeline/shards/core/index.ts';
@@ -60,8 +60,8 @@ const steps = fc.array(step, { minLength: 1, maxLength: 8 });
 const RUNS = { numRuns: cases(30) };
 
 describe('the shard plan, for any events', () => {
-  it('gives a shard a dead owner only when none is alive, and never its owner as standby', () => {
-    fc.assert(
+  it('gives a shard a dead owner only when none is alive, and never its owner as standby', async () => {
+    await fc.assert(
       fc.property(steps, (all) =>
         run(all, (_before, after, { members, dead }) => {
           const live = members.filter((member) => !dead.has(member));
@@ -80,8 +80,8 @@ describe('the shard plan, for any events', () => {
     );
   });
 
-  it('moves a shard from a live owner only to a ready successor, and from a dead one to its standby', () => {
-    fc.assert(
+  it('moves a shard from a live owner only to a ready successor, and from a dead one to its standby', async () => {
+    await fc.assert(
       fc.property(steps, (all) =>
         run(all, (before, after, { members, dead, isReady }) => {
           const isLive = (gateway: string | undefined): boolean =>
@@ -100,8 +100,8 @@ describe('the shard plan, for any events', () => {
     );
   });
 
-  it('converges to the hash placement', () => {
-    fc.assert(
+  it('converges to the hash placement', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         run(all, (_before, after, { members, dead, weights }) => {
           const live = members.filter((member) => !dead.has(member));
@@ -117,8 +117,8 @@ describe('the shard plan, for any events', () => {
     );
   });
 
-  it('changes nothing when nothing has happened', () => {
-    fc.assert(
+  it('changes nothing when nothing has happened', async () => {
+    await fc.assert(
       fc.property(steps, (all) =>
         run(all, (_before, after, given) => {
           const again = planShards(after, { ...given, epoch: given.epoch + 1, isReady: never });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Changer } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import {
@@ -26,8 +26,8 @@ const change = fc.record<ConfChangeSingle>({
 const changes = fc.array(change, { maxLength: 9 });
 
 describe('Changer', () => {
-  it('reaches the same members by joint consensus as by sequential changes', () => {
-    fc.assert(
+  it('reaches the same members by joint consensus as by sequential changes', async () => {
+    await fc.assert(
       fc.property(changes, changes, fc.boolean(), (before, then, autoLeave) => {
         const [one, other] = [groupOf(before), groupOf(before)];
         one.setMembers(new Changer(one, LAST_INDEX).enterJoint(autoLeave, then));

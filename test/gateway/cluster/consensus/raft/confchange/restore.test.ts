@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Changer, restore } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import { ProgressTracker } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
@@ -16,8 +16,8 @@ const change = fc.record<ConfChangeSingle>({
 });
 
 describe('restore', () => {
-  it('reproduces the members of any reachable state, joint or not', () => {
-    fc.assert(
+  it('reproduces the members of any reachable state, joint or not', async () => {
+    await fc.assert(
       fc.property(
         fc.array(change, { maxLength: 8 }),
         fc.array(change, { maxLength: 8 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JointConfig, MajorityConfig } from '../../../../../../gateway/cluster/consensus/raft/quorum/index.ts';
 import type { NodeId } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
@@ -9,8 +9,8 @@ const acks = fc.dictionary(fc.integer({ min: 1, max: 9 }).map(String), fc.intege
 const votes = fc.dictionary(fc.integer({ min: 1, max: 9 }).map(String), fc.boolean()).map(byId);
 
 describe('MajorityConfig', () => {
-  it('commits the highest index that more than half of the voters have', () => {
-    fc.assert(
+  it('commits the highest index that more than half of the voters have', async () => {
+    await fc.assert(
       fc.property(ids, acks, (voters, acked) => {
         const committed = new MajorityConfig(voters).committedIndex((id) => acked.get(id));
         expect(committed).toBe(highestByCounting(voters, acked));
@@ -19,8 +19,8 @@ describe('MajorityConfig', () => {
     );
   });
 
-  it('decides a vote as soon as, and only if, the votes that are missing cannot change it', () => {
-    fc.assert(
+  it('decides a vote as soon as, and only if, the votes that are missing cannot change it', async () => {
+    await fc.assert(
       fc.property(ids, votes, (voters, cast) => {
         const outcomes = new Set(completions(voters, cast).map((all) => hasMajority(voters, all)));
         const expected = outcomes.size === 2 ? 'VotePending' : outcomes.has(true) ? 'VoteWon' : 'VoteLost';
@@ -32,8 +32,8 @@ describe('MajorityConfig', () => {
 });
 
 describe('JointConfig', () => {
-  it('commits what both halves commit, in whichever order they stand', () => {
-    fc.assert(
+  it('commits what both halves commit, in whichever order they stand', async () => {
+    await fc.assert(
       fc.property(ids, ids, acks, (incoming, outgoing, acked) => {
         const ackedIndex = (id: NodeId) => acked.get(id);
         const committed = new JointConfig(incoming, outgoing).committedIndex(ackedIndex);
@@ -44,8 +44,8 @@ describe('JointConfig', () => {
     );
   });
 
-  it('wins a vote that both halves win, loses one that either loses', () => {
-    fc.assert(
+  it('wins a vote that both halves win, loses one that either loses', async () => {
+    await fc.assert(
       fc.property(ids, ids, votes, (incoming, outgoing, cast) => {
         const halves = [incoming, outgoing].map((voters) => new MajorityConfig(voters).voteResult(cast));
         const result = new JointConfig(incoming, outgoing).voteResult(cast);
