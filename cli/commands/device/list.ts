@@ -3,6 +3,7 @@ import { io } from '../../../core/command/io.ts';
 import { ago, oneLine, table } from '../../../core/command/output.ts';
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import { DEVICES, type DeviceFilter, isRetired } from '../../../core/operations/devices.ts';
 import {
   type Attributes,
@@ -18,7 +19,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
 import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.ts';
 import { externalTarget } from '../../clients/external-store.ts';
-import { callSite, gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
+import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { pointToOtherSites } from '../../clients/other-sites.ts';
 import { queryStore } from '../../clients/store-query.ts';
 import { withLabels } from './labels.ts';
@@ -32,7 +33,7 @@ export interface Device extends LiveDevice, DeviceLabel {
   /** The time of the last imported reading, for a device with no live readings. */
   importedUntilMs?: number;
   poll?: PollState | undefined;
-  attributes?: Attributes;
+  attributes?: Attributes | undefined;
   /** When its client certificate expires, in ISO 8601. */
   certificateExpiresAt?: string;
 }
@@ -41,45 +42,63 @@ export type ListOptions = AccountOptions & { site?: string | undefined };
 
 export const HEADINGS = ['DEVICE', 'ACCOUNT', 'AVAILABILITY', 'LAST READING'];
 const POLL_HEADINGS = ['POLLED FROM', 'BY', 'ERROR'];
+/** This many names fit in a URL. */
+const NAMED_MAX = 200;
 export const STORE_TIMEOUT_MS = 3_000;
 
 export function deviceList(options: ListOptions & DeviceFilter): Promise<number> {
   const { where, state, battery } = options;
   const query = (where ?? state ?? battery) === undefined ? undefined : { where, state, battery };
   if (query && options.site) throw new LatticeError('USAGE', "A filter applies to this site's devices; omit --site.");
-  return AccountAdmin.run(options, async (admin) => {
-    const others = await ofOtherSite(admin, options);
-    if (others) return { json: others, text: table(HEADINGS, others.map(rowOf)) };
-    const asked = renamedDevices(admin.endpoints);
-    const [listed, renamed, matching] = await Promise.all([
-      withLabels(admin.endpoints, withImported(admin)),
-      asked,
-      query && callSite(options, DEVICES.matching, { query }).then(({ devices }) => new Set(devices)),
-      pointToOtherSites(options),
-    ]);
-    const all = listed.filter(({ device }) => matching?.has(device) !== false);
-    const retired = all.filter(({ device, lastSeenMs }) => isRetired(device, ownNameIn(renamed, device), lastSeenMs));
-    const devices = all.filter((each) => !retired.includes(each));
-    for (const { device } of retired.filter(({ account }) => account === 'registered'))
-      io().stderr.write(`A replaced sensor can still log in. To revoke that: lattice device remove ${device}\n`);
-    const hasLabels = devices.some((each) => labelOf(each) ?? each.location);
-    const hasPolled = devices.some(({ poll }) => poll);
-    const hasCertificates = devices.some((each) => each.certificateExpiresAt);
-    const rows = devices.map((each) => [
-      ...rowOf(each),
-      ...(hasLabels ? [labelOf(each) ?? '-', each.location ?? '-'] : []),
-      ...(hasCertificates ? [expiryText(each.certificateExpiresAt)] : []),
-      ...(hasPolled ? pollCells(each.poll) : []),
-    ]);
-    const headings = [
-      ...HEADINGS,
-      ...(hasLabels ? ['LABEL', 'LOCATION'] : []),
-      ...(hasCertificates ? ['CERTIFICATE UNTIL'] : []),
-      ...(hasPolled ? POLL_HEADINGS : []),
-    ];
-    const none = query ? 'No device matches.' : pasteableText('No devices yet. Add one: lattice device add NAME');
-    return { json: devices, text: devices.length === 0 ? none : table(headings, rows) };
-  });
+  return AccountAdmin.run(
+    options,
+    async (admin) => {
+      const others = await ofOtherSite(admin, options);
+      if (others) return { json: others, text: table(HEADINGS, others.map(rowOf)) };
+      const asked = renamedDevices(admin.endpoints);
+      const [all, renamed] = await Promise.all([
+        query ? filtered(admin, query) : withLabels(admin.endpoints, withImported(admin), { attributes: 'true' }),
+        asked,
+        pointToOtherSites(options),
+      ]);
+      const retired = all.filter(({ device, lastSeenMs }) => isRetired(device, ownNameIn(renamed, device), lastSeenMs));
+      const devices = all.filter((each) => !retired.includes(each));
+      for (const { device } of retired.filter(({ account }) => account === 'registered'))
+        io().stderr.write(`A replaced sensor can still log in. To revoke that: lattice device remove ${device}\n`);
+      const hasLabels = devices.some((each) => labelOf(each) ?? each.location);
+      const hasPolled = devices.some(({ poll }) => poll);
+      const hasCertificates = devices.some((each) => each.certificateExpiresAt);
+      const rows = devices.map((each) => [
+        ...rowOf(each),
+        ...(hasLabels ? [labelOf(each) ?? '-', each.location ?? '-'] : []),
+        ...(hasCertificates ? [expiryText(each.certificateExpiresAt)] : []),
+        ...(hasPolled ? pollCells(each.poll) : []),
+      ]);
+      const headings = [
+        ...HEADINGS,
+        ...(hasLabels ? ['LABEL', 'LOCATION'] : []),
+        ...(hasCertificates ? ['CERTIFICATE UNTIL'] : []),
+        ...(hasPolled ? POLL_HEADINGS : []),
+      ];
+      const none = query ? 'No device matches.' : pasteableText('No devices yet. Add one: lattice device add NAME');
+      return { json: devices, text: devices.length === 0 ? none : table(headings, rows) };
+    },
+    {},
+  );
+}
+
+async function filtered(admin: AccountAdmin, query: DeviceFilter): Promise<Device[]> {
+  // A gateway of release 0.6.0 lacks this route, whereas it would ignore the filter of the next.
+  const { devices } = await callGateways(admin.endpoints, DEVICES.matching, { query });
+  if (devices.length === 0) return [];
+  const [listed, labelled] = await Promise.all([
+    devicesOf(admin, devices.length <= NAMED_MAX ? devices : undefined),
+    callGateways(admin.endpoints, DEVICES.list, { query: { ...query, all: true }, timeoutMs: 60_000 }),
+  ]);
+  const settings = new Map(
+    labelled.map(({ device, label, location, attributes }) => [device, { label, location, attributes }]),
+  );
+  return listed.flatMap((each) => (settings.has(each.device) ? { ...each, ...settings.get(each.device) } : []));
 }
 
 /**
