@@ -145,6 +145,8 @@ describe('a device that Mosquitto served', () => {
       await old.mqtt.publishAsync('tele/camera/SNAPSHOT', PICTURE, { qos });
       await old.mqtt.publishAsync('tele/camera/SENSOR', sensor(qos), { qos: 1 });
     }
+    // MQTT.js would refuse the message itself, which small clients do not.
+    delete modern.mqtt.serverProperties?.maximumPacketSize;
     await expect(modern.mqtt.publishAsync('tele/camera/SNAPSHOT', PICTURE, { qos: 1 })).rejects.toThrow(/Quota/);
     await modern.mqtt.publishAsync('tele/camera/SENSOR', sensor(3), { qos: 1 });
     await eventually(async () => expect(await stored(node, 'camera')).toEqual([0, 1, 2, 3]));

@@ -59,7 +59,7 @@ describe('a removed node', () => {
 
   it('is accepted until its removal, which closes its connection', async () => {
     const gateway = await asGateway('gateway-3', own);
-    await expect.poll(gateway).toBe('accepted');
+    await expect.poll(() => gateway()).toBe('accepted');
     await expect.poll(() => linkAs(target, 'broker-3', own, Buffer.alloc(32))).toBe('accepted');
     expect((await sync(own, [])).nodes).toHaveLength(3);
     await eventually(() => site.node.cli('node remove node-3 --force'), 60_000, 500);
@@ -67,7 +67,7 @@ describe('a removed node', () => {
     // that no restart is pending once `node remove` has returned.
     for (const { dataDir } of site.nodes.slice(0, 2))
       expect(loadEndpoints(dataDir).gateways.map(({ id }) => id)).not.toContain('gateway-3');
-    await expect.poll(gateway).toMatch(/not accepted|not a peer/);
+    await expect.poll(() => gateway()).toMatch(/not accepted|not a peer/);
     expect(await linkAs(target, 'broker-3', own, Buffer.alloc(32))).toContain('not a peer');
   });
 

@@ -84,7 +84,7 @@ it.each([
   const second = open();
   expect(await second.outcomes()).toEqual(['throttled', 'throttled', 'known']);
   second.start();
-  await expect.poll(second.outcomes).toEqual(['wrong', 'known', 'known']);
+  await expect.poll(() => second.outcomes()).toEqual(['wrong', 'known', 'known']);
   await second.stop();
   expect(await open().outcomes()).toEqual(['wrong', 'known', 'known']);
 });
@@ -102,7 +102,7 @@ it("starts from another part's cache if its own is missing", async () => {
   await removeDevice(port, 'removed');
   const gateway = open('gateway-1');
   gateway.start();
-  await expect.poll(gateway.isRevoked).toBe(true);
+  await expect.poll(() => gateway.isRevoked()).toBe(true);
   await gateway.stop();
   expect(open('store').isRevoked()).toBe(true);
 });

@@ -132,7 +132,7 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
     await shows(/shop\s+Alert.*Dairy.*barn\s+Invited/s);
     await auditPage(page, 'sites');
     await page.getByLabel('Search sites').fill('sh');
-    await expect.poll(text).not.toContain('barn');
+    await expect.poll(() => text()).not.toContain('barn');
     await follow('shop');
     await shows(/9\.5.*24 h: 7\.\d+ to 9\.5.*<b>Warm<\/b>/s, '.device-tile');
     expect(await text()).not.toMatch(HUB_TRACES);

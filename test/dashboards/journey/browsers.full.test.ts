@@ -66,7 +66,7 @@ async function useConsole(launch: Launch): Promise<void> {
 
   // Proves that the driver would have noticed an error.
   await owner.run(() => reportError(new Error('planted')));
-  await expect.poll(driver.errors).toHaveLength(1);
+  await expect.poll(() => driver.errors()).toHaveLength(1);
 }
 
 const TITLE = 'hears of a warm freezer, and opens every page without a script error';

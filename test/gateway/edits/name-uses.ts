@@ -200,7 +200,7 @@ export const USES: Use[] = [
   anyName('time serve --device $name', '"device":"$own","password":"$password"', native),
   anyName('decode zigbee2mqtt/lamp {"level":1} --account $name', 'home/$own\\.lamp', native),
   // The input rule must name its metric `$tag.level`, so that it does not overwrite the device's own `level`.
-  anyName('input add $tag --device $name --sample {"level":1} --dry-run', 'home/$own\n.*$tag\\.level'),
+  anyName('input add $tag --device $name --sample {"level":1} --dry-run', 'home/$name\n.*$tag\\.level'),
   anyName('POST /inputs/add {"rule":{"topic":"$tag","device":"$name"},"sample":"1","dryRun":true}', '"device":"$own"'),
   // These two routes take the name in the device's MQTT topics ($own). The CLI looks that name up before it calls them.
   anyName('POST /v1/admin/device-passwords {"device":"$own"}', '"$password"', native),
