@@ -12,6 +12,7 @@ export function protobufReader({ source, name }: Program): (bytes: Uint8Array) =
   const types = typesIn(root);
   for (const file of imports) root.addJSON(protobuf.common.get(file)?.nested ?? {});
   root.resolveAll();
+  for (const { fieldsArray } of typesIn(root)) fieldsArray.forEach(keepWhatIsSent);
   const isPart = (type: protobuf.Type): boolean =>
     types.some((other) => other !== type && other.fieldsArray.some(({ resolvedType }) => resolvedType === type));
   const [type, ...others] = types.filter((each) => (name === '' ? !isPart(each) : each.fullName.endsWith(`.${name}`)));
@@ -27,11 +28,22 @@ function typesIn({ nestedArray }: protobuf.NamespaceBase): protobuf.Type[] {
   ]);
 }
 
-/** Throws if the bytes are a message of another type, as far as their wire types show; protobufjs would read them as wrong values. */
+/** By its private settings, protobufjs would refuse a message with invalid UTF-8, and drop an empty text or an unlisted enum value. */
+function keepWhatIsSent(field: protobuf.Field): void {
+  const set = (of: object, features: object): object => Object.assign(Reflect.get(of, '_features'), features);
+  set(field, { utf8_validation: 'NONE', ...(/^(string|bytes)$/.test(field.type) && { field_presence: 'EXPLICIT' }) });
+  if (field.resolvedType instanceof protobuf.Enum) set(field.resolvedType, { enum_type: 'OPEN' });
+}
+
+/**
+ * Returns the message without the zeros that may pad it. Throws if it is of another type, as far as its wire types show; protobufjs would
+ * read wrong values.
+ */
 function checked(type: protobuf.Type, bytes: Uint8Array, isNested = false): Uint8Array {
   const reader = protobuf.Reader.create(bytes);
   let isKnown = isNested || bytes.length === 0;
-  while (reader.pos < reader.len) {
+  const end = bytes.findLastIndex((byte) => byte !== 0) + 1;
+  while (reader.pos < end) {
     const tag = reader.uint32();
     const [field, wireType] = [type.fieldsById[tag >>> 3], tag & 7];
     const part = field?.resolvedType instanceof protobuf.Type && !field.map ? field.resolvedType : undefined;
@@ -43,7 +55,7 @@ function checked(type: protobuf.Type, bytes: Uint8Array, isNested = false): Uint
     isKnown ||= field !== undefined;
   }
   if (!isKnown) throw new Error(`it has no field of ${type.name}`);
-  return bytes;
+  return bytes.subarray(0, reader.pos);
 }
 
 function messageOf(type: protobuf.Type, message: Values): unknown {
@@ -58,19 +70,16 @@ function messageOf(type: protobuf.Type, message: Values): unknown {
         Object.entries(value as Values).map(([key, each]) => [keyOf(field, key), convert(each)]),
       );
     // Protobuf 3 does not send a zero, unless the field is optional. So a missing number is 0, as 0 °C must be.
-    else if (
-      Object.hasOwn(message, field.name) ||
-      (!field.hasPresence && value !== null && !/^(string|bytes)$/.test(field.type))
-    )
+    else if (Object.hasOwn(message, field.name) || (!field.hasPresence && value !== null))
       values[field.name] = convert(value);
   }
   return /^\.google\.protobuf\.\w+Value$/.test(type.fullName) && 'value' in values ? values['value'] : values;
 }
 
-/** protobufjs keys a map of 64-bit integers by their bytes. */
+/** protobufjs keys a map of 64-bit integers by their bytes, unless the key was not sent. */
 function keyOf(field: protobuf.FieldBase, key: string): string {
   const { keyType } = field as protobuf.MapField;
-  return keyType.endsWith('64')
+  return keyType.endsWith('64') && key !== '0'
     ? String(protobuf.util.longFromHash(key, !keyType.startsWith('s') && keyType !== 'int64'))
     : key;
 }

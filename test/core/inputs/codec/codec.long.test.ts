@@ -371,6 +371,18 @@ describe('Protobuf', () => {
   });
 
   it.each([
+    ['a text that is cut inside a character', 'proto3', 'string s = 2;', '080112026bc3', { s: 'k\ufffd' }],
+    ['an empty text that was sent', 'proto3', 'string s = 2;', '08011200', { s: '' }],
+    ['zeros after the message', 'proto3', '', '08010000', {}],
+    ['the key 0, which is not sent', 'proto3', 'map<int64, int32> m = 2;', '080112021005', { 'm.0': 5 }],
+    ['an enum value that the file lacks', 'proto2', 'enum E { ON = 1; } required E e = 2;', '08011007', { e: 7 }],
+  ])('keeps a reading with %s', (_, syntax, field, hex, values) => {
+    const proto = `syntax = "${syntax}"; message M { optional int32 a = 1; ${field} }`;
+    const read = decoder({ rules: [{ topic: 'p/{device}', format: 'protobuf', proto }] });
+    expect(summary(read('p/a', Buffer.from(hex, 'hex')))).toEqual([['a', { a: 1, ...values }]]);
+  });
+
+  it.each([
     Buffer.from('15cd', 'hex'),
     Buffer.from('{"air_temperature":21.5}'),
     Buffer.from('10e8072007', 'hex'),
