@@ -27,7 +27,7 @@ import { reencrypted, separateKeys } from './separate-keys.ts';
  * Files to delete from the gateway, store and console folders, with their mirror copies. They hold the original site's credentials, caches
  * that depend on its keys, and progress in its cluster.
  */
-const PART_FILES = /^(ledger\.key|(accounts|sessions|shards|kv-copy|engine-progress)\.json)/;
+const PART_FILES = /^(ledger\.key|(accounts(-\d)?|sessions|shards|kv-copy|engine-progress)\.json)/;
 const SITE_FILES = /^(config|(operator\.key|mesh\.json)(\.mirror)?)$/;
 const deps = { ...DEPS, log: pino({ level: 'silent' }) };
 

@@ -1,6 +1,7 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { cachesOfMesh } from '../../../../core/accounts/index.ts';
 import { allSiteKeys } from '../../../../core/auth/index.ts';
 import { readEngines, readSecrets, saveEngines } from '../../../../core/local-mesh/index.ts';
 import { readCheckpoint } from '../../../../gateway/cluster/crdt/storage/checkpoint.ts';
@@ -113,8 +114,14 @@ it('separates a copy of a connected site, also after an interruption', async () 
 it('separates a copy of a second node from its peer [full]', async () => {
   const { node, nodes } = await startSite({ nodes: 2 });
   const expectSeparate = await furnish(node);
+  // So many accounts are cached in several files.
+  const fleet = join(node.dataDir, 'fleet.csv');
+  writeFileSync(fleet, ['device', ...Array.from({ length: 70 }, (_, at) => `pi-${at}`)].join('\n'));
+  await node.cli('device import', fleet, '--logins', join(node.dataDir, 'logins.csv'));
+  await expect.poll(() => existsSync(join(nodes[1]!.dataDir, 'gateway-2/accounts-3.json'))).toBe(true);
   const copy = await copyOf(nodes[1]!);
   const { changes, next } = await copy.json('site separate --yes');
+  expect(new Set(cachesOfMesh(copy.dataDir))).toEqual(new Set(['missing']));
   expect(changes).toContain('The other nodes are removed.');
   for (const option of ['--store', '--etcd', '--zookeeper'])
     await expect(copy.up(option, node.endpoints.store.url)).rejects.toThrow(`Remove ${option} from`);
