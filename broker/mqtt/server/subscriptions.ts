@@ -327,7 +327,7 @@ export class Subscriptions {
     return true;
   }
 
-  #refusalOf({ permissions }: Connection, sender: SessionSender, filter: string): Refusal | undefined {
+  #refusalOf({ permissions, identity }: Connection, sender: SessionSender, filter: string): Refusal | undefined {
     const fault = topicFault(filter);
     if (fault !== undefined) return { filter, code: 'TOPIC_INVALID', reason: fault.message };
     if (filter.startsWith('$share/') && parseShareFilter(filter) === undefined) {
@@ -340,7 +340,8 @@ export class Subscriptions {
     const max = this.#options.config.limits.subscriptionsPerClientMax;
     if (this.#willHave(sender, filter)) return undefined;
     const code = 'SUBSCRIPTIONS_EXHAUSTED';
-    if (this.#pendingOf(sender).count >= max)
+    // Commands read accounts with a filter for each.
+    if (this.#pendingOf(sender).count >= max && !(identity && isAdmin(identity)))
       return { filter, code, reason: `The limit is ${max} filters (limits.subscriptionsPerClientMax).` };
     if (this.#takeShare(accountOf(sender.session.clientId))) return undefined;
     return { filter, code, reason: "The account has used up its share of the broker's filters." };

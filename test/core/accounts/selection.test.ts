@@ -9,7 +9,7 @@ const DEVICE: AccountChange = { role: 'device', isRemoved: false };
 const HUB: AccountChange = { ...DEVICE, acl: mergeGrants({ publish: ['tele/#'] }) };
 
 it('reads only the selected accounts, and still refuses names that clash with the others', async () => {
-  const { port } = await startBroker();
+  const { port } = await startBroker({ limits: { subscriptionsPerClientMax: 4 } });
   const site = { site: 'home', siteKey: SITE_KEY, accounts: [], brokers: [`mqtt://127.0.0.1:${port}`] };
   const edit = <T>(selection: AccountSelection | undefined, work: (editor: AccountEditor) => Promise<T>) =>
     editDevices(site, systemClock, work, selection);
