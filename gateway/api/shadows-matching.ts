@@ -6,6 +6,9 @@ import { router } from './router.ts';
 import type { ApiOptions } from './server.ts';
 import { assertReadsCalibration } from './shadow-calibration.ts';
 
+/** A batch's audit entry, of at most 64 KiB, has the name and the settings of each device. */
+const SETTINGS_BYTES_MAX = 48 * 1_024;
+
 /** Changes the shadows of the devices that a selector matches, a transaction for each batch. Repeating a request is harmless. */
 export function matchingShadowsRoute(
   app: FastifyInstance,
@@ -18,10 +21,10 @@ export function matchingShadowsRoute(
     if (devices.length === 0) throw new LatticeError('USAGE', `No device matches ${where.join(' ')}.`);
     for (const device of devices)
       assertReadsCalibration(entryOf(site, device), state.desired, shadows.get(site, device)?.state.reported);
-    for (let at = 0; !dryRun && at < devices.length; at += CHANGE_DEVICES_MAX) {
-      const batch = devices
-        .slice(at, at + CHANGE_DEVICES_MAX)
-        .map((device) => ({ site, device, settings: state.desired }));
+    const fitting = Math.floor(SETTINGS_BYTES_MAX / Buffer.byteLength(JSON.stringify(state.desired)));
+    const size = Math.min(CHANGE_DEVICES_MAX, fitting);
+    for (let at = 0; !dryRun && at < devices.length; at += size) {
+      const batch = devices.slice(at, at + size).map((device) => ({ site, device, settings: state.desired }));
       await fleet.rollOut(batch, user).catch((cause: unknown) => {
         const reason = `Stopped after ${at} of ${devices.length} devices, at ${devices[at]}. ${messageOf(cause)}`;
         throw new LatticeError(codeOf(cause), reason, { cause });

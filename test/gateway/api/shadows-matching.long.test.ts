@@ -78,4 +78,6 @@ it('changes more shadows than fit one transaction [full]', async () => {
   await eventually(async () => expect((await set(['name=pi-*'])).devices).toHaveLength(CHANGE_DEVICES_MAX + 1));
   const all = await eventually(() => node.json('shadow get pi-*'));
   expect(all.filter(({ shadow }) => shadow.version === 1)).toHaveLength(CHANGE_DEVICES_MAX + 1);
+  // An audit entry repeats the settings for each device.
+  expect(await node.cli('shadow set pi-* table', 'é'.repeat(3_000))).toContain(`${CHANGE_DEVICES_MAX + 1} devices`);
 }, 120_000);
