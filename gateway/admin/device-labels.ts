@@ -12,8 +12,9 @@ import type { Act } from '../cluster/audit-log/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
 import { Collection, type CollectionDeps, type Declaration, recordIn } from '../collections/index.ts';
 
-export const LABELS_PREFIX = 'lattice/labels/devices/';
-const HEAD_KEY = 'lattice/labels/changed';
+export const LABELS_ROOT = 'lattice/labels/';
+export const LABELS_PREFIX = `${LABELS_ROOT}devices/`;
+export const HEAD_KEY = `${LABELS_ROOT}changed`;
 
 /**
  * The KV collection of device labels, locations and silence limits. A record outlives the removal of its device, so that rules that select

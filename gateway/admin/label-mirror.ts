@@ -1,9 +1,14 @@
+import { LatticeError } from '../../core/errors/index.ts';
 import type { Attributes, DeviceFacts, DeviceLabel } from '../../core/protocol/index.ts';
+import { waitAtMost } from '../../core/time/index.ts';
 import { type FollowDeps, type Followed, follow } from '../cluster/coordination/index.ts';
 import { recordIn } from '../collections/index.ts';
-import { LABELS, LABELS_PREFIX, labelIn } from './device-labels.ts';
+import { HEAD_KEY, LABELS, LABELS_PREFIX, LABELS_ROOT, labelIn } from './device-labels.ts';
 
 const CHANGES_MAX = 200;
+const CATCH_UP_MS = 3_000;
+/** A list of devices waits no longer than this for a KV store that may lack a quorum. */
+const QUORUM_WAIT_MS = 1_000;
 
 type Placement = Pick<DeviceFacts, 'location' | 'attributes'>;
 
@@ -19,6 +24,7 @@ export class LabelMirror {
   readonly #listeners: ((device: string, before: Placement) => void)[] = [];
   readonly #stopped = new AbortController();
   #loading: Promise<void> | undefined;
+  #applied = Promise.withResolvers<void>();
   /** Every change after the revision `from`, up to `to`. */
   #recent = { from: 0, to: -1, changes: [] as [revision: number, device: string][] };
 
@@ -63,6 +69,27 @@ export class LabelMirror {
     return this.#loading;
   }
 
+  /**
+   * Loads the labels, and waits for every change that was acknowledged before the call. Without a quorum, the last known labels stay.
+   * Throws SETTINGS_NOT_LOADED if the mirror is known to be behind, or has no labels at all.
+   */
+  async catchUp(): Promise<void> {
+    const deps = this.#deps();
+    const [, head] = await Promise.all([
+      this.load(),
+      deps?.group.range({ key: HEAD_KEY }, { timeoutMs: QUORUM_WAIT_MS }).catch(() => undefined),
+    ]);
+    const isBehind = (): boolean => this.#recent.to < (head?.keyValues[0]?.modRevision ?? -1);
+    const untilMs = (deps?.clock.monotonicMs() ?? 0) + CATCH_UP_MS;
+    while (deps && isBehind() && deps.clock.monotonicMs() < untilMs)
+      await waitAtMost(deps.clock, untilMs - deps.clock.monotonicMs(), this.#applied.promise);
+    if (!this.isKnown || isBehind())
+      throw new LatticeError(
+        'SETTINGS_NOT_LOADED',
+        "The gateway is waiting for the devices' locations and attributes.",
+      );
+  }
+
   async #run(onAttempt: () => void): Promise<void> {
     const deps = this.#deps();
     this.isKnown = deps === undefined;
@@ -80,13 +107,20 @@ export class LabelMirror {
         this.#set(device, stored && labelIn(stored.value), before);
       }
     };
-    await follow(deps, { prefix: LABELS_PREFIX }, this.#stopped.signal, {
+    // The head key is followed too, since a change that alters no label still advances it.
+    const own = (keys: Followed): Followed => ({
+      ...keys,
+      changed: keys.changed.filter((key) => key.startsWith(LABELS_PREFIX)),
+    });
+    await follow(deps, { prefix: LABELS_ROOT }, this.#stopped.signal, {
       unloaded: onAttempt,
       // Applies this gateway's saved copy of the labels, so that rules by location work even if the KV store has no quorum at startup.
-      saved: (keys) => (keys.isReload ? apply(keys) : onAttempt()),
+      saved: (keys) => (keys.isReload ? apply(own(keys)) : onAttempt()),
       current: (keys) => {
-        apply(keys);
-        this.#remember(keys);
+        apply(own(keys));
+        this.#remember(own(keys));
+        this.#applied.resolve();
+        this.#applied = Promise.withResolvers();
         this.isLoaded = true;
         onAttempt();
       },

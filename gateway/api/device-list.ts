@@ -55,7 +55,7 @@ export function deviceListRoutes(app: FastifyInstance, api: DeviceListApi): void
     if (found.length > size || (offset ?? limit) !== undefined)
       found.sort((one, other) => compare(one.site, other.site) || compare(one.device, other.device));
     reply.type('application/json; charset=utf-8').header(TOTAL_HEADER, found.length);
-    if (start + size < found.length)
+    if (size > 0 && start + size < found.length)
       reply.header('link', `<${urlOf(DEVICES.list, { query: { ...query, offset: start + size } })}>; rel="next"`);
     function* entries(): Generator<object | undefined> {
       for (const { site, device } of found.slice(start, start + size)) {

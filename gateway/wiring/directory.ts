@@ -124,13 +124,8 @@ export function deviceDirectory(
   return {
     factsOf,
     async matching(where, sees) {
-      await labels.load();
-      // Without its labels, a gateway would take every device for one that lacks a location and attributes.
-      if (!labels.isKnown && where?.length)
-        throw new LatticeError(
-          'SETTINGS_NOT_LOADED',
-          "The gateway is waiting for the devices' locations and attributes.",
-        );
+      // Outdated or missing labels would select the wrong devices.
+      await (where?.length ? labels.catchUp() : labels.load());
       const isWanted = (name: string): boolean =>
         !isProbe(name) && sees?.(name) !== false && (!where?.length || matchesWhere(where, name, factsOf(name)));
       return [...everyName()].filter(isWanted).sort();

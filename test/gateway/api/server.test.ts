@@ -134,6 +134,8 @@ describe('the API of a gateway', () => {
       url = /<(.*)>; rel="next"/.exec(String(response.headers.link))?.[1];
     }
     expect(listed).toEqual(names.toSorted());
+    const { headers } = await api.inject({ url: '/devices?limit=0', headers: as('console', 'console') });
+    expect([headers['x-total-count'], headers.link]).toEqual(['2100', undefined]);
   });
 
   it('exposes only its health to anyone', async () => {
