@@ -46,7 +46,7 @@ export function parseSelector(text: string): Selector {
 
 /** Updates a selector after the device `from` is renamed to `to`. In a merge, `to` stays selected if it was selected before. */
 export function movedSelector(given: Selector, from: string, to: string, isMerge = false): Selector {
-  const selector = withMovedTerms(given, { kind: 'device', from, to, isMerge });
+  const selector = withMovedNameTerms(given, from, to, isMerge);
   const byName = namesOnly(selector);
   const [wasCovered, isCovered] = [selects(byName, from), selects(byName, to)];
   const devices = selector.devices.map((pattern) => (pattern === from ? to : pattern));
@@ -55,6 +55,22 @@ export function movedSelector(given: Selector, from: string, to: string, isMerge
   const isExcluded = !wasCovered && selector.devices.some((pattern) => matchesPattern(pattern, from));
   const exclude = isExcluded && isCovered && !isMerge ? [...selector.exclude, to] : selector.exclude;
   return { ...selector, devices, exclude };
+}
+
+/** A `name!=` term that would drop the renamed device becomes an exclusion, which the device's exact name can override. */
+function withMovedNameTerms(given: Selector, from: string, to: string, isMerge: boolean): Selector {
+  const refusing = (name: string) => (text: string) => {
+    const term = parseTerm(text);
+    return term?.key === 'name' && term.isNegated && matchesPattern(term.pattern, name);
+  };
+  const { where: terms, ...lists } = withMovedTerms(given, { kind: 'device', from, to, isMerge });
+  if (terms === undefined) return given;
+  // The term of the former name stays, since a repeated move would otherwise take the device for a covered one.
+  const kept = given.where?.filter(refusing(from)) ?? [];
+  if (kept.length > 0 || !selects(lists, from)) return { ...lists, where: [...new Set([...terms, ...kept])] };
+  const { dropping = [], where } = Object.groupBy(terms, (text) => (refusing(to)(text) ? 'dropping' : 'where'));
+  const exclude = [...lists.exclude, ...dropping.map((text) => parseTerm(text)!.pattern)];
+  return { ...lists, exclude, ...(where && { where }) };
 }
 
 export function movedLocations<T extends Selector>(selector: T, change: NameChange): T {

@@ -79,6 +79,27 @@ it('silences the devices that match at the time, and for a user with a scope onl
   expect(silenced()).toEqual(['c']);
 });
 
+it('keeps watching a device that is renamed into a negated pattern, also in the record', async () => {
+  await site.add({ when: 'temperature > @max', where: ['type=freezer', 'name!=test-*'] });
+  await site.rename('b', 'test-b');
+  await site.pass(45_000, 500);
+  news();
+  site.send('test-b', { temperature: 0 });
+  await site.pass(2_000);
+  expect(news()).toEqual(['firing: test-b: Temperature is 0 °C, above -5 °C']);
+  const { rules, unknown } = await site.settle(site.service.past(site.edits));
+  expect(selectorText(rules.at(-1)!.selector)).toBe(rule().device);
+  expect(unknown.filter(([, toMs]) => toMs > rule().createdAtMs)).toEqual([]);
+});
+
+it('shows a user with a scope their own matching devices, and no terms', async () => {
+  await site.add(RULE);
+  await site.pass(2_000);
+  const viewOf = (...own: string[]) => site.service.view((name) => own.includes(name));
+  expect(await viewOf('b', 'c')).toMatchObject({ rules: [{ device: 'b', where: undefined }], active: [] });
+  expect(await viewOf('c')).toMatchObject({ rules: [], active: [] });
+});
+
 it('refuses terms and attributes until every node is upgraded', async () => {
   site.olderGateways = ['gateway-2'];
   await site.add({ when: 'temperature > 8' });
