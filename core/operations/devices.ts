@@ -5,6 +5,7 @@ import { CONVENTIONS, type Convention, type Explanation, HTTP_KIND_NAMES, type H
 import type { Liveness, SilenceLimit } from '../liveness/index.ts';
 import * as protocol from '../protocol/index.ts';
 import { QUICK_READ } from './gateway.ts';
+import { pageQuery } from './totals.ts';
 
 export const meshName = z
   .string()
@@ -224,9 +225,10 @@ export const DEVICES = {
     }),
     response: protocol.deviceLabelsSchema,
   }),
-  batteries: operation('GET /device-batteries', 'The 500 devices with the emptiest batteries, emptiest first.', {
+  batteries: operation('GET /device-batteries', 'The devices with a battery, emptiest first, 500 at a time.', {
     scope: 'filter',
     console: true,
+    query: pageQuery.extend({ limit: pageQuery.shape.limit.unwrap().default(500) }),
     response: z.object({ total: z.int(), batteries: z.array(objectOf<Battery>()) }),
   }),
   otherSites: operation('GET /device-sites', 'Up to 20 other site names under which devices report here.', {

@@ -327,7 +327,7 @@ export class DeviceTable {
     const isShown = (device: Device): boolean => {
       if (show === 'all' || show === 'alarm') return show === 'all' || alarms?.has(device.id) === true;
       if (isHub(device)) return false;
-      return show === 'never' ? !device.seen : isExpected(device) && states.includes(stateOf(device, now));
+      return isExpected(device) ? states.includes(stateOf(device, now)) : show === 'never' && !device.isAway;
     };
     const visible = this.#inOrder(sort === 'worst' ? 'name' : sort, order, now).filter(
       ({ id }) => (chosen?.has(id) ?? !retired.has(id)) && sees?.(id) !== false,
@@ -546,11 +546,11 @@ function isHub({ hasMembers, seen, imported, availability }: Device): boolean {
 }
 
 /**
- * Whether the device should be reporting, and so can count as silent. False if it has never published, or if a user has marked it as out of
+ * Whether the device should be reporting, and so can count as silent. False if it has sent no reading, or if a user has marked it as out of
  * use for the season (`isAway`).
  */
-function isExpected({ seen, meta, availability, isAway }: Device): boolean {
-  return !isAway && (seen ?? meta ?? availability) !== undefined;
+function isExpected({ seen, availability, isAway }: Device): boolean {
+  return !isAway && (seen !== undefined || availability === 'offline');
 }
 
 function stateOf(device: Device, now: Instant): DeviceState {
@@ -578,7 +578,9 @@ function rowOf(own: Device, now: Instant): DeviceRow {
     area: areaOf(device) ?? null,
     ...(device.details.label && { label: device.details.label }),
     ...(device.details.location && { location: device.details.location }),
+    ...(device.details.attributes && { attributes: device.details.attributes }),
     model: device.meta?.model ?? null,
+    ...(device.meta?.software && { firmware: device.meta.software }),
     source: device.meta?.source ?? 'unknown',
     ...(device.meta?.manufacturer === SIMULATOR && { isSimulated: true }),
     ...(device.details.hasAccount && { hasAccount: true }),

@@ -207,7 +207,9 @@ export interface DeviceRow {
   /** The label and location are set by an operator. */
   label?: string;
   location?: string;
+  attributes?: Record<string, string>;
   model: string | null;
+  firmware?: string;
   source: 'simulated' | 'replay' | 'sensor' | 'unknown';
   /** A device of `lattice sim`. */
   isSimulated?: true;

@@ -43,8 +43,10 @@ import {
   acknowledge,
   clarifiedWhen,
   conditionFor,
+  isAboutDevices,
   isSelected,
   keyOf,
+  NO_DEVICE,
   parseCondition,
   type Rule,
   type RuleRecord,
@@ -185,7 +187,8 @@ export class AlertService {
     await this.#loaded();
     const { rules } = this.engine.mirror;
     return this.#active(this.#scoped(sees))
-      .filter(({ state, isSite }) => state === 'firing' && !isSite)
+      .filter((alert) => alert.state === 'firing' && keyOf(alert) !== NO_DEVICE)
+      .filter(({ rule }) => isAboutDevices(rules.get(rule)!.condition))
       .map((alert) => ({ ...alert, isSilence: rules.get(alert.rule)?.condition.kind === 'silent' }))
       .sort((a, b) => +a.isSilence - +b.isSilence || byUrgency(a, b));
   }

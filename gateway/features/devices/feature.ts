@@ -62,9 +62,9 @@ function start(parts: Site): Running {
       router(app, adminAccess(config))(DEVICES.reserve, ({ body }, request) =>
         reserveName(parts, body, actorOf(request)),
       );
-      router(app)(DEVICES.batteries, async ({ sees }) => {
+      router(app)(DEVICES.batteries, async ({ query, sees }) => {
         await devices.labels.load();
-        const { total, batteries } = await listBatteries(devices.entries(), sees);
+        const { total, batteries } = await listBatteries(devices.entries(), sees, query);
         return { total, batteries: batteries.map((each) => ({ ...each, ...devices.labels.labelOf(each.device) })) };
       });
       router(app)(DEVICES.matching, async ({ query, sees }) => ({

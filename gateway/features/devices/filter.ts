@@ -5,7 +5,7 @@ import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { batteryOf } from '../alerts/index.ts';
-import { stateReader, withAlerts } from './state.ts';
+import { hubsOf, stateReader, withAlerts } from './state.ts';
 
 /** The sorted names of the site's devices that match a selector, and have a state and a battery's charge. */
 export async function filterDevices(
@@ -17,7 +17,9 @@ export async function filterDevices(
   if (state === undefined && battery === undefined) return names;
   const firing = state && (await site.features.get(alerts)?.service?.firing(sees));
   const [alertsOf, stateOf] = [Map.groupBy(firing ?? [], ({ device }) => device), stateReader(site)];
+  const hubs = new Set(state === 'never' ? site.devices.eachName().flatMap(hubsOf) : []);
   const hasState = (name: string, entry: DeviceEntry | undefined): boolean => {
+    if (hubs.has(name)) return false;
     if (state === undefined || state === 'alarm') return state === undefined || alertsOf.has(name);
     const known = stateOf(name, entry?.lastSeenMs, entry?.availability === 'offline');
     return withAlerts(known, entry?.lastSeenMs, alertsOf.get(name)) === state;

@@ -9,7 +9,7 @@ import type { Presence } from '../../devices/live-state/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import type { Firing } from '../alerts/index.ts';
-import { type DeviceState, stateReader, withAlerts } from './state.ts';
+import { type DeviceState, hubsOf, stateReader, withAlerts } from './state.ts';
 
 /*
  * Totals come from a census: one pass over the live state that builds an entry only for a device that may be silent. Requests share it until
@@ -74,13 +74,12 @@ async function census(site: Site): Promise<Map<string, Counted>> {
       isTest: !location && meta?.manufacturer === SIMULATOR,
       seenMs,
     });
-    for (let end = device.indexOf('.'); end > 0; end = device.indexOf('.', end + 1)) prefixes.add(device.slice(0, end));
+    if (device.includes('.')) for (const hub of hubsOf(device)) prefixes.add(hub);
   };
   for await (const slice of inSlices(state.devices.presences(config.site))) slice.forEach(add);
   for await (const slice of inSlices(site.authenticator.directory.records.keys()))
     for (const device of slice.map((own) => devices.nameOf(own)))
       if (!all.has(device) && devices.hasLogin(device)) add({ device });
-  // An account that only publishes for other devices, such as zigbee2mqtt's, is not a device.
   for (const name of prefixes) if (all.get(name)?.state === 'never') all.delete(name);
   return all;
 }

@@ -35,6 +35,18 @@ it.each<[Partial<DeviceView>, string]>([
   [{ ids: 'd1,d2,gone' }, 'd1 d2'],
 ])('lists %j as %s', (view, expected) => expect(site().ids(view)).toBe(expected));
 
+it('lists a device without a reading under one state, as the gateway does', () => {
+  const { table, ids } = site();
+  table.meta('described', deviceMetaSchema.parse({ name: 'New' }), at(3));
+  table.availability('gone', 'offline', at(3));
+  expect([ids({ show: 'never' }), ids({ show: 'silent' }), ids({ show: 'offline' })]).toEqual([
+    'd3 described',
+    '',
+    'gone',
+  ]);
+  expect(table.counts(at(4))).toMatchObject({ total: 6, silent: 0, offline: 1 });
+});
+
 it('sorts before it pages, and counts every match', () => {
   const { list } = site();
   expect(list({ sort: 'name', offset: 1, limit: 2 })).toMatchObject({

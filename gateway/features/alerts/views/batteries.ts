@@ -4,13 +4,12 @@ import { inSlices } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { BATTERY_LOW, gaugeOf } from '../core/index.ts';
 
-const LISTED_MAX = 500;
-
 /** Lists batteries, emptiest first, by the charge that a `battery low` alert rule computes. A device is listed only once. */
-export async function listBatteries(entries: readonly DeviceEntry[], sees?: Sees) {
+export async function listBatteries(entries: readonly DeviceEntry[], sees?: Sees, { offset = 0, limit = 500 } = {}) {
   const found: Battery[] = [];
   for await (const slice of inSlices(entries)) found.push(...slice.flatMap((entry) => batteryOf(entry, sees) ?? []));
-  return { total: found.length, batteries: found.sort((a, b) => a.charge - b.charge).slice(0, LISTED_MAX) };
+  found.sort((a, b) => a.charge - b.charge || (a.device < b.device ? -1 : 1));
+  return { total: found.length, batteries: found.slice(offset, offset + limit) };
 }
 
 export function batteryOf(entry: DeviceEntry, sees: Sees = () => true): Battery | undefined {

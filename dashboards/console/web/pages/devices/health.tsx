@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { Ago, Badge, Card, Empty, Loaded, Page, Pager, Table } from '../../components/index.ts';
 import { count } from '../../format.ts';
@@ -12,7 +13,8 @@ const REFRESH_MS = 60_000;
 export function DeviceHealth() {
   const { offset, turnTo } = useDeviceSearch();
   const { rows, matched, isLoading } = useDevices({ show: 'not-online', sort: 'location', offset, limit: PAGE_ROWS });
-  const list = useGateway(DEVICES.batteries, {}, REFRESH_MS);
+  const [first, setFirst] = useState(0);
+  const list = useGateway(DEVICES.batteries, { query: { offset: first, limit: PAGE_ROWS } }, REFRESH_MS);
   const { total = 0, batteries = [] } = list.data ?? {};
   return (
     <Page title="Batteries and silent devices">
@@ -31,23 +33,13 @@ export function DeviceHealth() {
         />
         <Pager offset={offset} limit={PAGE_ROWS} total={matched} onChange={turnTo} />
       </Card>
-      <Card
-        title="Batteries"
-        hint={
-          total > batteries.length && (
-            <>
-              The emptiest {batteries.length} of {count(total)}. <a href="/devices?battery=low">All that are low</a>
-            </>
-          )
-        }
-      >
+      <Card title="Batteries">
         <Loaded resource={list}>
           {() => (
             <Table
               label="Batteries"
               rows={batteries}
               rowKey={({ device }) => device}
-              pageSize={PAGE_ROWS}
               empty={<Empty title="No device reports a battery." />}
               columns={[
                 { label: 'Device', cell: ({ device, label }) => <a href={`/devices/${device}`}>{label || device}</a> },
@@ -67,6 +59,7 @@ export function DeviceHealth() {
             />
           )}
         </Loaded>
+        <Pager offset={first} limit={PAGE_ROWS} total={total} onChange={setFirst} />
       </Card>
     </Page>
   );

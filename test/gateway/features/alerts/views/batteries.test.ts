@@ -28,6 +28,10 @@ it('ranks percentages, flags and voltages, and omits hidden devices', async () =
 
 it('keeps the emptiest of a large fleet', async () => {
   const full = Object.fromEntries(Array.from({ length: 600 }, (_, index) => [`d${index}`, { battery: 90 }]));
-  const { total, batteries } = await listBatteries(entriesOf({ ...full, last: { battery: 15 } }));
+  const entries = entriesOf({ ...full, last: { battery: 15 } });
+  const { total, batteries } = await listBatteries(entries);
   expect([total, batteries.length, batteries[0]?.device]).toEqual([601, 500, 'last']);
+  // The order of the entries changes with each reading.
+  const rest = await listBatteries(entries.toReversed(), undefined, { offset: 500 });
+  expect(new Set([...batteries, ...rest.batteries].map(({ device }) => device)).size).toBe(601);
 });
