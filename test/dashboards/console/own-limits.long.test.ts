@@ -40,6 +40,11 @@ describeWithPeers('a rule for all freezers', ['chromium'], () => {
     await shows('f1: Temperature is 9 °C, above -15 °C', 'main');
     expect(await rules()).toMatchObject([{ when: 'any temperature > @max', where: ['type=freezer'] }]);
 
+    await page.goto(url);
+    await shows('Alarm when above 12 °C', 'article[data-key=f2]');
+    expect(await page.locator('article[data-key=shelf]').innerText()).not.toContain('Alarm when');
+
+    await page.goto(`${url}/alerts`);
     await click(/^Silence /);
     await page.getByLabel('Only those with').fill('max=-15');
     await click(/^Silence$/);

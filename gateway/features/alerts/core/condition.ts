@@ -1,5 +1,6 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { ALERT_CONDITIONS } from '../../../../core/protocol/index.ts';
+import { NUMBER } from '../../../../core/units/attributes.ts';
 import { OWN_LIMIT } from '../../../../core/units/conditions.ts';
 import { type Comparison, comparable, isEquality, OPERATORS } from './comparison.ts';
 import { isBatteryLow, ownThreshold, parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
@@ -18,7 +19,6 @@ interface Token {
 }
 
 const TOKEN = /"([^"]*)"|'([^']*)'|[<>=!]+|[^\s<>=!"']+|\S/g;
-export const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const PHRASES = [
   'silent',
   'node down',

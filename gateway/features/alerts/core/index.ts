@@ -31,7 +31,7 @@ export { isErrorValue, type Measured, measuredBy } from './error-values.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export { ALERTS_PER_RULE_MAX, type Alert, type Alerts, detect, type Observation } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';
-export { conditionFor, numberIn, readsAttributes, whenFor } from './own-limits.ts';
+export { conditionFor, readsAttributes, whenFor } from './own-limits.ts';
 export { ProbeHealth, type ProbeOptions, type ProbeState } from './probe-health.ts';
 export { breachesAfterEdit, fieldChanges, metricsLost, supplies } from './replacement.ts';
 export {

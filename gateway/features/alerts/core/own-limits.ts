@@ -1,8 +1,9 @@
 import { type ExpressionNode, evaluate } from '../../../../core/expression/index.ts';
-import { type Attributes, factOf, locationKey } from '../../../../core/protocol/index.ts';
+import type { Attributes } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
-import { type Condition, NUMBER } from './condition.ts';
-import { ATTRIBUTE, type Check, literal, type Test, type Threshold } from './threshold.ts';
+import { numberIn, rounded, withAttributes } from '../../../../core/units/attributes.ts';
+import type { Condition } from './condition.ts';
+import { type Check, literal, type Test, type Threshold } from './threshold.ts';
 import { checkThreshold } from './until.ts';
 
 /* Fills a device's attributes into a condition such as `temperature > @max`, which then is evaluated like one with fixed limits. */
@@ -12,19 +13,9 @@ type Source = { factsOf?: ((device: string) => { attributes?: Attributes | undef
 /** Devices with equal values share their condition. A rule's cache is emptied when it has this many. */
 const CACHED_MAX = 10_000;
 const FILLED = new WeakMap<Threshold, Map<string, Threshold | undefined>>();
-/** A whole limit that adds two numbers. */
-const SUM = /(?<=[<>=]\s*)(-?[\d.]+)\s*([+-])\s*([\d.]+)(?=\s*(?:$|\)|and\b|or\b))/gi;
-
-const rounded = (value: number): number => Number(value.toPrecision(12));
 
 export const readsAttributes = (condition: Condition): condition is Threshold & { attributes: string[] } =>
   condition.kind === 'threshold' && condition.attributes !== undefined;
-
-/** NaN unless the attribute is a number as a condition would write it: without a unit or a comma. */
-export function numberIn(attributes: Attributes | undefined, key: string): number {
-  const text = factOf(key, '', { attributes }).trim().replace('−', '-');
-  return NUMBER.test(text) ? Number(text) : Number.NaN;
-}
 
 /** The condition as it applies to a device. Undefined if an attribute is missing or gives no number, so that the device is not watched. */
 export function conditionFor<T extends Condition>(condition: T, device: string, source: Source): T | undefined {
@@ -45,10 +36,7 @@ export function whenFor(
   source: Source,
 ): string | undefined {
   if (!readsAttributes(rule.condition) || !conditionFor(rule.condition, device, source)) return undefined;
-  const attributes = source.factsOf?.(device)?.attributes;
-  return rule.when
-    .replace(ATTRIBUTE, (match, key?: string) => (key ? String(numberIn(attributes, locationKey(key))) : match))
-    .replace(SUM, (_, first, sign, second) => String(rounded(Number(first) + Number(sign + second))));
+  return withAttributes(rule.when, source.factsOf?.(device)?.attributes);
 }
 
 function filled(threshold: Threshold, attributes: Attributes | undefined): Threshold | undefined {

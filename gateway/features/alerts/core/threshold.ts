@@ -6,6 +6,7 @@ import {
   type Reference,
 } from '../../../../core/expression/index.ts';
 import { attributeKeySchema, locationKey } from '../../../../core/protocol/index.ts';
+import { ATTRIBUTE } from '../../../../core/units/attributes.ts';
 import { isQuantity, quantityOf } from '../../../devices/registry/quantity.ts';
 import { BATTERY_LOW } from './battery.ts';
 import { comparable, isEquality, OPERATORS, type Operator } from './comparison.ts';
@@ -62,9 +63,8 @@ const MIRRORED = { '>': '<', '>=': '<=', '<': '>', '<=': '>=', '==': '==', '!=':
 const GLUE = '\u01c0';
 const ANY = /"[^"]*"|'[^']*'|`[^`]*`|(?<![\w.@-])(any|battery(?= +low\b)) +(?=\p{L})/giu;
 
-/** A letter that replaces the `@` of an attribute likewise. After a name, `@` introduces a device instead. */
+/** A letter that replaces the `@` of an attribute likewise. */
 const AT = '\u01c1';
-export const ATTRIBUTE = /"[^"]*"|'[^']*'|`[^`]*`|(?<![\p{L}\p{N}_`])@(\p{L}[\p{L}\p{N}_]*)/gu;
 
 export const literal = (value: number | string): ExpressionNode => ({ type: 'literal', value });
 

@@ -1,6 +1,7 @@
 import { duration, oneLine } from '../../../../core/command/output.ts';
 import { selectionText } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { isSameText, storedName } from '../../../../core/protocol/index.ts';
+import { numberIn } from '../../../../core/units/attributes.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { fieldsRead, namesIn } from '../core/coverage.ts';
@@ -20,7 +21,6 @@ import {
   isSelected,
   isUnknownTo030,
   nodeLevels,
-  numberIn,
   quantityOf,
   type Report,
   type Rule,

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { selects } from '../../../../../core/protocol/devices/selector.ts';
+import { withAttributes } from '../../../../../core/units/attributes.ts';
 import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
@@ -8,7 +9,7 @@ import { useIsOperator } from '../../session.ts';
 import { useSite } from '../../site.ts';
 import { type About, RuleDialog } from './rule-form.tsx';
 import { SILENT } from './suggestions.ts';
-import { sentenceOf } from './wording.ts';
+import { factsIn, sentenceOf } from './wording.ts';
 
 /** A button on a tile or a chart that opens the dialog for a new alert rule. */
 export function AlarmButton(about: About) {
@@ -27,16 +28,12 @@ export function AlarmButton(about: About) {
 /** Shows the limits of the rules that cover a device. A limit on `metric` is shown without the metric's label. */
 export function AlarmLimits({ row, metric, isOnly }: { row: DeviceRow; metric: string | undefined; isOnly?: boolean }) {
   const [rules = [], site] = [useAlerts().data?.rules, useSite()];
-  const limits = rules.flatMap(({ when, devices = [], exclude = [], locations = [], where }) => {
-    // A row lacks the device's attributes. Its charts show such a rule's limit.
-    if (where || /[\s<>=(]@/.test(when)) return [];
+  const limits = rules.flatMap(({ when: given, devices = [], exclude = [], locations = [], where }) => {
     // A hub's own rules say nothing about a connected site's device of the same name.
-    if (
-      site !== undefined ||
-      row.isAway ||
-      !selects({ devices, exclude, locations }, row.id, { location: row.location })
-    )
+    if (site !== undefined || row.isAway || !selects({ devices, exclude, locations, where }, row.id, factsIn(row)))
       return [];
+    const when = withAttributes(given, row.attributes);
+    if (when === undefined) return [];
     const plain = when.replace(/^any /, '');
     const read = unquoted(COMPARISON.exec(plain)?.[1] ?? '');
     if (isOnly && read !== metric) return [];

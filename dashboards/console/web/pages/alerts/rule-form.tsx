@@ -33,7 +33,7 @@ import {
   unusedLabel,
 } from './suggestions.ts';
 import { termsOf, WhereField } from './where-field.tsx';
-import { marginUnitOf, rowsFor, sentenceOf } from './wording.ts';
+import { factsIn, marginUnitOf, rowsFor, sentenceOf } from './wording.ts';
 
 export type Example = (typeof ALERT_CONDITIONS)[number]['when'];
 
@@ -218,8 +218,13 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     form.when === SILENT
       ? `${sensor} stops reporting`
       : worded(form.when).replace(/^(?:Any )?(.*) is /, (_, label) => `${isMain ? '' : `${label} at `}${sensor} is `);
-  const selector = { devices: chosen.length > 0 ? chosen : ['*'], exclude: draft?.exclude ?? [], locations };
-  const watched = covered.filter(({ id, location, isAway }) => !isAway && selects(selector, id, { location }));
+  const selector = {
+    devices: chosen.length > 0 ? chosen : ['*'],
+    exclude: draft?.exclude ?? [],
+    locations,
+    where: draft?.where,
+  };
+  const watched = covered.filter((row) => !row.isAway && selects(selector, row.id, factsIn(row)));
   const [slowest, silence] = [slowestOf(watched), watched.length === 1 && watched[0]?.silence];
   const waitMs = form.when === SILENT ? (draft?.forMs ?? SILENT_FOR_MS) : undefined;
   const tooShort = slowest && waitMs !== undefined && shortWaitWarning(slowest.name, slowest.silence, waitMs);

@@ -1,3 +1,4 @@
+import type { DeviceFacts } from '../../../../../core/protocol/devices/selector.ts';
 import { metricLabel, stateWord } from '../../../../../core/protocol/wording/words.ts';
 import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
 import { CELSIUS } from '../../../../../core/units/display.ts';
@@ -50,3 +51,11 @@ export const marginUnitOf = (when: string, rows: readonly DeviceRow[]) =>
     unquoted(COMPARISON.exec(when.split(/ and | or /).find((part) => /[<>]/.test(part)) ?? '')?.[1] ?? ''),
     rows,
   ).unit.difference;
+
+export const factsIn = ({ location, area, model, firmware, attributes }: DeviceRow): DeviceFacts => ({
+  location,
+  area: area ?? undefined,
+  model: model && model !== 'unknown' ? model : undefined,
+  firmware,
+  attributes,
+});

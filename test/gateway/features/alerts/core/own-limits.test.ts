@@ -8,6 +8,7 @@ import {
   parseSelector,
   ruleOf,
   selectorText,
+  selects,
   settingsOf,
   type Threshold,
   whenFor,
@@ -40,8 +41,15 @@ it.each([
   expect([rule.when, rule.until]).toEqual([when, until]);
 });
 
-it.each(['', 'cold', '5 °F', '1,500', '-15,5', '0x10', '1e999', 'true'])('never guesses a number in %j', (max) => {
-  expect(conditionFor(ruleWith('temperature > @max').condition, 'a', having({ max }))).toBeUndefined();
+it.each(['', 'cold', '5 °F', '1,500', '1,5,5', '1.000,5', '0x10', '1e999', 'true'])(
+  'never guesses a number in %j',
+  (max) => {
+    expect(conditionFor(ruleWith('temperature > @max').condition, 'a', having({ max }))).toBeUndefined();
+  },
+);
+
+it('reads a decimal comma that cannot separate thousands', () => {
+  expect(whenFor(ruleWith('temperature > @max'), 'a', having({ max: '-15,5' }))).toBe('temperature > -15.5');
 });
 
 it.each(['temperature > @max@other', 'temperature > @location', '@max > @min', 'temperature > @'])(
@@ -75,4 +83,24 @@ it('follows renames in terms, and drops no device in a merge', () => {
     devices: ['*'],
     where: ['name=b', 'type=a'],
   });
+});
+
+it.each([
+  ['name!=test-*', 'a', true],
+  ['name!=test-1', 'a', true],
+  ['name=a name!=test-* name!=*-1 type=', 'a', true],
+  ['name!=test-* name!=a', 'a', false],
+  ['name!=a', 'a', false],
+  ['name!=test-* name=b', 'a', false],
+  ['name!=test-*', 'test-0', false],
+])('%s covers %s after a rename to test-1 as before', (terms, from, isCovered) => {
+  const before = parseSelector(selectorText({ where: terms.split(' ') }));
+  for (const isMerge of [false, true]) {
+    const after = parseSelector(selectorText(movedSelector(before, from, 'test-1', isMerge)));
+    // A merge leaves its target covered.
+    const isKept = isMerge && selects(before, 'test-1');
+    expect([selects(before, from), selects(after, 'test-1')]).toEqual([isCovered, isCovered || isKept]);
+    for (const other of ['b', 'test-2', 'x-1']) expect(selects(after, other), other).toBe(selects(before, other));
+    expect(selectorText(movedSelector(after, from, 'test-1', isMerge))).toBe(selectorText(after));
+  }
 });
