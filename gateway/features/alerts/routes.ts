@@ -8,7 +8,7 @@ import type { Site } from '../../wiring/index.ts';
 import { invalid } from '../notifications/index.ts';
 import type { AlertService } from './index.ts';
 import { shortWaits } from './setup/silence-limits.ts';
-import { alertWriteBacks, timed, withSilences } from './setup/write-back.ts';
+import { alertWriteBacks, timed, withSilences } from './write-back.ts';
 
 export function alertRoutes(
   app: FastifyInstance,

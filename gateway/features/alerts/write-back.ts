@@ -1,19 +1,19 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { type AlertRule, alertRuleSchema } from '../../../../core/protocol/alerts/alert-rules.ts';
-import { patternOf } from '../../../../core/protocol/alerts/alert-selection.ts';
-import { heartbeatSchema } from '../../../../core/protocol/alerts/heartbeat.ts';
-import type { AlertSilenceRequest } from '../../../../core/protocol/index.ts';
-import { DAY_MS } from '../../../../core/time/index.ts';
-import { placeOf, refuseMasked, writeBack } from '../../../api/write-back.ts';
-import type { Site } from '../../../wiring/index.ts';
-import { decryptDestinations } from '../../notifications/index.ts';
-import { ALERT_RULES, HEARTBEAT } from '../collection.ts';
-import { ruleOf, settingsOf } from '../core/index.ts';
-import { refuse } from '../core/threshold.ts';
-import type { AlertService } from '../service.ts';
-import { ruleView } from '../views/views.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { type AlertRule, alertRuleSchema } from '../../../core/protocol/alerts/alert-rules.ts';
+import { patternOf } from '../../../core/protocol/alerts/alert-selection.ts';
+import { heartbeatSchema } from '../../../core/protocol/alerts/heartbeat.ts';
+import type { AlertSilenceRequest } from '../../../core/protocol/index.ts';
+import { DAY_MS } from '../../../core/time/index.ts';
+import { placeOf, refuseMasked, writeBack } from '../../api/write-back.ts';
+import type { Site } from '../../wiring/index.ts';
+import { decryptDestinations } from '../notifications/index.ts';
+import { ALERT_RULES, HEARTBEAT } from './collection.ts';
+import { ruleOf, settingsOf } from './core/index.ts';
+import { refuse } from './core/threshold.ts';
+import type { AlertService } from './service.ts';
+import { ruleView } from './views/views.ts';
 
 /* Converts rules, silences and the heartbeat from the form in which they are read to the form in which they are written. */
 
