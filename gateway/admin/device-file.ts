@@ -12,6 +12,8 @@ const FIELDS = ['device', 'kind', 'label', 'location'];
 const DECIMAL_COMMA = /^[-−+]?\d+,\d+$/;
 /** The comma may also separate thousands. */
 const GROUPED = /^[-−+]?[1-9]\d{0,2},\d{3}$/;
+/** How a spreadsheet saves a long number, such as an IMEI. */
+const ROUNDED = /^\d(?:[.,]\d+)?E\+[1-9]\d$/;
 
 const keyOf = (heading: string): string =>
   heading
@@ -46,6 +48,8 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
     // A file with commas between its cells is not from a spreadsheet that writes decimal commas.
     const hasComma = separator !== ',' && DECIMAL_COMMA.test(cell) && !GROUPED.test(cell);
     if (hasComma) report.warn('read a decimal comma as a point', line, cell);
+    else if (ROUNDED.test(cell))
+      report.warn('a spreadsheet may have rounded this; format its column as text', line, cell);
     else if (Number.isNaN(Number(cell.replace('−', '-'))) && parseNumber(cell))
       report.warn('kept as text; write a limit as a plain number, such as -1234.5', line, cell);
     return hasComma ? cell.replace(',', '.') : cell;
@@ -53,7 +57,7 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
 
   const found = new Map<string, { row: BatchRow; line: number }>();
   const problems: DeviceFile['problems'] = [];
-  const read = (cells: string[], line: number): string | undefined => {
+  const read = (cells: string[], line: number, width: number): string | undefined => {
     const stray = cells.find((cell, at) => cell !== '' && !keys[at]);
     if (stray !== undefined) return `${JSON.stringify(stray)} is in a column without a heading.`;
     const named = keys.flatMap((key, at) => (key ? [[key, unguarded(cells[at] ?? '', separator)] as const] : []));
@@ -71,8 +75,10 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
         .map(({ path, message }) => `${String(path.at(-1))} ${cellOf(path.at(-1))} ${message}.`)
         .join(' ');
     if (!kind && /^(?:totals?|sum)$/i.test(row.device)) return 'This looks like a total. Delete it, or give it a kind.';
-    const odd = cells.find((cell) => /[^\S ]/.test(cell));
-    if (odd) report.warn('kept a no-break or other special space, which a typed selector will not match', line, odd);
+    const odd = cells.find((cell) => /[^\S ]| {2}/.test(cell));
+    if (odd) report.warn('kept a no-break, double or special space, which a typed selector will not match', line, odd);
+    if (keys.slice(width).some(Boolean))
+      report.warn('the row ends early; its missing cells count as empty, which removes their values', line, row.device);
     const first = found.get(row.device);
     if (first === undefined) found.set(row.device, { row, line });
     else if (JSON.stringify(first.row) === JSON.stringify(row)) report.warn('skipped a repeated row', line, row.device);
@@ -80,10 +86,10 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
     return undefined;
   };
   for await (const records of list.records)
-    for (const { cells, line } of records) {
+    for (const { cells, line, width } of records) {
       if (found.size + problems.length >= ROWS_MAX)
         throw deviceFileError(file, `the file has over ${ROWS_MAX} rows; split it`);
-      const message = read(cells, line);
+      const message = read(cells, line, width);
       if (message !== undefined) problems.push({ line, message });
     }
 
