@@ -1,13 +1,13 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { parseTerm, splitTerms } from '../../core/protocol/devices/selector.ts';
+import { splitTerms, termFault } from '../../core/protocol/devices/selector.ts';
 
 /** `--where`, the selector of every command that acts on several devices. */
 export function whereOption(): Option {
   const description = 'only devices whose name, location, model, firmware or attribute matches; repeatable';
   return new Option('--where <key=value>', description).argParser((text, earlier: string[] | undefined) => {
     const terms = splitTerms(text);
-    if (terms.length === 0 || !terms.every(parseTerm))
-      throw new InvalidArgumentError('Write KEY=VALUE or KEY!=VALUE, such as type=freezer or "location=Store 01".');
+    const fault = (terms.length > 0 ? terms : ['']).map(termFault).find(Boolean);
+    if (fault) throw new InvalidArgumentError(fault);
     return [...(earlier ?? []), ...terms];
   });
 }

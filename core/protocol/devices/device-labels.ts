@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { BUILT_IN_KEYS, parseTerm } from './selector.ts';
+import { BUILT_IN_KEYS, OTHER_KEYS, termFault } from './selector.ts';
 
 export const lineOfText = (lengthMax: number) =>
   z
@@ -14,8 +14,7 @@ export const deviceLabelSchema = z.strictObject({ label: text.optional(), locati
 export type DeviceLabel = z.infer<typeof deviceLabelSchema>;
 
 export const ATTRIBUTES_MAX = 32;
-/** The selector's own keys, and the other columns of a device list. */
-const RESERVED_KEYS = [...BUILT_IN_KEYS, 'device', 'kind', 'label', 'site', 'state', 'battery'];
+const RESERVED_KEYS = [...BUILT_IN_KEYS, ...OTHER_KEYS];
 export const attributeKeySchema = z
   .string()
   .regex(/^\p{L}[\p{L}\p{N}_]{0,31}$/u, 'must start with a letter, and have at most 32 letters, digits and underscores')
@@ -24,7 +23,7 @@ export const attributeKeySchema = z
 /** In an update, an absent attribute is kept and an empty one is removed. A number is kept as text. */
 export const attributesSchema = z.record(attributeKeySchema, z.union([text, z.number().transform(String).pipe(text)]));
 
-const term = lineOfText(200).refine(parseTerm, 'must be KEY=VALUE or KEY!=VALUE, such as type=freezer');
+const term = lineOfText(200).refine((text) => !termFault(text), { error: ({ input }) => termFault(String(input)) });
 export const whereSchema = z
   .array(term)
   .max(50)

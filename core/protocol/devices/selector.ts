@@ -31,6 +31,8 @@ export const DEVICE_STATES = ['online', 'silent', 'offline', 'away', 'never', 'a
 
 /** The keys of a term that are not attributes. */
 export const BUILT_IN_KEYS = ['name', 'location', 'model', 'firmware'];
+/** Neither selectable nor attributes: the other columns of a device list or a file of logins. */
+export const OTHER_KEYS = ['device', 'kind', 'label', 'site', 'state', 'battery', 'password'];
 const TERM = /^\s*([\p{L}][\p{L}\p{N}_]*)\s*(!?)=(?!=)\s*(.*?)\s*$/su;
 
 export interface Term {
@@ -45,6 +47,13 @@ export function parseTerm(text: string): Term | undefined {
   if (key === undefined) return undefined;
   const pattern = locationKey(key) === 'name' ? value : locationKey(value);
   return { key: locationKey(key), isNegated: not === '!', pattern };
+}
+
+/** Why a term is refused, if it is. No device has one of `OTHER_KEYS`, so `state!=online` would match them all. */
+export function termFault(text: string): string | undefined {
+  const key = parseTerm(text)?.key;
+  if (key === undefined) return 'Write KEY=VALUE or KEY!=VALUE, such as type=freezer or "location=Store 01".';
+  return OTHER_KEYS.includes(key) ? `Select by ${BUILT_IN_KEYS.join(', ')} or an attribute, not by ${key}.` : undefined;
 }
 
 /** Splits typed text such as `location=Store 01 type=freezer` before each key. Text before the first key is returned as a part too. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { matchesWhere, splitTerms } from '../../../../core/protocol/index.ts';
+import { attributeKeySchema, matchesWhere, splitTerms, whereSchema } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
 
@@ -13,6 +13,11 @@ it.each<[string, boolean]>([
   ['name=fr-*', true], ['name=FR-*', false], ['model=*', false], ['model=', true], ['type=', false], ['owner!=x', true],
   ['constructor=*', false], ['freezer', false], ['type==freezer', false],
 ])('%s: %s', (text, isMatch) => expect(matchesWhere(splitTerms(text), 'fr-1', FACTS)).toBe(isMatch));
+
+it.each(['state', 'battery', 'kind', 'label', 'device', 'site', 'password'])('refuses the key %s', (key) => {
+  expect(attributeKeySchema.safeParse(key).success).toBe(false);
+  expect(() => whereSchema.parse([`${key.toUpperCase()}!=x`])).toThrow(`not by ${key}`);
+});
 
 it('takes the location that a device declares only if none is set', () => {
   expect(matchesWhere(['location=shed'], 'a', { area: 'Shed' })).toBe(true);
