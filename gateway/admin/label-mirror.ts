@@ -39,6 +39,11 @@ export class LabelMirror {
   /** The silence limit that the owner has set. */
   readonly silentAfterMsOf = (device: string): number | undefined => this.#limitsMs.get(device);
 
+  /** The devices that have a label, a location or attributes, whether or not they have reported. */
+  devices(): Iterable<string> {
+    return this.#labels.keys();
+  }
+
   locations(): [device: string, location: string][] {
     return [...this.#labels].flatMap(([device, { location }]) => (location ? [[device, location]] : []));
   }

@@ -320,9 +320,11 @@ export class AlertService {
     const devices = this.#scoped(sees)?.owns(name, target) ? undefined : own;
     if (target.where && !devices) {
       await Promise.all([labels.load(), this.#checkUpgraded(request)]);
-      const names = Array.from(this.#options.devices.lastSeen(this.#options.site), ([each]) => each);
+      const names = Array.from(this.#options.devices.lastSeen(this.#options.site), ([each]) => each).concat([
+        ...labels.devices(),
+      ]);
       if (labels.isLoaded && !names.some((each) => isTargeted(target, each, this.engine.directory.factsOf(each))))
-        throw new LatticeError('ALERT_RULE_INVALID', `No device that has reported matches ${target.where.join(', ')}.`);
+        throw new LatticeError('ALERT_RULE_INVALID', `No device matches ${target.where.join(', ')}.`);
     }
     const [{ site, clock }, { mirror, notifications, directory }] = [this.#options, this.engine];
     const device = (devices ?? [request.device ?? '*']).map((each) => deviceLabel(each, directory)).join(', ');

@@ -33,9 +33,10 @@ export function noDataFindings(mirror: AlertState, names: Naming, nowMs: number,
     );
   return firings.map((alerts) => {
     const { rule, ruleLabel: label = rule, device, isFlapping } = alerts[0]!;
+    const cause = mirror.alertsOf(mirror.rules.get(rule)!).get(keyOf(alerts[0]!))?.noData?.cause;
     const values = {
       label,
-      state: isFlapping ? 'flapping' : 'silent',
+      state: isFlapping ? 'flapping' : cause === 'unset' ? 'unset' : 'silent',
       ...(device !== 'site' && { from: deviceLabel(device, names), others: alerts.length - 1 }),
       alert: activeText(alerts[0]!, mirror, names, 'metric', nowMs),
     };

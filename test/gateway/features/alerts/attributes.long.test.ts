@@ -67,7 +67,9 @@ it('silences the devices that match at the time, and for a user with a scope onl
   const silenced = () => [...site.devices.keys()].filter((name) => isSilenced(rule(), name, site.clock.wallMs()));
   const silence = (where: string[], sees?: (name: string) => boolean) =>
     site.settle(site.service.silence('rule', { forMs: HOUR, where }, 'ada', sees));
-  await expect(silence(['type=frezer'])).rejects.toThrow('No device that has reported matches type=frezer.');
+  await expect(silence(['type=frezer'])).rejects.toThrow('No device matches type=frezer.');
+  await set('imported', { type: 'oven' });
+  await silence(['type=oven']);
   await silence(['type=freezer', 'name!=b']);
   await set('c', { type: 'Freezer' });
   await site.rename('b', 'd');
