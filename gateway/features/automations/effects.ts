@@ -79,9 +79,7 @@ export class MeshEffects implements Effects {
       if (!link.client.connected || link.listed === listed) continue;
       link.listed = listed;
       const properties = list.length > 0 ? { userProperties } : {};
-      // Without `resubscribe`, mqtt.js skips a filter that it has subscribed to.
-      const filters = Object.assign({ [SWITCHES_TOPIC]: { qos: 0 as const } }, { resubscribe: true } as object);
-      link.client.subscribe(filters, { properties }, () => {});
+      link.client.subscribe(SWITCHES_TOPIC, { qos: 0, properties }, () => {});
     }
     if (!isNeeded) {
       for (const { client } of this.#links.values()) client.end(!client.connected);
@@ -151,6 +149,8 @@ export class MeshEffects implements Effects {
       keepalive: EXPIRY_S,
       connectTimeout: 3_000,
       queueQoSZero: false,
+      // Otherwise MQTT.js skips a repeated subscription, which carries the new list of switches.
+      resubscribe: false,
     });
     client.setMaxListeners(0);
     client.on('message', (topic, payload) =>
