@@ -1,4 +1,5 @@
-import type { IOptions } from 'etcd3';
+import { isIP } from 'node:net';
+import type { Etcd3, IOptions } from 'etcd3';
 import { readDeviceTls } from '../../../../../core/device/tls/index.ts';
 import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 import type { Clock } from '../../../../../core/time/index.ts';
@@ -27,6 +28,20 @@ export async function credentialsOf(
   } catch (cause) {
     throw new LatticeError('CONFIG_INVALID', `agreement: ${messageOf(cause)}`, { cause });
   }
+}
+
+type Connector = { connectionOptions?: { servername?: string } };
+
+/** grpc-js sends an IP address as the TLS server name, which Node.js refuses. The certificate is still checked against the address. */
+export function omitAddressAsServerName({ pool }: Etcd3): void {
+  // All hosts and the login share this object.
+  const credentials: { _createSecureConnector(...args: unknown[]): Connector } = pool['hosts'][0].channelCredentials;
+  const create = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...args) => {
+    const connector = create(...args);
+    if (isIP(connector.connectionOptions?.servername ?? '')) delete connector.connectionOptions?.servername;
+    return connector;
+  };
 }
 
 type Callback = (error: Error | null, response?: unknown) => void;

@@ -4,7 +4,7 @@ import type { Coordinator } from '../../types.ts';
 import type { CallerDeps } from './caller.ts';
 import type { EtcdDriverConfig } from './config.ts';
 import { EtcdCoordinator } from './coordinator.ts';
-import { credentialsOf, renewOutdatedTokens } from './credentials.ts';
+import { credentialsOf, omitAddressAsServerName, renewOutdatedTokens } from './credentials.ts';
 import { KeySpace } from './key-space.ts';
 import { MemberBackoff } from './member-backoff.ts';
 
@@ -16,6 +16,7 @@ const PING_TIMEOUT_MS = 3_000;
 export async function openEtcdCoordinator(config: EtcdDriverConfig, deps: CallerDeps): Promise<Coordinator> {
   const { Etcd3 } = await import('etcd3');
   const client = new Etcd3(await clientOptions(config, deps.clock));
+  omitAddressAsServerName(client);
   return new EtcdCoordinator(client, new KeySpace(config.prefix), deps);
 }
 
