@@ -99,7 +99,7 @@ export async function admit(editor: Editor, settings: SsoSettings, person: Perso
   if (known === undefined && people.filter(({ isRemoved }) => !isRemoved).length >= PEOPLE_MAX)
     throw new LatticeError('SSO_FAILED', `A site can have at most ${PEOPLE_MAX} single sign-on users.`);
   const username = known?.username ?? freeName(editor, name);
-  await editor.load(known ? [] : [username]);
+  await editor.load([username]);
   const account = directory.users.get(username);
   if (account && sameAccess(account, access) && isDeepStrictEqual(known?.sso, sso))
     return { username, ...access, updatedMs: directory.updatedMs(username) };
