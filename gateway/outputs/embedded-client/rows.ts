@@ -7,10 +7,9 @@ import {
   type RowWrite,
 } from '../../../core/store-client/index.ts';
 import { Column, Layout, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
+import { TS_MS_MAX } from '../line-protocol/index.ts';
 
 const NS_PER_MS = 1_000_000;
-/** The highest timestamp sent as a binary row: in the year 2255, shortly before the end of the store's time range. */
-const TS_MS_MAX = 9e12;
 /** Bit flags for a reading's optional `seq` and `boot` fields. Each shape has `count` row ids, one for each combination. */
 const VARIANT = { seq: 1, boot: 2, count: 4 } as const;
 /** The most metadata fields that a reading adds to its metrics: `seq`, `boot` and `tq` (time quality). */

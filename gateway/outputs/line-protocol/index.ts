@@ -3,3 +3,4 @@ export { encodeLine, encodePoint, encodeSeries } from './encode.ts';
 export { LineWriter } from './line-writer.ts';
 export { Lines } from './lines.ts';
 export { PartialWrites } from './partial-writes.ts';
+export { TS_MS_MAX } from './write-reading.ts';

@@ -3,6 +3,8 @@ import { MEASUREMENTS, TIME_QUALITIES, textField } from '../../../core/protocol/
 import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 
 const NS_PER_MS = 1_000_000;
+/** The highest timestamp that the fast paths take: in the year 2255, shortly before the end of a store's time range. */
+export const TS_MS_MAX = 9e12;
 const PLAIN_NAME = /^[\w.~-]+$/;
 const PLAIN_TEXT = /^[\w .:+-]{0,256}$/;
 /** The names of a reading's metadata fields. A metric with such a name is left to the slow path, `LineWriter.add`. */
@@ -28,7 +30,7 @@ export function writeReading(writer: ByteWriter, batch: ReadingBatch, index: num
   const shape = batch.shapes[index] as Shape;
   const template = TEMPLATES.get(shape) ?? TEMPLATES.set(shape, templateOf(shape));
   const tsMs = batch.tsMs[index] as number;
-  if (template.length === 0 || !(tsMs > 0)) return false;
+  if (template.length === 0 || !(tsMs > 0 && tsMs < TS_MS_MAX)) return false;
   writer.ascii(template[0] as string);
   const first = batch.valueAt[index] as number;
   for (let field = 0; field < shape.kinds.length; field++) {
