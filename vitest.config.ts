@@ -61,6 +61,8 @@ const SHARED = {
   // Timeouts only end a test that hangs; they leave room for a busy machine, and for the larger sweeps of `test:full`.
   testTimeout: sweep(180_000, 600_000),
   hookTimeout: 180_000,
+  // Some spies record what `beforeAll` starts.
+  clearMocks: false,
   expect: { poll: { timeout: 60_000 } },
   // A process per file would spend half of its time loading the same modules. Tests must leave no global state behind.
   isolate: false,

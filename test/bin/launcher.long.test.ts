@@ -137,12 +137,12 @@ describe('the official release', () => {
   }
 
   test('is the fallback when conda fails', async () => {
-    await install('echo v24.1.2');
-    expect(execFileSync(join(home, 'node'), { encoding: 'utf8' })).toBe('v24.1.2\n');
+    await install('echo v26.1.2');
+    expect(execFileSync(join(home, 'node'), { encoding: 'utf8' })).toBe('v26.1.2\n');
   });
 
   test.each([
-    ['is truncated', 'echo v24.1.2', true, /closed|ECONNRESET/],
+    ['is truncated', 'echo v26.1.2', true, /closed|ECONNRESET/],
     ['does not run', 'echo GLIBC not found >&2; exit 1', false, /GLIBC not found/],
     ['is too old', 'echo v22.0.0', false, /version 22.0.0/],
   ])('is discarded when it %s', async (_name, script, isTruncated, reason) => {

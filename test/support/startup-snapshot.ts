@@ -36,14 +36,14 @@ const SHORT_LIVED = [
 
 /** Vitest's global setup, which it calls for each project. If the build fails, processes start without a snapshot. */
 export default function buildSnapshot(): (() => void) | undefined {
-  if (BLOB in process.env || Reflect.get(process.config.variables, 'node_use_node_snapshot')) return undefined;
+  if (BLOB in process.env) return undefined;
   const folder = mkdtempSync(join(tmpdir(), 'lattice-snapshot-'));
   const build = (name: string, flags: readonly string[]): string => {
     const blob = join(folder, name);
     const args = [...flags, '--snapshot-blob', blob, '--build-snapshot', 'node:generate_default_snapshot'];
     return spawnSync(process.execPath, args).status === 0 ? blob : '';
   };
-  process.env[BLOB] = build('node.blob', [HEAP]);
+  process.env[BLOB] = Reflect.get(process.config.variables, 'node_use_node_snapshot') ? '' : build('node.blob', [HEAP]);
   const tuned = build('short-lived.blob', SHORT_LIVED);
   const preload = join(import.meta.dirname, 'short-lived.cjs');
   if (tuned) process.env[ARGS] = JSON.stringify([...SHORT_LIVED, `--snapshot-blob=${tuned}`, `--require=${preload}`]);

@@ -44,6 +44,7 @@ it('follows terms in previews and uses, and counts only alerts about devices', a
   await node.cli('device set f2 --attribute type=freezer --attribute max=12');
   const body = { when: 'temperature > @max', where: ['type=freezer'], forMs: 0 };
   await callGateways(node.endpoints, ALERTS.add, { body: { name: 'warm', ...body } });
+  node.disk.freeBytes = 2 ** 32;
   await node.cli('alert add disk --for 0 --when', 'disk > 1%');
   await clock.advance(30_000, { stepMs: 5_000 });
   const usersOf = async (query: object) => (await callGateways(node.endpoints, USES.find, { query })).usedBy;
