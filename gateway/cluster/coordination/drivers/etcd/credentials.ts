@@ -33,9 +33,10 @@ export async function credentialsOf(
 type Connector = { connectionOptions?: { servername?: string } };
 
 /** grpc-js sends an IP address as the TLS server name, which Node.js refuses. The certificate is still checked against the address. */
-export function omitAddressAsServerName({ pool }: Etcd3): void {
+export function omitAddressAsServerName(client: Etcd3): void {
   // All hosts and the login share this object.
-  const credentials: { _createSecureConnector(...args: unknown[]): Connector } = pool['hosts'][0].channelCredentials;
+  const credentials: { _createSecureConnector(...args: unknown[]): Connector } =
+    client['pool']['hosts'][0].channelCredentials;
   const create = credentials._createSecureConnector.bind(credentials);
   credentials._createSecureConnector = (...args) => {
     const connector = create(...args);
