@@ -83,7 +83,10 @@ const anyReading: fc.Arbitrary<StampedReading> = fc.record({
   ),
   timeQuality: fc.constantFrom(...TIME_QUALITIES),
   tieBreak: fc.option(fc.nat(999_999), { nil: undefined }),
-  metrics: fc.dictionary(name, value, { minKeys: 1, maxKeys: 3 }),
+  // Decoders store no number under a name that ends in `_text`. A later text would displace it, and its retry would then be rejected.
+  metrics: fc
+    .dictionary(name, value, { minKeys: 1, maxKeys: 3 })
+    .map((all) => ('t_text' in all ? { ...all, t_text: String(all.t_text) } : all)),
 });
 const statement = fc.constantFrom(
   "DROP SERIES FROM reading WHERE device = 'd1'",
