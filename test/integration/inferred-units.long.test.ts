@@ -66,7 +66,7 @@ it('keeps a field in its first unit', async () => {
   );
 });
 
-it('corrects a wrong first unit, and merges meters once their units agree', async () => {
+it('corrects a wrong first unit, and merges meters once their units agree [full]', async () => {
   const { node, clock } = await startSite();
   const send = (device: string, gas: string) => publish(node, `mesh/v1/home/${device}/state`, { gas });
   for (const gas of ['12 L', '13 m3']) await send('old', gas);

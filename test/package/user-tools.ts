@@ -33,7 +33,7 @@ export function describeUserTools(project: string): void {
       expect(stdout).toMatch(/^ok 1 .*waters a dry bed/m);
     });
 
-    test('bundle the library with esbuild, as CommonJS and as an ES module', async () => {
+    test('bundle the library with esbuild, as CommonJS and as an ES module [full]', async () => {
       writeFileSync(
         join(folder, 'app.js'),
         `import { connect, history, subscribe } from 'lattice-mesh';
