@@ -1,11 +1,11 @@
-import type { Sees } from '../../../core/auth/index.ts';
+import { parentsOf, type Sees } from '../../../core/auth/index.ts';
 import type { DeviceFilter } from '../../../core/operations/devices.ts';
 import { inSlices } from '../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { batteryOf } from '../alerts/index.ts';
-import { hubsOf, stateReader, withAlerts } from './state.ts';
+import { stateReader, withAlerts } from './state.ts';
 
 /** The sorted names of the site's devices that match a selector, and have a state and a battery's charge. */
 export async function filterDevices(
@@ -17,7 +17,8 @@ export async function filterDevices(
   if (state === undefined && battery === undefined) return names;
   const firing = state && (await site.features.get(alerts)?.service?.firing(sees));
   const [alertsOf, stateOf] = [Map.groupBy(firing ?? [], ({ device }) => device), stateReader(site)];
-  const hubs = new Set(state === 'never' ? site.devices.eachName().flatMap(hubsOf) : []);
+  // An account that only publishes for other devices, such as zigbee2mqtt's, is not a device.
+  const hubs = new Set(state === 'never' ? site.devices.eachName().flatMap(parentsOf) : []);
   const hasState = (name: string, entry: DeviceEntry | undefined): boolean => {
     if (hubs.has(name)) return false;
     if (state === undefined || state === 'alarm') return state === undefined || alertsOf.has(name);

@@ -28,8 +28,3 @@ export function withAlerts(state: DeviceState, seenMs = 0, firing: readonly Firi
   const isReported = state === 'online' && firing.some((each) => each.isSilence && seenMs < (each.firedAtMs ?? 0));
   return isReported ? 'silent' : state;
 }
-
-/** The names that a device's name extends. An account of such a name, such as zigbee2mqtt's, is not a device unless it reports too. */
-export function* hubsOf(device: string): Generator<string> {
-  for (let end = device.indexOf('.'); end > 0; end = device.indexOf('.', end + 1)) yield device.slice(0, end);
-}

@@ -1,4 +1,4 @@
-import type { Sees } from '../../../core/auth/index.ts';
+import { parentsOf, type Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
 import type { DeviceCounts, DeviceTotals } from '../../../core/operations/totals.ts';
@@ -9,7 +9,7 @@ import type { Presence } from '../../devices/live-state/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import type { Firing } from '../alerts/index.ts';
-import { type DeviceState, hubsOf, stateReader, withAlerts } from './state.ts';
+import { type DeviceState, stateReader, withAlerts } from './state.ts';
 
 /*
  * Totals come from a census: one pass over the live state that builds an entry only for a device that may be silent. Requests share it until
@@ -74,7 +74,7 @@ async function census(site: Site): Promise<Map<string, Counted>> {
       isTest: !location && meta?.manufacturer === SIMULATOR,
       seenMs,
     });
-    if (device.includes('.')) for (const hub of hubsOf(device)) prefixes.add(hub);
+    if (device.includes('.')) for (const hub of parentsOf(device)) prefixes.add(hub);
   };
   for await (const slice of inSlices(state.devices.presences(config.site))) slice.forEach(add);
   for await (const slice of inSlices(site.authenticator.directory.records.keys()))
