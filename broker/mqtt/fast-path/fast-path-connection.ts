@@ -6,6 +6,7 @@ import { TOPIC_BYTES_MAX } from '../auth/index.ts';
 import type { Connection, FastPathHandler } from '../server/index.ts';
 import { checkProperties, type PacketInterceptor, type StrictStream, topicNameFault } from '../validation/index.ts';
 import type { FastPath } from './fast-path.ts';
+import { acknowledgeNow } from './quick-ack.ts';
 import type { Route } from './route-table.ts';
 
 const PUBLISH_QOS_0 = 0x30;
@@ -35,6 +36,9 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   #listsUnread = false;
   #announcerShard = NO_SHARD;
   #hasTaken = false;
+  #isPublisher = false;
+  /** Whether the current chunk has a PUBACK. */
+  #hasAcknowledged = false;
   /** Whether the client has published in the current chunk. */
   hasPublished = false;
   /** Set after a failed journal write: reading stops, and the client is disconnected shortly. */
@@ -69,6 +73,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   }
 
   take(bytes: Uint8Array, start: number, bodyStart: number, end: number): boolean {
+    this.#isPublisher ||= (bytes[start] as number) >> 4 === PUBLISH_QOS_0 >> 4;
     const isTaken = this.#takes(bytes, start, bodyStart, end);
     if (isTaken) this.#hasTaken = true;
     else this.#slow += 1;
@@ -82,7 +87,9 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   chunkDone(): boolean {
     this.#fastPath.chunkDone();
     if (this.#hasTaken) this.connection.client._keepaliveTimer?.refresh();
+    if (this.#hasAcknowledged && this.#isPublisher && !this.hasPublished) acknowledgeNow(this.connection.socket);
     this.#hasTaken = false;
+    this.#hasAcknowledged = false;
     const mayKeepReading = this.#fastPath.mayKeepReading(this);
     this.hasPublished = false;
     this.#receiptContext = undefined;
@@ -170,6 +177,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
     const { sender } = this.connection;
     if (packetId === 0 || !sender?.session.queue.expects('puback', packetId)) return false;
     sender.acknowledge(packetId);
+    this.#hasAcknowledged = true;
     return true;
   }
 
