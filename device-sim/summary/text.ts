@@ -10,7 +10,7 @@ export function summaryText(summary: Summary): string {
     ...(summary.unconfirmed === 0 ? [] : [['unconfirmed', `${summary.unconfirmed} (QoS 0)`] as [string, string]]),
     ['outstanding', String(summary.outstanding)],
     ['dropped', String(summary.dropped)],
-    ['latency', percentilesText(summary.latencyMs)],
+    ['to PUBACK', percentilesText(summary.latencyMs)],
     ...receivedRows(summary),
     ['seed', String(summary.seed)],
   ];
@@ -23,7 +23,7 @@ function receivedRows({ received }: ReadingSummary): [string, string][] {
   const { readings, lost, duplicated, reordered, latencyMs } = received;
   return [
     ['received', `${readings}, ${lost} lost, ${duplicated} duplicated, ${reordered} reordered`],
-    ['end to end', percentilesText(latencyMs)],
+    ['to subscriber', percentilesText(latencyMs)],
   ];
 }
 
@@ -33,7 +33,7 @@ function phaseText({ sent, acknowledged, dropped, received, latencyMs }: Reading
       ? ''
       : `, ${received.readings} received, ${received.lost} lost, ${received.duplicated} duplicated, ${received.reordered} reordered`;
   const { p50, p99 } = (received ?? { latencyMs }).latencyMs;
-  return `${sent} sent, ${acknowledged} acknowledged, ${dropped} dropped${arrived}; p50 ${ms(p50)}  p99 ${ms(p99)}`;
+  return `${sent} sent, ${acknowledged} acknowledged, ${dropped} dropped${arrived}; to ${received ? 'subscriber' : 'PUBACK'} p50 ${ms(p50)}  p99 ${ms(p99)}`;
 }
 
 function percentilesText({ p50, p95, p99, max }: Percentiles): string {
@@ -57,7 +57,7 @@ export function progressLine(summary: Summary, ratePerS: number, problem: string
     `${outstanding} outstanding`,
     `${dropped} dropped`,
     ...(received === undefined ? [] : [`${received.readings} received`]),
-    `p99 ${latencyMs.p99.toFixed(0)} ms`,
+    `PUBACK p99 ${latencyMs.p99.toFixed(0)} ms`,
   ];
   const line = parts.join(', ');
   return up < devices && problem !== undefined ? `${line}; ${problem}` : line;

@@ -61,7 +61,7 @@ export async function simulateSites(options: Options, reserve: Reserve, scenario
     const { readings, stored, rejected, unconfirmed, latencyMs, failedRequests, lastError } = summary;
     const lines = [
       `${count(readings)} readings: ${count(stored)} stored, ${count(rejected)} rejected, ${count(unconfirmed)} unconfirmed.`,
-      `Latency: median ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms.`,
+      `Latency to the hub's response: median ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms.`,
       ...(lastError ? [`${count(failedRequests)} requests failed. The last: ${lastError}`] : []),
     ];
     printResult(options.json, summary, lines.join('\n'));
