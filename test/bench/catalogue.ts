@@ -2,7 +2,6 @@
 export const BENCHMARKS: Record<string, string> = {
   accounts: 'CPU and bytes of adding and showing one device, among 500 and 50,000',
   aged: 'a site with years of readings, against InfluxDB, 0.4.0 and an empty site',
-  automation: "time from a sensor's reading to a plug's command",
   broker: 'one broker under load, against Mosquitto',
   clock: "offsets between gateways' clocks",
   console: "load times of the console's pages",
@@ -16,6 +15,7 @@ export const BENCHMARKS: Record<string, string> = {
   grafana: "the dashboards' queries, against the last release or InfluxDB",
   hub: 'cost of a hub and its sites',
   ingest: 'readings per second, against Mosquitto, Node-RED and InfluxDB',
+  latency: "time from a sensor's reading to subscribers and a plug's command, against Mosquitto",
   log: 'appends, reads and recovery of the write-ahead log',
   mesh: 'delivery, latency and memory of the processes of `lattice up`',
   outage: 'draining a backlog after a store outage',

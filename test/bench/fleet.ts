@@ -31,6 +31,7 @@ const LOADS = {
   'home-used': { ...HOME, isInUse: true },
   'hub-used': { ...HOME, connections: 1, isInUse: true },
   'busy-used': { ...HOME, devices: 1_000, connections: 1_000, perSecond: 1_000, isInUse: true },
+  'home-stream': { ...HOME, isInUse: true, isStreamed: true },
   'home-3': { ...HOME, nodes: 3 },
   quiet: QUIET,
   'quiet-3': { ...QUIET, nodes: 3 },
@@ -69,6 +70,7 @@ Loads
   home                 25 connections, 25 readings a second
   home-used            the same with a subscriber and, on Lattice, an alert rule
   hub-used             the same on one connection, as from zigbee2mqtt
+  home-stream          home-used with the subscriber on $readings/#, which makes every reading awaited; no peer
   busy-used            1,000 connections, 1,000 readings a second, with the subscriber and the rule
   quiet                25 connections, one reading a second
   home-3, quiet-3      home and quiet on three nodes, whose costs are added up; no peer
@@ -137,7 +139,7 @@ await runIn(options.data, 'bench-fleet', async (parent) => {
     results[load] = costs;
     for (const system of load === 'codec' ? (options.system ?? ['serve', 'codec']) : systems) {
       const run = LOADS[load as keyof typeof LOADS];
-      if ('nodes' in run && PEERS.includes(system)) continue;
+      if (('nodes' in run || 'isStreamed' in run) && PEERS.includes(system)) continue;
       const cost = await runOne(parent, run, system);
       costs[system] = cost;
       const { storedPerS, cpuUsEach, cpuPercent, memoryMb, diskBytesEach, diskGbPerDay, connectS, p99Ms } = cost;
@@ -193,7 +195,7 @@ async function runOne(parent: string, load: Omit<Run, 'isTasmota'>, system: stri
 }
 
 function row(cells: readonly (string | number)[]): string {
-  return cells.map((cell, at) => (at < 2 ? String(cell).padEnd(10) : cell.toLocaleString('en').padStart(11))).join('');
+  return cells.map((cell, at) => (at < 2 ? String(cell).padEnd(12) : cell.toLocaleString('en').padStart(11))).join('');
 }
 
 function say(line: string): void {

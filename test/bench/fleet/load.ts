@@ -15,6 +15,8 @@ export interface Fleet {
   isBinary?: boolean;
   /** A client subscribes to every device's readings at QoS 0. */
   isInUse?: boolean;
+  /** That client subscribes to `$readings/#` instead. */
+  isStreamed?: boolean;
 }
 
 const TICK_MS = 2;
@@ -56,7 +58,7 @@ export class Load {
   }
 
   async open({ ports, ca, username, password }: Side): Promise<void> {
-    const { connections, isInUse, isTasmota } = this.#fleet;
+    const { connections, isInUse, isStreamed, isTasmota } = this.#fleet;
     const handler = { publish: (): void => void this.delivered++, puback: (): void => void this.acknowledged++ };
     const onClose = (reason: string): void => {
       this.failure ??= reason;
@@ -65,7 +67,8 @@ export class Load {
     if (isInUse) {
       this.#subscriber = new Connection({ ...options, clientId: 'subscriber' });
       await this.#subscriber.open();
-      await this.#subscriber.subscribe(isTasmota ? 'tele/+/SENSOR' : `mesh/v1/${SITE}/+/state`, 0);
+      const raw = isTasmota ? 'tele/+/SENSOR' : `mesh/v1/${SITE}/+/state`;
+      await this.#subscriber.subscribe(isStreamed ? '$readings/#' : raw, 0);
     }
     const openInTurn = async (): Promise<void> => {
       while (this.#links.length < connections) {

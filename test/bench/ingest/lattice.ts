@@ -18,13 +18,16 @@ export async function startLattice(
     keyFile,
     args = [],
     env,
+    entry = resolve(import.meta.dirname, '../../../bin/lattice.js'),
   }: {
     folder: string;
     profileTo?: string | undefined;
-    settings?: object;
+    settings?: object | undefined;
     keyFile?: string | undefined;
     args?: string[];
     env?: Record<string, string> | undefined;
+    /** The program that runs `serve`. */
+    entry?: string | undefined;
   },
 ): Promise<Side & { endpoints: Endpoints; dataDir: string; restart(): Promise<number> }> {
   const mesh = await TestMesh.prepare(folder);
@@ -38,7 +41,7 @@ export async function startLattice(
   const encryption = keyFile === undefined ? [] : ['--encryption-key-file', keyFile];
   if (counts === 'serve') {
     // Like an installation, run from the build if there is one.
-    Object.assign(mesh, { command: 'serve', entry: resolve(import.meta.dirname, '../../../bin/lattice.js') });
+    Object.assign(mesh, { command: 'serve', entry });
     await mesh.up(...encryption, ...args);
   } else
     await mesh.up(
