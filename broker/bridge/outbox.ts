@@ -70,6 +70,10 @@ export class Outbox implements SessionConsumer {
     this.session = options.session;
   }
 
+  get awaitsSync(): boolean {
+    return this.#channel !== undefined;
+  }
+
   open(channel: Channel): void {
     this.#channel = channel;
     this.#outstanding = 0;

@@ -218,7 +218,7 @@ export const brokerConfigSchema = z.strictObject({
     .enum(['normal', 'low'])
     .default('normal')
     .describe(
-      '`low` spares flash storage: QoS 1 readings wait up to 0.5 s to share a sync before they are acknowledged.',
+      '`low` spares flash storage: QoS 1 readings wait up to 0.5 s to share a sync before they are acknowledged, even if an automation or a subscriber is waiting for them.',
     ),
   hotPath: z.boolean().default(true).describe('Route plain PUBLISH packets on the fast path, bypassing Aedes.'),
   limits: limitsSchema.prefault({}).describe('Resource limits and timeouts.'),

@@ -50,6 +50,10 @@ export interface LinkFederation extends Federation {
   hopTo?(node: string): Hop | undefined;
   /** Like `isWanted`, for any topic of the readings stream. */
   wantsStream?(): boolean;
+  /** The reachable brokers' filters for the readings stream. */
+  streamFilters?(): string[];
+  /** Whether a reachable broker has a subscription to the topic, other than a shared one. */
+  isAwaited?(topic: string): boolean;
   /** Replaces `config.peers` after the start. Messages that wait for a `removed` broker are discarded. */
   setPeers?(peers: readonly LinkPeer[], removed: readonly string[]): void;
   /** Fetches the retained messages that `prefetch` selects from each peer, ahead of the peer's queued messages. Call before start(). */
@@ -247,6 +251,14 @@ class LinkedFederation implements LinkFederation {
 
   isWanted(topic: string): boolean {
     return this.#node.isWanted(topic);
+  }
+
+  isAwaited(topic: string): boolean {
+    return this.#node.isAwaited(topic);
+  }
+
+  streamFilters(): string[] {
+    return this.#node.streamFilters();
   }
 
   wantsStream(): boolean {

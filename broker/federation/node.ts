@@ -336,8 +336,17 @@ export class FederationNode {
     return nodes.size > 0 || shares.size > 0;
   }
 
+  isAwaited(topic: string): boolean {
+    const { nodes } = this.#interest.routeOf(topic);
+    return nodes.size > 0 && this.#reachable.some((node) => nodes.has(node));
+  }
+
   wantsStream(): boolean {
-    return this.#interest.hasStreamFilters || this.#streams.outflow.hasUnknownPeers;
+    return this.#interest.streamFilters.size > 0 || this.#streams.outflow.hasUnknownPeers;
+  }
+
+  streamFilters(): string[] {
+    return this.#reachable.flatMap((node) => [...(this.#interest.streamFilters.get(node) ?? [])]);
   }
 
   attach(neighbour: Neighbour): void {

@@ -3,6 +3,7 @@ export { FairIntake, type IntakeShare } from './fair-intake.ts';
 export { InputRules } from './input-rules.ts';
 export { IntakeMonitor } from './intake-monitor.ts';
 export { FeedOrigin } from './origin.ts';
+export { PromptSync } from './prompt-sync.ts';
 export { FeedRecorder } from './recorder.ts';
 export { RefusedRecords } from './refused.ts';
 export { FeedRelay } from './relay.ts';

@@ -46,8 +46,8 @@ export interface FeedOriginOptions {
   runs?: Runs | undefined;
   /** Cursor commits that arrive within this time share one journal record. */
   commitDelayMs: number;
-  /** Called when one of this site's gateways marks shards as urgent during a fetch of this length. */
-  onUrgent?: (shards: readonly number[], waitMs: number) => void;
+  /** Called when one of this site's gateways fetches, with the shards that it is waiting for. */
+  onAwaited?: (request: Pick<FetchRequest, 'urgent' | 'awaited' | 'waitMs'>) => void;
   inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
   listClients: (query: ClientsQuery) => ClientList;
 }
@@ -82,9 +82,7 @@ export class FeedOrigin {
       this.#reader.noteRecord(position, record);
       for (const [wake, from] of this.#polls) if (this.#reader.hasMore(from)) wake();
     };
-    const wakeAll = (): void => {
-      for (const wake of this.#polls.keys()) wake();
-    };
+    const wakeAll = (): void => this.endPolls();
     options.inputs.listeners.push(wakeAll);
     options.refused.onAdded = wakeAll;
   }
@@ -133,8 +131,13 @@ export class FeedOrigin {
     queueMicrotask(() => this.#saveNow());
   }
 
-  stop(): void {
+  /** Responds to the waiting fetches now. */
+  endPolls(): void {
     for (const wake of this.#polls.keys()) wake();
+  }
+
+  stop(): void {
+    this.endPolls();
     this.#saveNow();
   }
 
@@ -196,19 +199,17 @@ export class FeedOrigin {
     return this.#newEpoch;
   }
 
-  async #fetch(
-    { from, waitMs, rulesVersion, urgent, knowsBridges, refused: wanted }: FetchRequest,
-    consumer: Consumer,
-  ): Promise<FeedResult> {
+  async #fetch(request: FetchRequest, consumer: Consumer): Promise<FeedResult> {
+    const { from, waitMs, rulesVersion, awaited, isPause, knowsBridges, refused: wanted } = request;
     const { inputs, refused } = this.#options;
     // Track the backlog only for this site, so that another site's gateways, perhaps on a slow link, never throttle local
     // devices.
     const backlog = consumer.site === this.#options.site ? this.#options.backlog : undefined;
     backlog?.requested(from, waitMs);
-    if (urgent !== undefined && backlog !== undefined) this.#options.onUrgent?.(urgent, waitMs);
+    if (backlog !== undefined) this.#options.onAwaited?.(request);
     if (wanted !== undefined && backlog !== undefined) refused.hasRules = wanted.hasRules;
     if ((rulesVersion ?? inputs.version) === inputs.version && refused.waitedMs(wanted?.from) === undefined)
-      await this.#poll(from, waitMs);
+      await this.#poll(isPause ? from.filter(([shard]) => awaited?.includes(shard)) : from, waitMs);
     const [options, waitedMs] = [{ ...consumer, knowsBridges }, refused.waitedMs(wanted?.from)];
     const batch =
       wanted && waitedMs !== undefined && (waitedMs >= REFUSED_WAIT_MS || !this.#reader.hasMore(from))

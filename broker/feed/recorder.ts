@@ -20,6 +20,7 @@ import {
 } from '../persistence/state/index.ts';
 import { isIngestedMeshTopic } from '../topic-filters/index.ts';
 import { BridgedOrder } from './bridged-order.ts';
+import type { PromptSync } from './prompt-sync.ts';
 import { DistinctReceiveTimes } from './receive-times.ts';
 import type { RefusedRecords } from './refused.ts';
 
@@ -37,13 +38,15 @@ export interface FeedRecorderOptions {
   eras?: { readonly tag: number } | undefined;
   /** How long a QoS 0 message may wait for another write. */
   delayMs: number;
+  /** Undefined with `wear: low`. */
+  promptSync?: PromptSync | undefined;
   onRefused: (error: unknown, messages: number) => void;
 }
 
 const LOSS_RETRY_MS = 1_000;
 const SPARE_WRITERS_MAX = 32;
-/** The write delay of an urgent shard, and how long it stays urgent after a fetch. */
-const URGENT = { delayMs: 100, graceMs: 5_000 };
+/** The write delay of an awaited shard with `wear: low`, and how long a shard stays awaited after a fetch. */
+const AWAITED = { delayMs: 100, graceMs: 5_000 };
 
 /** Decides which messages gateways ingest, assigns their shard and receive time, and journals QoS 0 messages after routing. */
 export class FeedRecorder {
@@ -57,8 +60,8 @@ export class FeedRecorder {
   #lost: number[] | undefined;
   #lossTimer: Timer | undefined;
   #isStopped = false;
-  /** By shard: when it stops being urgent. */
-  #urgentUntilMs: number[] | undefined;
+  /** By shard: when it stops being awaited. */
+  #awaitedUntilMs: number[] | undefined;
   #isHurried = false;
 
   constructor(options: FeedRecorderOptions) {
@@ -143,19 +146,26 @@ export class FeedRecorder {
     if (this.#writer.count === BATCH_MESSAGES_MAX || this.#writer.end + end - start > BATCH_BYTES_MAX) this.#flush();
     this.#writer.add(bytes, start, end, shard, context);
     this.#timer ??= this.#options.clock.setTimer(this.#options.delayMs, () => this.#flush());
-    const untilMs = this.#urgentUntilMs?.[shard];
-    if (!untilMs || this.#isHurried || untilMs < this.#options.clock.monotonicMs()) return;
+    if (this.#isHurried || !this.isAwaited(shard)) return;
     this.#isHurried = true;
-    this.#timer.cancel();
-    this.#timer = this.#options.clock.setTimer(URGENT.delayMs, () => this.#flush());
+    const { promptSync, clock } = this.#options;
+    if (promptSync !== undefined) promptSync.request();
+    else {
+      this.#timer.cancel();
+      this.#timer = clock.setTimer(AWAITED.delayMs, () => this.#flush());
+    }
   }
 
-  /** Shortens the write delay of these shards for a fetch's duration, because an automation waits for their messages. */
-  hurry(shards: readonly number[], waitMs: number): void {
-    const { clock, delayMs } = this.#options;
-    if (delayMs <= URGENT.delayMs) return;
-    this.#urgentUntilMs ??= zeroPerShard();
-    for (const shard of shards) this.#urgentUntilMs[shard] = clock.monotonicMs() + waitMs + URGENT.graceMs;
+  /** Marks the shards that a gateway is waiting for during a fetch of this length. */
+  markAwaited(shards: readonly number[], waitMs: number): void {
+    this.#awaitedUntilMs ??= zeroPerShard();
+    const untilMs = this.#options.clock.monotonicMs() + waitMs + AWAITED.graceMs;
+    for (const shard of shards) this.#awaitedUntilMs[shard] = untilMs;
+  }
+
+  isAwaited(shard: number): boolean {
+    const untilMs = this.#awaitedUntilMs?.[shard];
+    return !!untilMs && untilMs >= this.#options.clock.monotonicMs();
   }
 
   /** Finishes copying the packets given to `recordPacket`. Call before their buffer is reused. */

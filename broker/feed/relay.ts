@@ -10,6 +10,7 @@ import {
   type FeedRequest,
   type FeedResult,
   feedRequestSchema,
+  streamedDevices,
 } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import { DATAGRAM_BYTES_MAX, type LinkFederation, TopicGate } from '../federation/index.ts';
@@ -26,6 +27,8 @@ export interface FeedRelayOptions {
   compresses: boolean;
   /** Whether a client of any broker subscribes to the readings stream. */
   isStreamed: () => boolean;
+  /** The filters of those subscriptions, on reachable brokers. */
+  streamFilters: () => Iterable<string>;
 }
 
 const REQUEST = 'feed-request';
@@ -108,7 +111,8 @@ export class FeedRelay {
    * a later reading is marked.
    */
   #marked(result: FeedResult): FeedResult {
-    return this.#options.isStreamed() ? { ...result, isStreamed: true } : result;
+    const { isStreamed, streamFilters, site } = this.#options;
+    return isStreamed() ? { ...result, isStreamed: true, streamed: streamedDevices(streamFilters(), site) } : result;
   }
 
   async #call(identity: Identity, request: FeedRequest): Promise<FeedResult> {

@@ -1,10 +1,11 @@
 import { LatticeError } from '../../core/errors/index.ts';
+import { isStreamTopic } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import type { BatchSource, FederatedMessage, FederationPort, RetainedEntry } from '../federation/port.ts';
 import type { LinkPacer, MessageRouter } from '../mqtt/server/index.ts';
 import type { ShareRouter } from '../mqtt/shared-subscriptions/index.ts';
-import type { BrokerStore, Committed } from '../persistence/journal/index.ts';
+import type { BeforeRouting, BrokerStore, Committed } from '../persistence/journal/index.ts';
 import {
   BATCH_MESSAGES_MAX,
   type BatchMessage,
@@ -20,6 +21,10 @@ import {
 import type { WithReceiveTime } from '../properties/index.ts';
 
 const RECORD_BYTES_MAX = 4 * 1_024 * 1_024;
+/** A larger batch is a backlog or a busy stream, which `LinkPacer` paces by its syncs. */
+const EARLY_MESSAGES_MAX = 16;
+
+type LinkRecord = BatchRecord & { link: LinkOrigin };
 
 export interface BrokerFederationPortOptions {
   brokerId: string;
@@ -44,6 +49,8 @@ interface Intake {
   position: number;
   /** Incremented on failure, so that a late failure does not reset a newer attempt. */
   attempt: number;
+  /** The position of the last batch that was delivered before its sync. */
+  earlyPosition: number;
 }
 
 export class BrokerFederationPort implements FederationPort {
@@ -261,7 +268,7 @@ export class BrokerFederationPort implements FederationPort {
    * The members of share groups can make a batch too large for one journal record. Its parts are then written one after another, and only the
    * last advances the link's position. The origin's later batches wait for them.
    */
-  async #commitInParts(record: BatchRecord & { link: LinkOrigin }, intake: Intake): Promise<void> {
+  async #commitInParts(record: LinkRecord, intake: Intake): Promise<void> {
     const { link } = record;
     const parts = partsOf(record.messages);
     if (parts.length === 1 && intake.writing === undefined) return await this.#commit(record, intake, link.peer);
@@ -281,13 +288,36 @@ export class BrokerFederationPort implements FederationPort {
     }
   }
 
-  async #commit(record: BatchRecord, intake: Intake, origin: string): Promise<void> {
+  /**
+   * Gives clean sessions a small batch of QoS 1 readings without waiting for its sync here, since the origin has synced it. A resent batch
+   * waits, so a failing disk repeats it only once. Returns the hook that keeps the record from being delivered again when it is applied.
+   */
+  #deliverEarly({ messages, link }: LinkRecord, intake: Intake): BeforeRouting | undefined {
+    if (messages.length > EARLY_MESSAGES_MAX || !messages.every(isPlainReading)) return undefined;
+    let isDelivered = false;
+    this.#store.queue.after(() => {
+      const isNext = link.previous < this.acceptedUntil(link.peer, link.incarnation);
+      isDelivered = isNext && link.previous >= intake.earlyPosition && this.#store.isWritable;
+      if (!isDelivered) return;
+      intake.earlyPosition = link.position;
+      for (const { topic, payload, qos } of messages) {
+        const message = volatileMessage(topic, payload, { marks: { origin: link.peer } });
+        this.#messageRouter.routeToClean({ ...message, qos, isView: true });
+      }
+    });
+    return (_, applied) => {
+      if (isDelivered) applied.messages = [];
+    };
+  }
+
+  async #commit(record: LinkRecord, intake: Intake, origin: string): Promise<void> {
     const { attempt } = intake;
     let committed: Committed | undefined;
     let failure: unknown;
+    const skipDelivered = this.#deliverEarly(record, intake);
     try {
       // If this fails, nothing is lost: the batch stays in the origin broker's journal.
-      committed = await this.#store.commit(record);
+      committed = await this.#store.commit(record, skipDelivered);
     } catch (error) {
       failure = error;
     }
@@ -302,11 +332,16 @@ export class BrokerFederationPort implements FederationPort {
   #intakeOf(origin: string, incarnation: string): Intake {
     let intake = this.#intakes.get(origin);
     if (intake?.incarnation !== incarnation) {
-      intake = { incarnation, position: this.acceptedUntil(origin, incarnation) - 1, attempt: 0 };
+      intake = { incarnation, position: this.acceptedUntil(origin, incarnation) - 1, attempt: 0, earlyPosition: -1 };
       this.#intakes.set(origin, intake);
     }
     return intake;
   }
+}
+
+function isPlainReading({ topic, qos, retain, properties, shares, isFed, isForShareOnly }: BatchMessage): boolean {
+  const isPlain = qos === 1 && !retain && properties === undefined && shares === undefined && !isForShareOnly;
+  return isPlain && (isFed === true || isStreamTopic(topic));
 }
 
 function partsOf(messages: BatchMessage[]): BatchMessage[][] {

@@ -18,6 +18,7 @@ import {
   FeedRelay,
   InputRules,
   IntakeMonitor,
+  PromptSync,
   RefusedRecords,
   StandIn,
 } from '../feed/index.ts';
@@ -39,6 +40,8 @@ export interface Feed extends BrokerPart {
   inputs: InputRules;
   observer: DeviceWatch;
   recorder: FeedRecorder;
+  /** Undefined with `wear: low`. */
+  promptSync: PromptSync | undefined;
   relay: FeedRelay;
   held: HeldConnections;
   intake: FairIntake;
@@ -86,7 +89,13 @@ export function createFeed(
   const refused = new RefusedRecords(clock, (count) => (counters.unwritten.unwatched += count));
   const reachesPeer = (): boolean => federation.reachable().length > 0;
   const held = new HeldConnections({ store, refused, counters, reachesPeer, dataDir, clock });
+  const writeWaiting = (): void => {
+    store.appendWaiting();
+    store.flushDeferred();
+  };
+  const promptSync = wear === 'low' ? undefined : new PromptSync(clock, writeWaiting);
   const recorder = new FeedRecorder({
+    promptSync,
     refused,
     site,
     topics: ingest.topics,
@@ -116,16 +125,23 @@ export function createFeed(
     standIn,
     runs: replication?.runs,
     commitDelayMs: delaysMs.commit,
-    onUrgent: (shards, waitMs) => recorder.hurry(shards, waitMs),
+    onAwaited: ({ urgent, awaited = urgent, waitMs }) => {
+      const shards = wear === 'low' ? urgent : awaited;
+      if (shards !== undefined) recorder.markAwaited(shards, waitMs);
+    },
     inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
     listClients: (query) => listClients(policy, held.connections(), query),
   });
   const streamFilters = new Set([...port.localFilters()].filter(isStreamFilter));
   port.onLocalFilter((filter, isWanted) => {
-    if (isStreamFilter(filter)) streamFilters[isWanted ? 'add' : 'delete'](filter);
+    if (!isStreamFilter(filter)) return;
+    streamFilters[isWanted ? 'add' : 'delete'](filter);
+    // An idle gateway learns of the subscription from the response to its long poll.
+    if (isWanted) origin.endPolls();
   });
   const relay = new FeedRelay({
     isStreamed: () => streamFilters.size > 0 || federation.wantsStream?.() === true,
+    streamFilters: () => [...streamFilters, ...(federation.streamFilters?.() ?? [])],
     site,
     origin,
     federation,
@@ -203,5 +219,5 @@ export function createFeed(
     halt: () => monitor.stop(),
     stop,
   };
-  return { ...part, inputs, observer, recorder, relay, held, intake, eras, isClockSynced, localFeed };
+  return { ...part, inputs, observer, recorder, promptSync, relay, held, intake, eras, isClockSynced, localFeed };
 }

@@ -12,7 +12,7 @@ import type { BrokerContext } from './part.ts';
 export function createPublishPaths(
   { config, brokerId, site, store, messageRouter, counters, clock, log, stopped }: BrokerContext,
   { port, federation, shares }: Links,
-  { recorder, relay, inputs, observer, held }: Feed,
+  { recorder, promptSync, relay, inputs, observer, held }: Feed,
   onCommand: (identity: Identity, payload: Buffer) => void,
 ): { ingress: Ingress; hotPath: FastPath | undefined } {
   const dispatch = new ShareDispatch({ store, router: shares, counters, log, clock, stopped });
@@ -37,6 +37,8 @@ export function createPublishPaths(
     ...shared,
     ...forwarding,
     delaysMs: WRITE_DELAYS_MS[config.wear],
+    promptSync,
+    isAwaitedElsewhere: (topic) => federation.isAwaited?.(topic) === true,
     commandTopic: meshTopic(site, brokerId, 'cmd'),
     onWanted: (position) => port.noteWanted(position),
     onUnfed: (topic, position) => port.noteUnfed(topic, position),

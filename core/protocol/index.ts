@@ -98,6 +98,7 @@ export {
 } from './devices/selector.ts';
 export { type ClockEra, clockEraSchema, nextEraTag, previousEraTag } from './feed/clock-era.ts';
 export {
+  AWAITED_PER_SECOND,
   decodeFeedRequest,
   decodeFeedResponse,
   encodeFeedRequest,
@@ -157,6 +158,7 @@ export {
   originalTopic,
   STREAM_ROOT,
   type StreamVia,
+  streamedDevices,
   streamSources,
   streamTopic,
 } from './mqtt/stream.ts';

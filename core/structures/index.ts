@@ -8,3 +8,4 @@ export { RecentPercentiles } from './recent-percentiles.ts';
 export { RecentRefusals } from './recent-refusals.ts';
 export { type Serial, serial } from './serial.ts';
 export { inSlices, nextTurn } from './slices.ts';
+export { TokenBucket } from './token-bucket.ts';

@@ -30,6 +30,8 @@ interface Entry {
   payload: string;
   position: number;
   attempts: number;
+  /** Set from the start of an attempt until its outcome is counted. */
+  outcome?: Promise<'published' | 'failed' | 'unwanted'> | undefined;
 }
 
 /** Publishes buffered readings on `$readings/{site}/{device}`, in order, without ever blocking ingestion. */
@@ -40,6 +42,7 @@ export class ReadingStream {
   readonly #stopped = new AbortController();
   #chars = 0;
   #sending: Promise<void> | undefined;
+  #isBackingOff = false;
 
   constructor(options: ReadingStreamOptions) {
     this.#options = options;
@@ -73,7 +76,10 @@ export class ReadingStream {
       this.#chars += payload.length;
       this.#queue.push({ topic, payload, position, attempts: 0 });
     }
-    if (this.#queue.length > 0) this.#sending ??= this.#send();
+    if (this.#queue.length === 0) return;
+    // A new reading does not wait for the PUBACKs of earlier ones, which the broker delays to share a sync.
+    if (this.#sending === undefined) this.#sending = this.#send();
+    else if (!this.#isBackingOff) this.#fillWindow();
   }
 
   /** Call before closing the broker connection, so that a restart repeats nothing. */
@@ -83,23 +89,39 @@ export class ReadingStream {
     this.#stopped.abort();
   }
 
+  /** Publishes the first entries, unless they are in flight, and returns them. */
+  #fillWindow(): Entry[] {
+    const { isSubscribed, publish } = this.#options;
+    const isWanted = isSubscribed();
+    const window = isWanted === undefined ? [] : this.#queue.slice(0, WINDOW);
+    // Publishes only at the broker's request: an older broker disconnects a client that publishes to the stream.
+    for (const entry of window)
+      entry.outcome ??= isWanted
+        ? publish(entry.topic, entry.payload).then(
+            () => 'published',
+            () => 'failed',
+          )
+        : Promise.resolve('unwanted');
+    return window;
+  }
+
   async #send(): Promise<void> {
-    const { clock, isSubscribed, publish } = this.#options;
     const { signal } = this.#stopped;
     do {
-      const isWanted = isSubscribed();
-      const window = isWanted === undefined ? [] : this.#queue.slice(0, WINDOW);
-      // Publishes only at the broker's request: an older broker disconnects a client that publishes to the stream.
-      const results = await Promise.allSettled(window.map(({ topic, payload }) => isWanted && publish(topic, payload)));
+      const window = this.#fillWindow();
+      const outcomes = await Promise.all(window.map(({ outcome }) => outcome));
       const again = window.filter((entry, at) => {
-        const isFailed = results[at]?.status === 'rejected';
-        if (isFailed && (++entry.attempts < ATTEMPTS_MAX || signal.aborted)) return true;
-        if (isWanted) this.#counts[isFailed ? 'dropped' : 'published']++;
+        const outcome = outcomes[at];
+        entry.outcome = undefined;
+        if (outcome === 'failed' && (++entry.attempts < ATTEMPTS_MAX || signal.aborted)) return true;
+        if (outcome !== 'unwanted') this.#counts[outcome === 'failed' ? 'dropped' : 'published']++;
         this.#chars -= entry.payload.length;
         return false;
       });
       this.#queue.splice(0, window.length, ...again);
-      if (again.length > 0 || isWanted === undefined) await delay(clock, RETRY_MS, signal);
+      this.#isBackingOff = again.length > 0 || window.length === 0;
+      if (this.#isBackingOff) await delay(this.#options.clock, RETRY_MS, signal);
+      this.#isBackingOff = false;
     } while (this.#queue.length > 0 && !signal.aborted);
     this.#sending = undefined;
   }

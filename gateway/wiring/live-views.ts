@@ -1,5 +1,5 @@
 import { messageOf } from '../../core/errors/index.ts';
-import { shardOf } from '../../core/protocol/index.ts';
+import { SHARD_COUNT, shardOf } from '../../core/protocol/index.ts';
 import { VERSION } from '../../core/version.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
 import type { IntakeOptions } from '../pipeline/ingest/index.ts';
@@ -9,11 +9,15 @@ import { decodeOptionsOf, liveStateSink } from './device-notes.ts';
 import { PACES } from './paces.ts';
 import type { ReadingsOptions } from './readings.ts';
 
+const ALL_SHARDS = Array.from({ length: SHARD_COUNT }, (_, shard) => shard);
+
 /** The latest state of the devices that this gateway ingests, and the MQTT topics on which it publishes their readings. */
 export class LiveViews {
   readonly registry: DeviceRegistry;
   readonly discovery: Discovery;
   readonly stream: ReadingStream;
+  /** The shards of the devices that subscribers of the stream wait for. */
+  readonly streamedShards: () => number[];
   /** Receives the decoded messages. */
   readonly sink: IntakeOptions['registry'];
   readonly #decoded: DecodedPublisher;
@@ -49,6 +53,12 @@ export class LiveViews {
       isWanted: (site, topic) => (site === config.site || !feedClient.sites.has(site)) && isInUse?.(topic) !== false,
       publish: (topic, payload) => publish(topic, payload, false),
     });
+    this.streamedShards = () =>
+      feedClient.streamed.flatMap((device) =>
+        device === '+'
+          ? ALL_SHARDS
+          : (this.registry.find(config.site, device)?.shard ?? shardOf(config.site, ownName(config.site, device))),
+      );
     this.discovery = new Discovery({
       clock,
       registry: this.registry,

@@ -272,6 +272,8 @@ export class Readings {
         onRefused: (origin) => (this.#maintenance.isDiskSuspect ||= origin === options.feedClient.localOrigin),
       },
       urgentShards: () => options.urgentShards?.(),
+      streamedShards: () => (config.buffer.wear === 'low' ? [] : this.live.streamedShards()),
+      awaitedPerSecond: PACES[config.buffer.wear].awaitedPerSecond,
       removed: config.broker.removed,
       drained: config.broker.drained,
       isOnlyGateway: config.members.length === 1,

@@ -1,5 +1,5 @@
 import { isStreamFilter, parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
-import { Cache } from '../../../core/structures/index.ts';
+import { Cache, getOrCreate } from '../../../core/structures/index.ts';
 import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 
 export interface TopicRoute {
@@ -21,14 +21,14 @@ export class InterestRoutes {
   readonly #shared = new FilterTree<Map<string, Set<string>>>();
   readonly #cache = new Cache<string, TopicRoute>(CACHED_TOPICS_MAX);
   #filters = 0;
-  /** How many of the filters are for the readings stream. */
-  streamFilters = 0;
+  /** The filters for the readings stream, by broker. No set is empty. */
+  readonly streamFilters = new Map<string, Set<string>>();
   shareFilters = 0;
 
   /** The node must not have the filter already. */
   add(filter: string, node: string): void {
     this.#filters += 1;
-    if (isStreamFilter(filter)) this.streamFilters += 1;
+    if (isStreamFilter(filter)) getOrCreate(this.streamFilters, node, () => new Set<string>()).add(filter);
     this.#cache.clear();
     const inner = parseShareFilter(filter)?.filter;
     if (inner === undefined) {
@@ -45,7 +45,8 @@ export class InterestRoutes {
   /** The node must have the filter. */
   remove(filter: string, node: string): void {
     this.#filters -= 1;
-    if (isStreamFilter(filter)) this.streamFilters -= 1;
+    const streamed = this.streamFilters.get(node);
+    if (streamed?.delete(filter) && streamed.size === 0) this.streamFilters.delete(node);
     this.#cache.clear();
     const inner = parseShareFilter(filter)?.filter;
     if (inner === undefined) {

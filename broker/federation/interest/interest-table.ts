@@ -110,8 +110,8 @@ export class InterestTable {
     return this.#interests.get(node)?.filters ?? new Set();
   }
 
-  get hasStreamFilters(): boolean {
-    return this.#routes.streamFilters > 0;
+  get streamFilters(): ReadonlyMap<string, ReadonlySet<string>> {
+    return this.#routes.streamFilters;
   }
 
   get hasShares(): boolean {

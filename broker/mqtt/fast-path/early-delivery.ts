@@ -1,10 +1,18 @@
 import type { Clock } from '../../../core/time/index.ts';
+import type { PromptSync } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type Applied, deliveryIdOf, lesserQos, type Message, type Session } from '../../persistence/state/index.ts';
 import type { MessageRouter, SessionConsumer } from '../server/index.ts';
 
 /** The persistent sessions that were sent a message before its sync. The packet id is 0 for QoS 0. */
 export type EarlySends = Map<Session, { sender: SessionConsumer; packetId: number }>;
+
+interface EarlyDeliveryOptions {
+  store: BrokerStore;
+  messageRouter: MessageRouter;
+  clock: Clock;
+  promptSync: PromptSync | undefined;
+}
 
 /** A batch's first `messages` messages are delivered at once. Later ones are collected for `delayMs`, so that they share socket writes. */
 const BUSY = { messages: 16, delayMs: 10 };
@@ -17,16 +25,18 @@ export class EarlyDelivery {
   readonly #store: BrokerStore;
   readonly #router: MessageRouter;
   readonly #clock: Clock;
+  readonly #promptSync: PromptSync | undefined;
   readonly #waiting: (() => void)[] = [];
   /**
    * The connection for each session's early sends. Set to undefined once a message cannot be sent, so that later ones do not overtake it.
    */
   readonly #senders = new Map<Session, SessionConsumer | undefined>();
 
-  constructor(store: BrokerStore, router: MessageRouter, clock: Clock) {
+  constructor({ store, messageRouter, clock, promptSync }: EarlyDeliveryOptions) {
     this.#clock = clock;
     this.#store = store;
-    this.#router = router;
+    this.#router = messageRouter;
+    this.#promptSync = promptSync;
   }
 
   /** Sends the message once all earlier records have taken effect. `index` is its place in its batch. */
@@ -37,6 +47,7 @@ export class EarlyDelivery {
       for (const { subscriber: session, qos } of this.#store.state.index.match(message.topic)) {
         const granted = session.grantedQos(message, message.topic, qos);
         if (granted === undefined || !session.mayRead(message.topic, message.payload)) continue;
+        if (this.#router.senderOf(session)?.awaitsSync) this.#promptSync?.request();
         const sender = this.#senders.has(session) ? this.#senders.get(session) : this.#router.senderOf(session);
         const packetId = sender?.sendEarly?.(message, lesserQos(message.qos, granted));
         this.#senders.set(session, packetId === undefined ? undefined : sender);

@@ -1,6 +1,7 @@
+import { isStreamTopic } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
-import type { FeedRecorder, InputRules } from '../../feed/index.ts';
+import type { FeedRecorder, InputRules, PromptSync } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   lesserQos,
@@ -56,6 +57,10 @@ export interface FastPathOptions {
   observer: DeviceObserver;
   /** How long readings may wait to share a sync. */
   delaysMs: SyncDelays;
+  /** Undefined with `wear: low`, where awaited readings wait like the others. */
+  promptSync: PromptSync | undefined;
+  /** Whether a reachable broker has a subscriber, which gets a message only after its sync here. */
+  isAwaitedElsewhere: (topic: string) => boolean;
 }
 
 /** Reading pauses at this many unsynced bytes and resumes at half. */
@@ -106,7 +111,7 @@ export class FastPath {
     this.observer = options.observer;
     this.clock = options.clock;
     this.#pacer = new SyncPacer(options.clock, options.delaysMs, () => this.#seal());
-    this.#early = new EarlyDelivery(options.store, options.messageRouter, options.clock);
+    this.#early = new EarlyDelivery(options);
     options.store.beforeAppend = () => this.#seal();
   }
 
@@ -137,23 +142,37 @@ export class FastPath {
     if (handler.connection.mqtt5 !== undefined) bytes[start]! |= MQTT5_MARK;
     this.#batch.add(handler, route, bytes, start, end, idAt);
     handler.connection.pendingPublishes += 1;
-    if (this.#pacer.add(handler.connection, route.shard !== NO_SHARD && this.#isWritable)) {
-      this.routes.refresh(route);
-      const index = this.#batch.count - 1;
-      // Skip early delivery if the topic has no subscribers, unless a record is still syncing: that record may add a subscriber.
-      if (route.clean.length === 0 && !route.hasPersistent && this.#options.store.queue.isIdle) {
-        // Count it as delivered, or a client that subscribes before the sync would get it after newer messages.
-        this.#batch.early[index] = NO_SENDS;
-        return true;
-      }
-      const packet = Buffer.from(bytes.subarray(start, end));
-      const content = contentOf(packet, 0, idAt - start + PACKET_ID_BYTES, packet.length, handler.receivedMs);
-      this.#batch.early[index] = this.#early.send(messageAt(-1, 0, route.topic, content, 1), index);
-    } else if (!this.#isScheduled) {
+    const isReading = route.shard !== NO_SHARD;
+    // A gateway publishes the readings stream without waiting for PUBACKs, so its messages can share a sync too.
+    const mayWait = (isReading || isStreamTopic(route.topic)) && this.#options.store.isWritable;
+    const index = this.#batch.count - 1;
+    if (this.#pacer.add(handler.connection, mayWait, isReading)) {
+      if (this.#isAwaited(route.topic, route.shard)) this.#options.promptSync?.request();
+      this.#sendEarly(handler, route, bytes.subarray(start, end), idAt - start);
+      return true;
+    }
+    // A stream message has already waited for its reading's sync, so it skips this one too, unless it would overtake another message.
+    if (mayWait && !isReading && index === 0) this.#sendEarly(handler, route, bytes.subarray(start, end), idAt - start);
+    if (!this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => this.#turnDone());
     }
     return true;
+  }
+
+  /** Delivers the packet that was just added to the batch. */
+  #sendEarly(handler: FastPathConnection, route: Route, bytes: Uint8Array, idAt: number): void {
+    this.routes.refresh(route);
+    const index = this.#batch.count - 1;
+    // Skip early delivery if the topic has no subscribers, unless a record is still syncing: that record may add a subscriber.
+    if (route.clean.length === 0 && !route.hasPersistent && this.#options.store.queue.isIdle) {
+      // Count it as delivered, or a client that subscribes before the sync would get it after newer messages.
+      this.#batch.early[index] = NO_SENDS;
+      return;
+    }
+    const packet = Buffer.from(bytes);
+    const content = contentOf(packet, 0, idAt + PACKET_ID_BYTES, packet.length, handler.receivedMs);
+    this.#batch.early[index] = this.#early.send(messageAt(-1, 0, route.topic, content, 1), index);
   }
 
   /** Whether messages are waiting for a shared sync that this payload could join. */
@@ -162,7 +181,13 @@ export class FastPath {
   }
 
   #hasRoomFor(payload: Buffer): boolean {
-    return this.#deferred.length < DEFERRED.writesMax && payload.length <= DEFERRED.payloadBytesMax && this.#isWritable;
+    const { store } = this.#options;
+    return this.#deferred.length < DEFERRED.writesMax && payload.length <= DEFERRED.payloadBytesMax && store.isWritable;
+  }
+
+  /** Whether a gateway or a subscriber on another broker is waiting for the message's sync. */
+  #isAwaited(topic: string, shard: number): boolean {
+    return this.recorder.isAwaited(shard) || this.#options.isAwaitedElsewhere(topic);
   }
 
   /**
@@ -178,6 +203,9 @@ export class FastPath {
     const { topic, payload, qos, retain, properties, clientId: publisher } = record;
     if (!this.#pacer.add(connection, this.#hasRoomFor(payload), qos > 0)) return false;
     if (qos === 0 && record.receipt !== undefined) this.#pacer.limitForQos0();
+    const { shares, promptSync } = this.#options;
+    const hasMember = record.shares?.some(({ filter }) => shares.hasConnected(filter, topic, {}));
+    if (hasMember || this.#isAwaited(topic, record.receipt?.shard ?? NO_SHARD)) promptSync?.request();
     const marks = retain ? { retained: retain } : undefined;
     const early = [
       this.#early.send({ ...volatileMessage(topic, payload, { properties, publisher, marks }), qos, isView: true }),
@@ -244,11 +272,6 @@ export class FastPath {
       return false;
     }
     return true;
-  }
-
-  /** Nothing is delivered early while writes fail, since subscribers would get each of the publisher's retries. */
-  get #isWritable(): boolean {
-    return this.#options.store.fault === undefined && this.#options.store.refusal === undefined;
   }
 
   /** Resumes paused connections after the pending writes finish, including those of the slow path. */

@@ -60,11 +60,12 @@ export class SyncPacer {
   }
 
   /** Returns whether a message can wait for the group commit. Call it for each message, after counting it in `pendingPublishes`. */
-  add(publisher: Publisher, mayWait: boolean, isAcked = true): boolean {
+  add(publisher: Publisher, mayWait: boolean, mayAwaitPuback = true): boolean {
     // An urgent batch is synced without delay, so no message can wait. Still call `#waitMs` if this is the publisher's only pending
     // message, because that call also updates the budget for delaying the publisher's later PUBACKs.
     if (this.#isUrgent && publisher.pendingPublishes !== 1) return false;
-    const waitMs = mayWait && publisher.pendingPublishes < BACKLOG_MESSAGES ? this.#waitMs(publisher, isAcked) : 0;
+    const waitMs =
+      mayWait && publisher.pendingPublishes < BACKLOG_MESSAGES ? this.#waitMs(publisher, mayAwaitPuback) : 0;
     if (this.#isUrgent) return false;
     if (waitMs > 0) this.#timer ??= this.#clock.setTimer(waitMs, this.#onDue);
     else {
@@ -90,10 +91,10 @@ export class SyncPacer {
     this.#wait = { endMs: Number.POSITIVE_INFINITY };
   }
 
-  #waitMs(publisher: Publisher, isAcked: boolean): number {
+  #waitMs(publisher: Publisher, mayAwaitPuback: boolean): number {
     const { reading, readingInterval } = this.#delaysMs;
     const nowMs = this.#clock.monotonicMs();
-    if (isAcked && awaitsPuback(publisher, nowMs, this.#wait)) return 0;
+    if (mayAwaitPuback && awaitsPuback(publisher, nowMs, this.#wait)) return 0;
     return reading > 0 ? reading : this.#sealedMs + readingInterval - nowMs;
   }
 }

@@ -34,6 +34,8 @@ export interface SessionConsumer {
   offerShared?(message: Message, share: string, qos: Qos): number;
   /** Sends a message before its sync. Returns its packet id, 0 for QoS 0, or undefined if it has to wait. */
   sendEarly?(message: Message, qos: Qos): number | undefined;
+  /** Whether it is connected, but takes messages only after their sync. */
+  readonly awaitsSync?: boolean;
   /** Resends in-flight messages that migrated with the session. */
   resume?(deliveries: readonly Delivery[]): void;
   /** Queues messages until the returned function is called. */

@@ -1,4 +1,4 @@
 export { CHECKPOINT, checkCheckpointFormat, encodeChunks, readCheckpoint } from './checkpoint-file.ts';
 export { openIncarnation, readIncarnation, renewIncarnation } from './incarnation.ts';
 export { replayJournal } from './recovery.ts';
-export { BrokerStore, type Committed, type StoreOptions } from './store.ts';
+export { type BeforeRouting, BrokerStore, type Committed, type StoreOptions } from './store.ts';

@@ -48,6 +48,9 @@ export interface Committed {
   applied: Applied;
 }
 
+/** Called between applying a record and routing its messages. */
+export type BeforeRouting = (position: number, applied: Applied) => void;
+
 const CHECKPOINT_BYTES_MAX = 32 * 1_024 * 1_024;
 const CHECKPOINT_RETRY_MS = 5_000;
 const MOVE_RETRY_MS = 5_000;
@@ -147,6 +150,11 @@ export class BrokerStore {
     return store;
   }
 
+  /** False while writes fail. Nothing is then delivered before its sync, since subscribers would get each of the sender's retries. */
+  get isWritable(): boolean {
+    return this.fault === undefined && this.refusal === undefined;
+  }
+
   get replayFrom(): number {
     return this.#replayFrom;
   }
@@ -160,9 +168,9 @@ export class BrokerStore {
   }
 
   /** Syncs a change, then applies it. On a journal error it rejects and nothing changes. */
-  commit(record: BrokerRecord): Promise<Committed> {
+  commit(record: BrokerRecord, beforeRouting?: BeforeRouting): Promise<Committed> {
     return new Promise((resolve, reject) => {
-      this.commitWith(record, (position, applied) => resolve({ position, applied }), reject);
+      this.commitWith(record, (position, applied) => resolve({ position, applied }), reject, beforeRouting);
     });
   }
 
@@ -171,7 +179,7 @@ export class BrokerStore {
     record: BrokerRecord,
     onCommitted: (position: number, applied: Applied) => void,
     onFailed: (error: unknown) => void,
-    beforeRouting?: (position: number, applied: Applied) => void,
+    beforeRouting?: BeforeRouting,
   ): void {
     this.beforeAppend();
     const isHealthReport =
@@ -198,7 +206,7 @@ export class BrokerStore {
     record: BrokerRecord,
     onCommitted: (position: number, applied: Applied) => void,
     onFailed: (error: unknown) => void,
-    beforeRouting?: (position: number, applied: Applied) => void,
+    beforeRouting?: BeforeRouting,
   ): () => void {
     const encoded = encodeRecord(record);
     // Point the payload into the encoded record, so that the socket's buffer can be freed.

@@ -21,6 +21,8 @@ import { type Lineage, lineageSchema } from './lineage.ts';
 export const FEED_REQUEST_TOPIC = '$feed/request';
 export const FEED_RESPONSE_TOPIC = '$feed/response';
 export const FEED_WAIT_MS_MAX = 60_000;
+/** How often a second awaited readings may end a broker's wait for a sync, or a gateway's pause between fetches. */
+export const AWAITED_PER_SECOND = 40;
 
 const count = z.int().nonnegative();
 const shard = count.max(SHARD_COUNT - 1);
@@ -84,8 +86,12 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     rulesVersion: z.string().max(64).optional(),
     /** Whether the consumer understands the `$remote/` prefix on a remote bridge's account name. If not, the broker strips the prefix. */
     knowsBridges: z.boolean().optional(),
-    /** Shards whose QoS 0 messages should be journalled promptly, even if the broker delays writes to reduce flash wear. */
+    /** Shards that automations read. Their QoS 0 messages are journalled promptly, even if the broker delays writes to reduce flash wear. */
     urgent: z.array(shard).max(SHARD_COUNT).optional(),
+    /** The `urgent` shards and those that subscribers of the readings stream wait for. Their messages are synced without delay. */
+    awaited: z.array(shard).max(SHARD_COUNT).optional(),
+    /** If set, only a message on an `awaited` shard ends the wait. Brokers up to 0.6.0 respond to any message. */
+    isPause: z.boolean().optional(),
     /**
      * Also asks for the messages that the broker could not write to its journal; see broker/feed/refused.ts. `from` is the `refusedEnd` of
      * the last batch of such messages.
@@ -134,8 +140,11 @@ export interface FeedAdvance {
   filtered: number;
 }
 
-/** `isStreamed`: set by the consumer's own broker while any client subscribes to the readings stream. */
-export type FeedResult = { isStreamed?: true } & (
+/**
+ * The consumer's own broker sets `isStreamed` while any client may subscribe to the readings stream. `streamed` has the names of the
+ * devices that subscriptions on reachable brokers select, with `+` for all.
+ */
+export type FeedResult = { isStreamed?: true; streamed?: string[] } & (
   | { type: 'origins'; origins: { id: string; isReachable: boolean }[] }
   | {
       type: 'state';

@@ -2,6 +2,8 @@ import { MESH_ROOT } from '../topics.ts';
 
 /** The readings stream: gateways publish every stored reading on `$readings/{site}/{device}`, as flat JSON at QoS 1. */
 export const STREAM_ROOT = '$readings';
+const SHARE_PREFIX = /^\$share\/[^/]+\//;
+const STREAMED_NAMES_MAX = 64;
 
 /**
  * The values of the payload's `_via`, which is set if a reading did not arrive on its device's `state` topic. It came on a third-party
@@ -20,7 +22,18 @@ export function isStreamTopic(topic: string): boolean {
 
 /** Like `isStreamTopic`, but also for a shared subscription. */
 export function isStreamFilter(filter: string): boolean {
-  return isStreamTopic(filter.replace(/^\$share\/[^/]+\//, ''));
+  return isStreamTopic(filter.replace(SHARE_PREFIX, ''));
+}
+
+/** The names of the site's devices that stream filters select. It is `['+']` for a wildcard, and for more than a few dozen names. */
+export function streamedDevices(filters: Iterable<string>, site: string): string[] {
+  const names = new Set<string>();
+  for (const filter of filters) {
+    const [, ofSite, name] = filter.replace(SHARE_PREFIX, '').replace('#', '+/+').split('/');
+    if (name === undefined || (ofSite !== site && ofSite !== '+')) continue;
+    if (name === '+' || names.add(name).size > STREAMED_NAMES_MAX) return ['+'];
+  }
+  return [...names];
 }
 
 /** The mesh topics that carry the same devices' readings as a stream topic or filter. Their ACLs and link filters apply to it. */

@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import { messageOf } from '../../../core/errors/index.ts';
 import type { AutomationFault, Obstacle } from '../../../core/protocol/automations/automation-facts.ts';
 import { factText } from '../../../core/protocol/wording/automation-text.ts';
+import { TokenBucket } from '../../../core/structures/index.ts';
 import { type Clock, type ClockStep, delay, type Span, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { type Beat, Election, READY_MS, SILENCE_MS } from '../../latest/index.ts';
@@ -120,6 +121,9 @@ export class Engine {
   #isSaveQueued = false;
   #saveRetry: Timer | undefined;
   #unlisten: (() => void) | undefined;
+  /** Limits the ticks that new inputs cause, since each evaluates every rule. */
+  readonly #inputTicks = new TokenBucket(1_000 / TICK_MS.soon);
+  #hasNewInputs = false;
 
   constructor(options: EngineOptions) {
     this.#options = options;
@@ -264,7 +268,7 @@ export class Engine {
 
   note(samples: Sample[]): void {
     this.#share({ nowMs: this.nowMs(), samples });
-    this.#wake();
+    this.#wakeForInputs();
   }
 
   onStep({ cause, byMs }: ClockStep): void {
@@ -289,7 +293,7 @@ export class Engine {
     if (this.table.merge(frame, nowMs - Math.max(0, transitMs))) {
       void this.#save();
       this.#changed();
-    } else if (frame.samples !== undefined) this.#wake();
+    } else if (frame.samples !== undefined) this.#wakeForInputs();
     if (!frame.isAwake || frame.outputs !== undefined || frame.samples !== undefined) return;
     if (!frame.isReady || frame.digest !== this.table.digest) this.#send(this.table.snapshot(nowMs), [peer]);
     else if (this.#tickedMs === undefined) this.#send({ nowMs }, [peer]);
@@ -319,6 +323,11 @@ export class Engine {
   #changed(): void {
     this.#options.onChange?.();
     this.#wake();
+  }
+
+  #wakeForInputs(): void {
+    this.#wake(this.#hasNewInputs ? TICK_MS.soon : this.#inputTicks.take(1, this.nowMs()));
+    this.#hasNewInputs = true;
   }
 
   #wake(delayMs = TICK_MS.soon): void {
@@ -366,7 +375,7 @@ export class Engine {
     const nowMs = this.nowMs();
     const hasStalled = nowMs - (this.#tickedMs ?? nowMs) >= SILENCE_MS;
     if (hasStalled || this.#tickedMs === undefined) election.reset(nowMs, hasStalled);
-    [this.#timer, this.#tickedMs] = [undefined, nowMs];
+    [this.#timer, this.#tickedMs, this.#hasNewInputs] = [undefined, nowMs, false];
     const canAct = effects.use(true) && this.#hasRules();
     // The safe states of a stop are only for lack of a successor. If one appears, as when a partition heals, it takes over at once.
     const isRelieved = this.#suspension === 'shutdown' && election.hasReadyPeer(nowMs);

@@ -18,6 +18,8 @@ export class FeedClient {
   onChange: () => void = () => {};
   /** Whether any client subscribes to the readings stream. Undefined until the broker has responded on this connection. */
   isStreamed: boolean | undefined;
+  /** The names of the devices that those clients wait for, with `+` for all. */
+  streamed: readonly string[] = [];
   /** The sites of the brokers that have responded. */
   readonly sites = new Set<string>();
   readonly #clock: Clock;
@@ -86,6 +88,7 @@ export class FeedClient {
 
   #take(id: number, result: FeedResult): void {
     this.isStreamed = result.isStreamed === true;
+    this.streamed = result.streamed ?? [];
     if (result.type === 'state') this.sites.add(result.site);
     this.#waiting.get(id)?.(result);
   }

@@ -1,5 +1,6 @@
 import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
 import {
+  AWAITED_PER_SECOND,
   deviceKey,
   FEED_WAIT_MS_MAX,
   type FeedRequest,
@@ -7,6 +8,7 @@ import {
   parseMeshTopic,
   tipOf,
 } from '../../../core/protocol/index.ts';
+import { TokenBucket } from '../../../core/structures/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import { followLineage, type Journal, type Partition, type Stretch } from '../accounting/index.ts';
 import type { Readable, RecordBuffer } from '../buffer/index.ts';
@@ -26,8 +28,12 @@ export interface OriginReaderOptions extends LiveReaderOptions {
   buffer: Pick<RecordBuffer, 'end'>;
   /** The fetch interval once the reader has caught up. Each batch costs a sync of the store. */
   intervalMs: number;
-  /** A message on one of these shards ends the pause between fetches. */
+  /** The shards that automations read. A message on one of them ends the pause between fetches. */
   urgentShards?: () => number[] | undefined;
+  /** Likewise, the shards that subscribers of the readings stream wait for. */
+  streamedShards?: () => number[];
+  /** How often a second such messages may end a pause. Default: AWAITED_PER_SECOND. */
+  awaitedPerSecond?: number;
   /**
    * Whether the site's decoding settings are current enough to fetch; fetching pauses while false. `unreachableMs` is the monotonic time at
    * which the broker last failed to respond.
@@ -47,7 +53,8 @@ const WAIT_MS = 5_000;
 /** The range of the request timeout. It doubles after each timeout, so that a batch gets through a slow link. */
 const TIMEOUT_MS = { min: 5_000, max: 160_000 };
 const RETRY_MS = { min: 50, max: 1_000 };
-const URGENT_PAUSE_MS = 100;
+/** The pause after a batch of messages that the broker could not write. */
+const REFUSED_PAUSE_MS = 100;
 
 export class OriginReader {
   readonly #origin: string;
@@ -179,18 +186,24 @@ export class OriginReader {
   }
 
   async #follow(journal: Journal, signal: AbortSignal, stopped: AbortSignal): Promise<void> {
-    const { client, clock, owns, intervalMs } = this.#options;
+    const { client, clock, owns, intervalMs, awaitedPerSecond = AWAITED_PER_SECOND } = this.#options;
     const owned = journal.partitions.filter(({ shard }) => owns(shard));
     for (const partition of owned) this.#attach(partition);
     const pacer = new FetchPacer(clock, intervalMs);
+    const budget = new TokenBucket(awaitedPerSecond);
+    /** A pause that the next fetch spends at the broker, which ends it for an awaited message. */
+    let heldMs = 0;
     let hasMore = owned.some(({ received, offset }) => received > offset);
     while (!signal.aborted) {
       for (const partition of owned) this.#catchUp(partition);
       if (!hasMore && journal.state === 'up') journal.followedMs = Infinity;
       const from = owned.map(({ shard, offset }): [number, number] => [shard, offset]);
       const isLocal = client.localOrigin === this.#origin;
-      const waitMs = isLocal ? FEED_WAIT_MS_MAX : WAIT_MS;
+      const isPause = heldMs > 0;
+      const waitMs = heldMs || (isLocal ? FEED_WAIT_MS_MAX : WAIT_MS);
+      heldMs = 0;
       const urgent = this.#options.urgentShards?.()?.filter(owns) ?? [];
+      const awaited = this.#awaitedShards();
       const request = {
         ...this.#live.request,
         epoch: journal.epoch,
@@ -198,6 +211,8 @@ export class OriginReader {
         from,
         waitMs,
         ...(urgent.length > 0 && { urgent }),
+        ...(awaited.length > 0 && { awaited }),
+        ...(isPause && { isPause }),
       } as const;
       const requestedMs = Math.round(clock.wallMs());
       const isAtEnd: boolean = isLocal && !hasMore;
@@ -211,7 +226,7 @@ export class OriginReader {
       if (batch.refusedEnd !== undefined) {
         await this.#live.take(batch);
         journal.polledMs = clock.wallMs();
-        if (!batch.hasMore) await delay(clock, URGENT_PAUSE_MS, signal);
+        if (!batch.hasMore) await delay(clock, REFUSED_PAUSE_MS, signal);
         continue;
       }
       // Rechecks the cursors before declaring a loss, since the broker also trims what another gateway has committed.
@@ -232,14 +247,18 @@ export class OriginReader {
       if (clock.monotonicMs() - startMs - waitedMs < LIVE_MS) this.#live.stopReadingAhead();
       this.#timeoutMs = TIMEOUT_MS.min;
       const pauseMs = pacer.pauseMs(waitedMs);
-      if (pauseMs === 0) continue;
-      const leftMs = urgent.length > 0 ? Math.max(0, Math.floor(pauseMs) - URGENT_PAUSE_MS) : 0;
-      await delay(clock, pauseMs - leftMs, signal);
-      if (leftMs === 0 || signal.aborted) continue;
-      // Spends the rest of the pause in a long poll of the urgent shards. The next fetch reads its messages again, with all others.
-      const watched = urgent.map((shard): [number, number] => [shard, (journal.partitions[shard] as Partition).offset]);
-      await client.request({ ...request, from: watched, waitMs: leftMs }, leftMs + this.#timeoutMs, signal);
+      // After a pause without messages, a long poll follows, so that an idle site has no wakeups.
+      if (pauseMs === 0 || (isPause && batch.messages.length === 0)) continue;
+      const delayMs =
+        this.#awaitedShards().length > 0 ? Math.min(pauseMs, budget.take(1, clock.monotonicMs())) : pauseMs;
+      if (delayMs > 0) await delay(clock, delayMs, signal);
+      heldMs = Math.ceil(pauseMs - delayMs);
     }
+  }
+
+  #awaitedShards(): number[] {
+    const { urgentShards, streamedShards, owns } = this.#options;
+    return [...new Set([...(urgentShards?.() ?? []), ...(streamedShards?.() ?? [])])].filter(owns);
   }
 
   #attach(partition: Partition): void {

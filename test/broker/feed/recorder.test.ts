@@ -22,14 +22,14 @@ it("takes only zigbee2mqtt's topic, or its alias, for a list of devices", () => 
   expect(bases.filter((base) => recorder.isDeviceList(`${base}/bridge/devices`))).toEqual(['zigbee2mqtt', 'barn']);
 });
 
-it('journals QoS 0 messages sooner with low wear, on the shards that are urgent and while they are', () => {
+it('journals QoS 0 messages sooner with low wear, on the shards that are awaited and while they are', () => {
   const clock = new VirtualClock();
   const writesMs: number[] = [];
   const store = { appendDeferred() {}, commitPackets: () => writesMs.push(clock.monotonicMs()) };
   const options = { store, clock, delayMs: 1_000, isClockSynced: () => true };
   const recorder = new FeedRecorder(options as unknown as FeedRecorderOptions);
   const packet = Buffer.from([0x30, 4, 0, 1, 0x61, 0x31]);
-  recorder.hurry([7], 5_000);
+  recorder.markAwaited([7], 5_000);
   for (const shards of [[3], [3, 7], [7]]) {
     for (const shard of shards) recorder.recordPacket(packet, 0, packet.length, shard, recorder.contextOf('d1'));
     clock.advance(6_000);

@@ -1,11 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
-import { expect, it } from 'vitest';
-import { originalTopic } from '../../../core/protocol/index.ts';
+import { expect, it, vi } from 'vitest';
+import { originalTopic, streamedDevices } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { ReadingStream } from '../../../gateway/pipeline/stream.ts';
 import { DeviceRow, ReadingBatch } from '../../../gateway/series/index.ts';
 import { eventually } from '../../support/eventually.ts';
-import { testSite } from './feed/support.ts';
+import { SHARD, testSite } from './feed/support.ts';
 
 const TS = Date.now() - 60_000;
 
@@ -82,6 +82,62 @@ it('counts what it drops at its limit, and after three attempts', async () => {
     clock.advance(250);
   }
   expect([stream.status(), stream.position]).toEqual([{ published: 0, queued: 0, dropped: 5 }, Infinity]);
+});
+
+it('publishes a reading before the PUBACKs of earlier ones, and holds its position until they arrive', async () => {
+  const pubacks: PromiseWithResolvers<void>[] = [];
+  const stream = new ReadingStream({
+    clock: new VirtualClock(),
+    publish: () => pubacks[pubacks.push(Promise.withResolvers()) - 1].promise,
+    isSubscribed: () => true,
+    isWanted: () => true,
+    ownName: () => 'd1',
+  });
+  const metrics = { motion: true };
+  const [batch, shape] = [new ReadingBatch(), new DeviceRow('home', 'd1').shapeOf(metrics)];
+  for (const seq of [0, 1, 2]) {
+    batch.append(shape, { site: 'home', device: 'd1', tsMs: TS, boot: 'b', seq, timeQuality: 'est', metrics });
+    stream.note(batch, seq, seq + 1, seq);
+    expect(pubacks).toHaveLength(seq + 1);
+  }
+  for (const [at, position] of [
+    [2, 0],
+    [0, 1],
+    [1, Infinity],
+  ]) {
+    pubacks[at].resolve();
+    await setImmediate();
+    expect(stream.position).toBe(position);
+  }
+  expect([pubacks.length, stream.status()]).toEqual([3, { published: 3, queued: 0, dropped: 0 }]);
+});
+
+it.each([
+  [['$readings/#'], ['+']],
+  [['$readings/home/a', '$readings/home/+'], ['+']],
+  [['$readings/home/#'], ['+']],
+  [['$readings/barn/#', '$readings', '$readings/home'], []],
+  [
+    ['$readings/+/a', '$share/g/$readings/home/b', '$readings/home/a/#'],
+    ['a', 'b'],
+  ],
+  [Array.from({ length: 65 }, (_, at) => `$readings/home/d${at}`), ['+']],
+])('finds the devices that subscribers wait for (%#)', (filters, devices) => {
+  expect(streamedDevices(filters, 'home')).toEqual(devices);
+});
+
+it("waits for the shard of a subscriber's device, except with low wear", async () => {
+  for (const wear of ['normal', 'low']) {
+    const { origin, points, start } = testSite();
+    const answer = vi.spyOn(origin, 'answer');
+    Object.assign(origin, { isStreamed: true, streamed: ['d1'] });
+    origin.publish([{ temperature: 1 }]);
+    const gateway = await start({ buffer: { wear } });
+    await eventually(() => expect(points()).toHaveLength(1));
+    await gateway.stop();
+    const fetch = answer.mock.calls.map(([request]) => request).findLast(({ type }) => type === 'fetch');
+    expect(fetch.awaited).toEqual(wear === 'low' ? undefined : [SHARD]);
+  }
 });
 
 it("gives brokers a renamed device's original name, which a device's text or keys cannot imitate", async () => {

@@ -203,14 +203,6 @@ describe('a subscriber of readings that wait for a sync', () => {
     expect(recordsWith('acks')).toBe(1);
   });
 
-  it('gets them after the sync as a member of a shared subscription', async () => {
-    const { clock, open, first, gather } = await fleet();
-    const member = await (await open()).subscribe(`$share/telegraf/${topicOf(0)}`);
-    await gather(first, 0);
-    clock.advance(250);
-    expect((await member.message()).payload).toBe('paced');
-  });
-
   it.each([10, 0])('gets those of a busy broker in groups, after 10 ms or before a sync (%i ms)', async (waitMs) => {
     const { clock, open, first, second, third, gather } = await fleet();
     const home = await (await open(PERSISTENT)).subscribe(topicOf(0));

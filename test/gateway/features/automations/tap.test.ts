@@ -202,3 +202,18 @@ test('an old reading stays ignored when a gateway goes offline later', async () 
   await site.pass(40_000);
   expect(site.toggles).toEqual([]);
 });
+
+test('switches without a delay, on the inputs of one batch together', async () => {
+  site.describe('a', { level: 0 });
+  site.describe('b', { level: 0 });
+  await site.add({ when: 'level > 50', devices: ['a', 'b'] });
+  await site.pass(5_000);
+  const toggles = async (levels) => {
+    for (const [device, level] of Object.entries(levels)) site.send(device, { level });
+    await site.pass(2);
+    return [...site.toggles];
+  };
+  expect(await toggles({ a: 80, b: 0 })).toEqual([true]);
+  expect(await toggles({ a: 0, b: 80 })).toEqual([true]);
+  expect(await toggles({ b: 0 })).toEqual([true, false]);
+});

@@ -26,7 +26,7 @@ async function startConsumer(isOnlyGateway: boolean, urgent: number[] = []) {
     hasRetained: () => true,
     async request(request) {
       seen.requests.push(request.type);
-      if (request.type === 'fetch' && !request.from.some(([shard]) => shard === SHARD))
+      if (request.type === 'fetch' && request.isPause && !request.awaited?.includes(SHARD))
         await delay(clock, request.waitMs);
       const result = origin.answer(request);
       if (result.type !== 'batch' || result.messages.length > 0) return result;
@@ -84,7 +84,7 @@ async function startConsumer(isOnlyGateway: boolean, urgent: number[] = []) {
   };
   await run(2);
   const isCurrent = (): boolean => isCaughtUp(delivery.journals.current('b1') as Journal, clock.wallMs());
-  return { origin, buffer, local, seen, run, publish, isCurrent };
+  return { clock, origin, buffer, local, seen, run, publish, isCurrent };
 }
 
 it('a lone gateway idles until a message arrives, and again once that is committed', async () => {
@@ -149,4 +149,15 @@ it.each([
     await run(1);
   }
   expect(buffer.end).toBe(batches);
+});
+
+it('ends at most 40 pauses a second, however many awaited messages arrive', async () => {
+  const { buffer, clock, publish } = await startConsumer(true, [SHARD]);
+  for (let ms = 0; ms < 2_000; ms += 2) {
+    publish();
+    await setImmediate();
+    clock.advance(2);
+  }
+  expect(buffer.end).toBeGreaterThan(80);
+  expect(buffer.end).toBeLessThanOrEqual(102);
 });

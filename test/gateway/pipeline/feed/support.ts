@@ -41,6 +41,7 @@ export class TestOrigin {
   losesCommits = false;
   hasLeft = false;
   isStreamed = false;
+  streamed: string[] = [];
   eras: ClockEras | undefined;
 
   publish(payloads: readonly unknown[], { receivedMs = Date.now(), kind = 'state', device = 'd1' } = {}): void {
@@ -148,7 +149,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
   const feedClient: FeedClient = new FeedClient(clock, async (payload) => {
     const request = decodeFeedRequest(payload);
     const answer = options.request ? await options.request(request) : origin.answer(request);
-    const result: FeedResult = { ...answer, ...(origin.isStreamed && { isStreamed: true }) };
+    const result: FeedResult = { ...answer, ...(origin.isStreamed && { isStreamed: true, streamed: origin.streamed }) };
     feedClient.deliver(
       encodeFeedResponse({ ...(origin.eras ? await origin.eras.addTo(result) : result), id: request.id }),
     );

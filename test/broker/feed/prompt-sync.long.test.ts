@@ -1,0 +1,258 @@
+import { setImmediate } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import { PromptSync } from '../../../broker/feed/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { AWAITED_PER_SECOND, shardOf } from '../../../core/protocol/index.ts';
+import { seededRandom } from '../../../core/random/index.ts';
+import { systemClock, VirtualClock } from '../../../core/time/index.ts';
+import { openLog } from '../../../core/wal/index.ts';
+import { eventually } from '../../support/eventually.ts';
+import { cleanup, credentials, OPERATOR, startBroker } from '../support/harness.ts';
+import { PacketClient, publishPacket } from '../support/packet-client.ts';
+import { Consumer, stateTopic } from './consumer.ts';
+
+const [HALL, ROOM] = [stateTopic(0), stateTopic(1)];
+const SHARD = shardOf('home', 'd0');
+const STREAM = '$readings/home/d0';
+
+/** A broker whose waits for a shared sync end only when the test advances `clock`. `disk` holds or fails its journal's writes. */
+async function node(parts = {}) {
+  const clock = new VirtualClock();
+  const disk = { synced: Promise.resolve(), appends: 0 };
+  const broker = await startBroker(
+    { hotPath: true, ...parts },
+    {
+      clock: {
+        monotonicMs: () => clock.monotonicMs(),
+        wallMs: () => clock.wallMs(),
+        setTimer: (delayMs, callback) => (delayMs < 10 ? systemClock : clock).setTimer(delayMs, callback),
+      },
+      async openJournal(options) {
+        const log = await openLog(options, { clock: systemClock });
+        const append = log.append.bind(log);
+        log.append = (record) => {
+          disk.appends++;
+          return disk.synced.then(() => append(record));
+        };
+        return log;
+      },
+    },
+  );
+  const open = (more = {}) => PacketClient.open(broker.port, more);
+  /** A sensor whose next reading would wait for the whole interval. */
+  const pacedSensor = async () => {
+    const [sensor, other] = [await open(), await open()];
+    await sensor.publish('warm/up', '');
+    clock.advance(400);
+    await other.publish(ROOM, 'starts the interval');
+    return sensor;
+  };
+  const hold = () => {
+    const held = Promise.withResolvers<void>();
+    disk.synced = held.promise;
+    cleanup(() => held.resolve());
+    return held;
+  };
+  return { ...broker, clock, disk, open, pacedSensor, hold };
+}
+
+async function pair() {
+  const links = (id: string, port: number) => ({ listen: { port: 0 }, peers: [{ id, host: '127.0.0.1', port }] });
+  const far = await node({ id: 'b2', links: links('b1', 1) });
+  const near = await node({ id: 'b1', links: links('b2', far.broker.addresses.linkPort as number) });
+  await eventually(() => expect([near.broker.reachable(), far.broker.reachable()]).toEqual([['b2'], ['b1']]));
+  // Writes the health reports that wait for another write.
+  const reader = await (await far.open()).subscribe('linked');
+  await (await near.open()).publish('linked', 'yes');
+  await reader.message();
+  return { near, far };
+}
+
+/** Starts a gateway's pause, and returns the payloads that end it. */
+async function pause(port: number, shards: object) {
+  const gateway = await Consumer.at(port);
+  const { epoch, shards: all } = await gateway.state();
+  const from = all.map(({ shard, received }): [number, number] => [shard, received]);
+  const request = { type: 'fetch', origin: 'b1', epoch, from, waitMs: 5_000, isPause: true, ...shards } as const;
+  const payloads = gateway.ask('batch', request).then(({ messages }) => [...messages].map((each) => `${each.payload}`));
+  await gateway.state();
+  return { payloads };
+}
+
+/** Publishes a reading, and checks that it is not synced. */
+async function expectWaiting(sensor: PacketClient, topic: string, parts = {}) {
+  await sensor.send(publishPacket(topic, 'waits', parts)).expectIdle();
+  await sensor.expectIdle();
+}
+
+it('keeps to its budget, and delays no request by more than one token', async () => {
+  const [clock, random] = [new VirtualClock(), seededRandom(1)];
+  let [writes, sinceMs, worstMs] = [0, Infinity, 0];
+  const sync = new PromptSync(clock, () => {
+    writes++;
+    worstMs = Math.max(worstMs, clock.monotonicMs() - sinceMs);
+    sinceMs = Infinity;
+  });
+  while (clock.monotonicMs() < 10_000) {
+    sinceMs = Math.min(sinceMs, clock.monotonicMs());
+    sync.request();
+    await setImmediate();
+    clock.advance(random.below(10));
+  }
+  expect(writes).toBeGreaterThanOrEqual(10 * AWAITED_PER_SECOND);
+  expect(writes).toBeLessThanOrEqual(10.5 * AWAITED_PER_SECOND + 1);
+  expect(worstMs).toBeLessThanOrEqual(Math.ceil(1_000 / AWAITED_PER_SECOND));
+});
+
+describe('a reading that a gateway waits for', () => {
+  it.each([{}, { retain: true }, { qos: 0 }, { qos: 0, retain: true }])(
+    'ends the pause at once, and brings the others along: %j',
+    async (kind) => {
+      const { port, pacedSensor } = await node();
+      const sensor = await pacedSensor();
+      const { payloads } = await pause(port, { awaited: [SHARD] });
+      await expectWaiting(sensor, ROOM, kind);
+      sensor.send(publishPacket(HALL, 'motion', { ...kind, messageId: 2 }));
+      expect(await payloads).toEqual(['waits', 'motion']);
+    },
+  );
+
+  it('is the only kind that ends the pause', async () => {
+    const { port, open } = await node();
+    const { payloads } = await pause(port, { awaited: [SHARD] });
+    for (const topic of [ROOM, ROOM, HALL]) await (await open()).publish(topic, topic);
+    expect(await payloads).toEqual([ROOM, ROOM, HALL]);
+  });
+
+  it('is acknowledged only after its sync', async () => {
+    const { port, pacedSensor, hold, disk } = await node();
+    const sensor = await pacedSensor();
+    await pause(port, { awaited: [SHARD] });
+    const [held, before] = [hold(), disk.appends];
+    await expectWaiting(sensor, HALL);
+    expect(disk.appends).toBe(before + 1);
+    held.resolve();
+    await sensor.next('puback');
+  });
+
+  it.each([
+    [1, { urgent: [SHARD] }, 500],
+    [0, { urgent: [SHARD] }, 100],
+    [0, {}, 1_000],
+  ])('waits as usual with low wear: QoS %i, %j', async (qos, urgent, waitMs) => {
+    const { port, open, clock, disk } = await node({ wear: 'low' });
+    const sensor = await open();
+    await sensor.publish('warm/up', '');
+    const { payloads } = await pause(port, { awaited: [SHARD], ...urgent });
+    clock.advance(400);
+    const before = disk.appends;
+    await expectWaiting(sensor, HALL, { qos });
+    clock.advance(waitMs - 1);
+    expect(disk.appends).toBe(before);
+    clock.advance(1);
+    expect(await payloads).toEqual(['waits']);
+  });
+});
+
+it('syncs at once for a shared subscription, but not while its members are offline', async () => {
+  const { open, pacedSensor } = await node();
+  const session = { clientId: 'logger', clean: false, properties: { sessionExpiryInterval: 60 } };
+  const member = await (await open(session)).subscribe(`$share/log/${HALL}`);
+  await (await pacedSensor()).publish(HALL, 'motion');
+  expect((await member.message()).payload).toBe('motion');
+  await member.disconnect();
+  await expectWaiting(await pacedSensor(), HALL);
+});
+
+it('syncs at once for a bridge, but not while it is down', async () => {
+  const remote = await startBroker({ id: 'cloud' });
+  const bridge = { id: 'x', url: `mqtt://127.0.0.1:${remote.port}`, routes: [{ direction: 'out', filter: HALL }] };
+  const { broker, pacedSensor } = await node({ bridges: [{ ...bridge, ...OPERATOR }] });
+  const reader = await (await PacketClient.open(remote.port)).subscribe(HALL);
+  await eventually(() => expect(broker.bridges()[0]?.state).toBe('up'));
+  await (await pacedSensor()).publish(HALL, 'motion');
+  expect((await reader.message()).payload).toBe('motion');
+  await remote.stop();
+  await eventually(() => expect(broker.bridges()[0]?.state).not.toBe('up'));
+  await expectWaiting(await pacedSensor(), HALL);
+});
+
+it('delivers the readings stream before its sync, in order', async () => {
+  const { open, hold, clock } = await node();
+  const { password, ...login } = credentials('gateway', 'g1');
+  const gateway = await open({ ...login, password: Buffer.from(password) });
+  const reader = await (await open()).subscribe(STREAM);
+  clock.advance(400);
+  const held = hold();
+  gateway.send(publishPacket(STREAM, 'after a quiet interval'));
+  expect((await reader.message()).payload).toBe('after a quiet interval');
+  await gateway.expectIdle();
+  held.resolve();
+  await gateway.next('puback');
+  for (const messageId of [2, 3]) {
+    await gateway.send(publishPacket(STREAM, `${messageId}`, { messageId })).expectIdle();
+    expect((await reader.message()).payload).toBe(`${messageId}`);
+  }
+  clock.advance(250);
+  for (const messageId of [2, 3]) expect(await gateway.next('puback')).toMatchObject({ messageId });
+  await reader.expectIdle();
+});
+
+describe('a subscriber on another broker', () => {
+  it('gets a reading after one sync, once, and makes no other reading urgent', async () => {
+    const { near, far } = await pair();
+    const reader = await (await far.open()).subscribe(HALL);
+    const sensor = await near.pacedSensor();
+    await expectWaiting(sensor, ROOM);
+    const held = far.hold();
+    sensor.send(publishPacket(HALL, 'motion', { messageId: 2 }));
+    expect(await reader.message()).toMatchObject({ payload: 'motion', qos: 1 });
+    held.resolve();
+    await (await near.open()).publish(HALL, 'last', { retain: true });
+    expect((await reader.message()).payload).toBe('last');
+  });
+
+  it('gets none ahead of an earlier message that is still syncing', async () => {
+    const { near, far } = await pair();
+    const reader = await (await far.open()).subscribe(HALL);
+    const [held, before] = [far.hold(), far.disk.appends];
+    for (const [count, retain] of [true, false].entries()) {
+      await (await near.open()).publish(HALL, `${count}`, { retain });
+      await eventually(() => expect(far.disk.appends).toBeGreaterThan(before + count));
+    }
+    await reader.expectIdle();
+    held.resolve();
+    expect([(await reader.message()).payload, (await reader.message()).payload]).toEqual(['0', '1']);
+  });
+
+  it('gets a reading at most twice while its broker cannot write', async () => {
+    const { near, far } = await pair();
+    const reader = await (await far.open()).subscribe(HALL);
+    const [held, before] = [far.hold(), far.disk.appends];
+    await (await near.open()).publish(HALL, 'motion');
+    await reader.message();
+    held.reject(new LatticeError('DISK_FULL', 'The disk is full.'));
+    const retry = async (check: () => unknown) =>
+      eventually(() => {
+        for (const { clock } of [near, far]) clock.advance(500);
+        return check();
+      });
+    await retry(() => expect(far.disk.appends).toBeGreaterThan(before + 1));
+    await reader.expectIdle();
+    far.disk.synced = Promise.resolve();
+    await (await near.open()).publish(HALL, 'last', { retain: true });
+    const payloads = [];
+    void (async () => payloads.push((await reader.message()).payload, (await reader.message()).payload))();
+    await retry(() => expect(payloads).toEqual(['motion', 'last']));
+  });
+
+  it('tells gateways which devices the stream is read for, while its broker is reachable', async () => {
+    const { near, far } = await pair();
+    const gateway = await Consumer.at(near.port);
+    await (await far.open({ clientId: 'c', clean: false, protocolVersion: 4 })).subscribe(STREAM);
+    await (await near.open()).subscribe('$share/g/$readings/+/d7');
+    expect((await gateway.state()).streamed?.sort()).toEqual(['d0', 'd7']);
+    await far.stop();
+    await eventually(async () => expect((await gateway.state()).streamed).toEqual(['d7']));
+  });
+});
