@@ -18,7 +18,10 @@ import { type Output, revised, type Snapshot, Table, withRecentFacts } from './c
 import type { Outages } from './outages.ts';
 
 const CHANNEL = 'automations';
-const TICK_MS = { regular: 500, soon: 20 };
+/** Inputs that arrive within `input` are evaluated together. */
+const TICK_MS = { regular: 500, soon: 20, input: 1 };
+/** A peer's last heartbeat may arrive this long after its death. */
+const TRANSIT_MS = 100;
 /** Inputs and running timers are saved at least this often. */
 const SAVE_MS_MAX = 60_000;
 /** How long an action waits for its save. It is below SAFE_MS_MAX, so that a stopping gateway still runs its leave actions. */
@@ -224,7 +227,7 @@ export class Engine {
     this.#isStopping = true;
     // Watches the heartbeats for READY_MS before relying on a peer. One that has died, or is stopping too, ceases to be ready in that time.
     const isLast = (): boolean => !this.election.hasReadyPeer(this.nowMs());
-    await this.#tickUntil(isLast, READY_MS);
+    await this.#tickUntil(isLast, READY_MS + TRANSIT_MS);
     if (isLast()) await this.suspend('shutdown');
     this.#unlisten?.();
     this.#unlisten = undefined;
@@ -326,7 +329,7 @@ export class Engine {
   }
 
   #wakeForInputs(): void {
-    this.#wake(this.#hasNewInputs ? TICK_MS.soon : this.#inputTicks.take(1, this.nowMs()));
+    this.#wake(this.#hasNewInputs ? TICK_MS.soon : Math.max(TICK_MS.input, this.#inputTicks.take(1, this.nowMs())));
     this.#hasNewInputs = true;
   }
 

@@ -106,6 +106,17 @@ describe('a clean stop', () => {
     expect(site.isOn).toBe(false);
   });
 
+  test('does not rely on a peer whose last heartbeat arrives after its death', async () => {
+    await running({}, 2);
+    const { election } = site.nodes.get(A).engine;
+    site.kill(B);
+    site.clock.setTimer(20, () =>
+      election.hear(B, { isReady: true, isActing: false }, site.nodes.get(A).engine.nowMs()),
+    );
+    await site.shutDown(A);
+    expect(site.isOn).toBe(false);
+  });
+
   test.each([
     [A, B],
     [B, A],
