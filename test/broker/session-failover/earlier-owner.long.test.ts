@@ -471,9 +471,14 @@ it("a cut-off node does not send an operator's queued messages twice when an aut
   await publish(site.at('b'), 't/x', numbers(50));
   site.heal();
   await eventually(() => expect(meanwhile.mqtt.connected).toBe(false));
-  const client = await eventually(() => connect(site.at('a').port, KEPT));
-  await eventually(() => expect(client.payloads()).toContain('49'));
-  expect([...meanwhile.payloads(), ...(await untilEnd(client, site.at('b')))]).toEqual(numbers(50));
+  // A client that returns before the broker has recovered is disconnected once more.
+  const clients = [meanwhile];
+  await eventually(async () => {
+    if (!clients.at(-1).mqtt.connected) clients.push(await connect(site.at('a').port, KEPT));
+    expect(clients.at(-1).payloads()).toContain('49');
+  });
+  const last = await untilEnd(clients.pop(), site.at('b'));
+  expect([...clients.flatMap((each) => each.payloads()), ...last]).toEqual(numbers(50));
 });
 
 it('a power cut does not send messages to another node again', async () => {
