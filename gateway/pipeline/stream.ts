@@ -34,6 +34,8 @@ interface Entry {
   outcome?: Promise<'published' | 'failed' | 'unwanted'> | undefined;
 }
 
+const outcomesOf = (entries: readonly Entry[]) => Promise.all(entries.map(({ outcome }) => outcome));
+
 /** Publishes buffered readings on `$readings/{site}/{device}`, in order, without ever blocking ingestion. */
 export class ReadingStream {
   readonly #options: ReadingStreamOptions;
@@ -108,8 +110,14 @@ export class ReadingStream {
   async #send(): Promise<void> {
     const { signal } = this.#stopped;
     do {
-      const window = this.#fillWindow();
-      const outcomes = await Promise.all(window.map(({ outcome }) => outcome));
+      let window = this.#fillWindow();
+      let outcomes = await outcomesOf(window);
+      if (outcomes.includes('failed')) {
+        // The entries that were published meanwhile may have failed too, and must be retried before newer ones.
+        this.#isBackingOff = true;
+        window = this.#queue.slice(0, WINDOW).filter(({ outcome }) => outcome !== undefined);
+        outcomes = await outcomesOf(window);
+      }
       const again = window.filter((entry, at) => {
         const outcome = outcomes[at];
         entry.outcome = undefined;

@@ -70,6 +70,8 @@ export class OriginReader {
   #timeoutMs = TIMEOUT_MS.min;
   #unreachableMs = Number.NEGATIVE_INFINITY;
   #retryMs = RETRY_MS.min;
+  /** Another site publishes its own readings on the stream. */
+  #isOtherSite = false;
 
   constructor(origin: string, options: OriginReaderOptions) {
     this.#origin = origin;
@@ -160,6 +162,7 @@ export class OriginReader {
       return undefined;
     }
     journal.state = 'up';
+    this.#isOtherSite = state.site !== this.#options.site;
     journal.hasCopies = state.copies && true;
     journal.isRecovered = undefined;
     this.#options.onCopies(state.copies ?? []);
@@ -258,7 +261,8 @@ export class OriginReader {
 
   #awaitedShards(): number[] {
     const { urgentShards, streamedShards, owns } = this.#options;
-    return [...new Set([...(urgentShards?.() ?? []), ...(streamedShards?.() ?? [])])].filter(owns);
+    const streamed = this.#isOtherSite ? undefined : streamedShards?.();
+    return [...new Set([...(urgentShards?.() ?? []), ...(streamed ?? [])])].filter(owns);
   }
 
   #attach(partition: Partition): void {

@@ -112,6 +112,31 @@ it('publishes a reading before the PUBACKs of earlier ones, and holds its positi
   expect([pubacks.length, stream.status()]).toEqual([3, { published: 3, queued: 0, dropped: 0 }]);
 });
 
+it('keeps the order of readings that were in flight when the connection closed', async () => {
+  const [clock, closed, sent] = [new VirtualClock(), Promise.withResolvers<void>(), []];
+  let isUp = false;
+  const stream = new ReadingStream({
+    clock,
+    publish: async (_, payload) => (isUp ? void sent.push(JSON.parse(payload).seq) : closed.promise),
+    isSubscribed: () => true,
+    isWanted: () => true,
+    ownName: () => 'd1',
+  });
+  const metrics = { motion: true };
+  const [batch, shape] = [new ReadingBatch(), new DeviceRow('home', 'd1').shapeOf(metrics)];
+  for (const seq of [0, 1, 2]) {
+    if (seq === 2) {
+      closed.reject(new Error('closed'));
+      await setImmediate();
+      isUp = true;
+    }
+    batch.append(shape, { site: 'home', device: 'd1', tsMs: TS, boot: 'b', seq, timeQuality: 'est', metrics });
+    stream.note(batch, seq, seq + 1, seq);
+  }
+  clock.advance(250);
+  expect(await setImmediate(sent)).toEqual([0, 1, 2]);
+});
+
 it.each([
   [['$readings/#'], ['+']],
   [['$readings/home/a', '$readings/home/+'], ['+']],
