@@ -43,6 +43,7 @@ export interface FederationOptions {
   random: Random;
   log: Logger;
   limits?: Partial<LinkLimits>;
+  isLowWear?: boolean;
 }
 
 export interface LinkFederation extends Federation {
@@ -50,6 +51,8 @@ export interface LinkFederation extends Federation {
   hopTo?(node: string): Hop | undefined;
   /** Like `isWanted`, for any topic of the readings stream. */
   wantsStream?(): boolean;
+  /** Whether a reachable broker has `wear: low`. */
+  hasLowWearPeer?(): boolean;
   /** The reachable brokers' filters for the readings stream. */
   streamFilters?(): string[];
   /** Whether a reachable broker has a subscription to the topic, other than a shared one. */
@@ -117,6 +120,7 @@ class LinkedFederation implements LinkFederation {
       port,
       boot,
       isLeaf: this.#isLeaf,
+      isLowWear: options.isLowWear,
       limits: this.#limits,
       clock,
       log,
@@ -255,6 +259,10 @@ class LinkedFederation implements LinkFederation {
 
   isAwaited(topic: string): boolean {
     return this.#node.isAwaited(topic);
+  }
+
+  hasLowWearPeer(): boolean {
+    return this.#node.hasLowWearPeer();
   }
 
   streamFilters(): string[] {

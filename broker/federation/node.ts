@@ -23,6 +23,7 @@ export interface NodeOptions {
   boot: string;
   /** A leaf forwards no transit traffic. */
   isLeaf: boolean;
+  isLowWear?: boolean | undefined;
   limits: LinkLimits;
   clock: Clock;
   log: Logger;
@@ -73,10 +74,10 @@ export class FederationNode {
   #isStopped = false;
 
   constructor(options: NodeOptions) {
-    const { port, boot, isLeaf, limits, clock, log } = options;
+    const { port, boot, isLeaf, isLowWear, limits, clock, log } = options;
     const { brokerId, incarnation } = port;
     this.#options = options;
-    this.#database = new LinkStateDatabase({ node: brokerId, incarnation, boot, isLeaf });
+    this.#database = new LinkStateDatabase({ node: brokerId, incarnation, boot, isLeaf, isLowWear });
     this.#interest = new InterestTable((node) => this.#database.of(node)?.boot);
     const routes = (): Routes => this.#database.routes();
     this.#ownIncarnation = new OwnIncarnation({
@@ -339,6 +340,10 @@ export class FederationNode {
   isAwaited(topic: string): boolean {
     const { nodes } = this.#interest.routeOf(topic);
     return nodes.size > 0 && this.#reachable.some((node) => nodes.has(node));
+  }
+
+  hasLowWearPeer(): boolean {
+    return this.#reachable.some((node) => this.#database.of(node)?.isLowWear);
   }
 
   wantsStream(): boolean {

@@ -6,18 +6,21 @@ import type { Clock } from '../../core/time/index.ts';
 export class PromptSync {
   readonly #clock: Clock;
   readonly #write: () => void;
+  readonly #sparesDisks: () => boolean;
   readonly #budget = new TokenBucket(AWAITED_PER_SECOND);
   #isScheduled = false;
 
-  /** `write` appends everything that is waiting to the journal. */
-  constructor(clock: Clock, write: () => void) {
+  /** `write` appends everything that is waiting to the journal. `sparesDisks` is true while this broker or a peer has `wear: low`. */
+  constructor(clock: Clock, write: () => void, sparesDisks: () => boolean) {
     this.#clock = clock;
     this.#write = write;
+    this.#sparesDisks = sparesDisks;
   }
 
-  /** Writes at the end of this event loop turn, or as soon as the budget allows. */
-  request(): void {
-    if (this.#isScheduled) return;
+  /** Writes at the end of this event loop turn, or as soon as the budget allows. Returns false if it will not, to spare disks. */
+  request(): boolean {
+    if (this.#isScheduled) return true;
+    if (this.#sparesDisks()) return false;
     this.#isScheduled = true;
     const write = (): void => {
       this.#isScheduled = false;
@@ -26,5 +29,6 @@ export class PromptSync {
     const waitMs = this.#budget.take(1, this.#clock.monotonicMs());
     if (waitMs > 0) this.#clock.setTimer(waitMs, write);
     else setImmediate(write);
+    return true;
   }
 }

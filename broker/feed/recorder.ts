@@ -38,8 +38,7 @@ export interface FeedRecorderOptions {
   eras?: { readonly tag: number } | undefined;
   /** How long a QoS 0 message may wait for another write. */
   delayMs: number;
-  /** Undefined with `wear: low`. */
-  promptSync?: PromptSync | undefined;
+  promptSync: Pick<PromptSync, 'request'>;
   onRefused: (error: unknown, messages: number) => void;
 }
 
@@ -148,12 +147,10 @@ export class FeedRecorder {
     this.#timer ??= this.#options.clock.setTimer(this.#options.delayMs, () => this.#flush());
     if (this.#isHurried || !this.isAwaited(shard)) return;
     this.#isHurried = true;
-    const { promptSync, clock } = this.#options;
-    if (promptSync !== undefined) promptSync.request();
-    else {
-      this.#timer.cancel();
-      this.#timer = clock.setTimer(AWAITED.delayMs, () => this.#flush());
-    }
+    const { promptSync, clock, delayMs } = this.#options;
+    if (promptSync.request() || delayMs <= AWAITED.delayMs) return;
+    this.#timer.cancel();
+    this.#timer = clock.setTimer(AWAITED.delayMs, () => this.#flush());
   }
 
   /** Marks the shards that a gateway is waiting for during a fetch of this length. */

@@ -27,7 +27,7 @@ export interface FeedRelayOptions {
   compresses: boolean;
   /** Whether a client of any broker subscribes to the readings stream. */
   isStreamed: () => boolean;
-  /** The filters of those subscriptions, on reachable brokers. */
+  /** The filters of those subscriptions, on reachable brokers. Empty if readings are not synced early. */
   streamFilters: () => Iterable<string>;
 }
 

@@ -40,8 +40,7 @@ export interface Feed extends BrokerPart {
   inputs: InputRules;
   observer: DeviceWatch;
   recorder: FeedRecorder;
-  /** Undefined with `wear: low`. */
-  promptSync: PromptSync | undefined;
+  promptSync: PromptSync;
   relay: FeedRelay;
   held: HeldConnections;
   intake: FairIntake;
@@ -93,7 +92,8 @@ export function createFeed(
     store.appendWaiting();
     store.flushDeferred();
   };
-  const promptSync = wear === 'low' ? undefined : new PromptSync(clock, writeWaiting);
+  const sparesDisks = (): boolean => wear === 'low' || federation.hasLowWearPeer?.() === true;
+  const promptSync = new PromptSync(clock, writeWaiting, sparesDisks);
   const recorder = new FeedRecorder({
     promptSync,
     refused,
@@ -126,7 +126,7 @@ export function createFeed(
     runs: replication?.runs,
     commitDelayMs: delaysMs.commit,
     onAwaited: ({ urgent, awaited = urgent, waitMs }) => {
-      const shards = wear === 'low' ? urgent : awaited;
+      const shards = sparesDisks() ? urgent : awaited;
       if (shards !== undefined) recorder.markAwaited(shards, waitMs);
     },
     inspect: (inquiry, topics, passesLinks) => observer.inspect(inquiry, topics, passesLinks),
@@ -141,7 +141,7 @@ export function createFeed(
   });
   const relay = new FeedRelay({
     isStreamed: () => streamFilters.size > 0 || federation.wantsStream?.() === true,
-    streamFilters: () => [...streamFilters, ...(federation.streamFilters?.() ?? [])],
+    streamFilters: () => (sparesDisks() ? [] : [...streamFilters, ...(federation.streamFilters?.() ?? [])]),
     site,
     origin,
     federation,

@@ -66,7 +66,8 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
     port.former = { incarnation: unlinked.incarnation, onRollback };
   if (context.replicate !== undefined) port.gate = { onAdvanced: () => {} };
   const limits = { backlogAgeMsMax: links.backlogAgeMsMax };
-  const federation: LinkFederation = federate({ port, config: links, siteKey, clock, random, log, limits });
+  const isLowWear = config.wear === 'low';
+  const federation: LinkFederation = federate({ port, config: links, siteKey, clock, random, log, limits, isLowWear });
   federation.onReachableChanged(unlinked.clear);
   const witness = createRollbackWitness(context, port, federation, (peer, end) => {
     federation.dropRolledBack?.(peer, end);

@@ -27,6 +27,8 @@ export const advertisementSchema = z.object({
   neighbours: z.array(name).max(NEIGHBOURS_MAX),
   /** A leaf forwards no transit traffic. */
   isLeaf: z.boolean(),
+  /** Set with `wear: low`. The other brokers then sync no more often than it does, since it journals their batches. */
+  isLowWear: z.boolean().optional(),
   /** The version of the broker's subscription filters, so that receivers can detect an outdated copy. 0 before the first version. */
   interestVersion: z.int().min(0),
   interestHash: z.string().max(32),

@@ -38,7 +38,7 @@ export class LinkStateDatabase {
   #outbid = 0;
   #implausible = 0;
 
-  constructor(own: Pick<Advertisement, 'node' | 'incarnation' | 'boot' | 'isLeaf'>) {
+  constructor(own: Pick<Advertisement, 'node' | 'incarnation' | 'boot' | 'isLeaf' | 'isLowWear'>) {
     this.#own = {
       ...own,
       sequence: 1,

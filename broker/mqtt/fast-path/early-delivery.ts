@@ -11,7 +11,7 @@ interface EarlyDeliveryOptions {
   store: BrokerStore;
   messageRouter: MessageRouter;
   clock: Clock;
-  promptSync: PromptSync | undefined;
+  promptSync: PromptSync;
 }
 
 /** A batch's first `messages` messages are delivered at once. Later ones are collected for `delayMs`, so that they share socket writes. */
@@ -25,7 +25,7 @@ export class EarlyDelivery {
   readonly #store: BrokerStore;
   readonly #router: MessageRouter;
   readonly #clock: Clock;
-  readonly #promptSync: PromptSync | undefined;
+  readonly #promptSync: PromptSync;
   readonly #waiting: (() => void)[] = [];
   /**
    * The connection for each session's early sends. Set to undefined once a message cannot be sent, so that later ones do not overtake it.
@@ -47,7 +47,7 @@ export class EarlyDelivery {
       for (const { subscriber: session, qos } of this.#store.state.index.match(message.topic)) {
         const granted = session.grantedQos(message, message.topic, qos);
         if (granted === undefined || !session.mayRead(message.topic, message.payload)) continue;
-        if (this.#router.senderOf(session)?.awaitsSync) this.#promptSync?.request();
+        if (this.#router.senderOf(session)?.awaitsSync) this.#promptSync.request();
         const sender = this.#senders.has(session) ? this.#senders.get(session) : this.#router.senderOf(session);
         const packetId = sender?.sendEarly?.(message, lesserQos(message.qos, granted));
         this.#senders.set(session, packetId === undefined ? undefined : sender);

@@ -1,4 +1,3 @@
-import { isStreamTopic } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder, InputRules, PromptSync } from '../../feed/index.ts';
@@ -57,8 +56,7 @@ export interface FastPathOptions {
   observer: DeviceObserver;
   /** How long readings may wait to share a sync. */
   delaysMs: SyncDelays;
-  /** Undefined with `wear: low`, where awaited readings wait like the others. */
-  promptSync: PromptSync | undefined;
+  promptSync: PromptSync;
   /** Whether a reachable broker has a subscriber, which gets a message only after its sync here. */
   isAwaitedElsewhere: (topic: string) => boolean;
 }
@@ -72,6 +70,8 @@ const SPARE_BATCHES_MAX = 32;
  * waiting bytes would pause the publisher's connection.
  */
 const DEFERRED = { writesMax: 64, payloadBytesMax: 4_096 };
+/** The `$readings` messages of a batch wait for the shared sync unless it has this many messages, which means a backlog. */
+const STREAM_BACKLOG = 16;
 const NO_SENDS: EarlySends = new Map();
 const PUBACK = 0x40;
 const PACKET_ID_BYTES = 2;
@@ -141,18 +141,19 @@ export class FastPath {
     }
     if (handler.connection.mqtt5 !== undefined) bytes[start]! |= MQTT5_MARK;
     this.#batch.add(handler, route, bytes, start, end, idAt);
-    handler.connection.pendingPublishes += 1;
-    const isReading = route.shard !== NO_SHARD;
-    // A gateway publishes the readings stream without waiting for PUBACKs, so its messages can share a sync too.
-    const mayWait = (isReading || isStreamTopic(route.topic)) && this.#options.store.isWritable;
+    // A gateway does not wait for the PUBACKs of the readings stream, and its other messages need not stay behind it.
+    const { isStream, shard } = route;
+    if (!isStream) handler.connection.pendingPublishes += 1;
     const index = this.#batch.count - 1;
-    if (this.#pacer.add(handler.connection, mayWait, isReading)) {
-      if (this.#isAwaited(route.topic, route.shard)) this.#options.promptSync?.request();
+    const mayWait = (isStream ? index < STREAM_BACKLOG : shard !== NO_SHARD) && this.#options.store.isWritable;
+    if (this.#pacer.add(handler.connection, mayWait, !isStream)) {
+      if (this.#isAwaited(route.topic, shard)) this.#options.promptSync.request();
       this.#sendEarly(handler, route, bytes.subarray(start, end), idAt - start);
       return true;
     }
     // A stream message has already waited for its reading's sync, so it skips this one too, unless it would overtake another message.
-    if (mayWait && !isReading && index === 0) this.#sendEarly(handler, route, bytes.subarray(start, end), idAt - start);
+    if (mayWait && isStream && (index === 0 || this.#batch.early[index - 1] !== undefined))
+      this.#sendEarly(handler, route, bytes.subarray(start, end), idAt - start);
     if (!this.#isScheduled) {
       this.#isScheduled = true;
       setImmediate(() => this.#turnDone());
@@ -205,7 +206,7 @@ export class FastPath {
     if (qos === 0 && record.receipt !== undefined) this.#pacer.limitForQos0();
     const { shares, promptSync } = this.#options;
     const hasMember = record.shares?.some(({ filter }) => shares.hasConnected(filter, topic, {}));
-    if (hasMember || this.#isAwaited(topic, record.receipt?.shard ?? NO_SHARD)) promptSync?.request();
+    if (hasMember || this.#isAwaited(topic, record.receipt?.shard ?? NO_SHARD)) promptSync.request();
     const marks = retain ? { retained: retain } : undefined;
     const early = [
       this.#early.send({ ...volatileMessage(topic, payload, { properties, publisher, marks }), qos, isView: true }),
@@ -343,6 +344,7 @@ export class FastPath {
     const nowMs = this.clock.monotonicMs();
     for (let index = 0; index < batch.count; index++) {
       const handler = batch.handlers[index] as FastPathConnection;
+      if (!(batch.routes[index] as Route).isStream) handler.connection.pendingPublishes -= 1;
       acknowledge(handler, batch.packetIds[index] as number, nowMs);
       if (handler.connection.isCommandOnly)
         held.resends.noteUnacknowledged(handler.connection, batch.sentAt(index), batch.receivedMs[index] as number);
@@ -377,8 +379,8 @@ export class FastPath {
     this.recorder.noteUnwritten(batch.bytes);
     for (const { connection } of new Set(batch.handlers)) this.observer.journalRefused(connection, error);
     for (const [index, { connection }] of batch.handlers.entries()) {
-      const { shard } = batch.routes[index] as Route;
-      connection.pendingPublishes -= 1;
+      const { shard, isStream } = batch.routes[index] as Route;
+      if (!isStream) connection.pendingPublishes -= 1;
       held.noteRefused(connection, batch.sentAt(index), shard === NO_SHARD ? undefined : batch.receivedMs[index]);
     }
     const handlers = new Set(batch.handlers.filter(({ connection }) => !connection.isCommandOnly));
@@ -413,7 +415,6 @@ function resumeReading({ isHeld, stream }: FastPathConnection): void {
 function acknowledge(handler: FastPathConnection, packetId: number, nowMs: number): void {
   const { outbox } = handler.stream;
   handler.connection.ackedMs = nowMs;
-  handler.connection.pendingPublishes -= 1;
   if (handler.connection.isCommandOnly) return;
   const at = outbox.reserve(2 + PACKET_ID_BYTES);
   const into = outbox.buffer;

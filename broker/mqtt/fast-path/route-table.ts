@@ -1,5 +1,6 @@
 import { type ByteEntry, ByteTable, keyOf } from '../../../core/bytes/index.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { isStreamTopic } from '../../../core/protocol/index.ts';
 import type { CleanReceiver, MessageRouter } from '../server/index.ts';
 
 /** Cached routing data for a topic. `bytes` is the topic's encoding in packets. */
@@ -7,6 +8,8 @@ export interface Route extends ByteEntry<Route> {
   readonly topic: string;
   /** The shard in which gateways fetch this topic's messages, or NO_SHARD if it is not ingested. */
   readonly shard: number;
+  /** Whether the topic is under `$readings`. */
+  readonly isStream: boolean;
   /** The message router's version when the recipients were cached. */
   version: number;
   clean: readonly CleanReceiver[];
@@ -52,6 +55,7 @@ export class RouteTable {
       bytes: keyOf(topic),
       // `| 0` makes the shard a small integer. V8 would otherwise store this remainder of a 32-bit hash as a heap number in every route.
       shard: this.#shardOf(topic) | 0,
+      isStream: isStreamTopic(topic),
       version: -1,
       clean: NOBODY,
       hasPersistent: false,

@@ -18,7 +18,7 @@ const STREAM = '$readings/home/d0';
 /** A broker whose waits for a shared sync end only when the test advances `clock`. `disk` holds or fails its journal's writes. */
 async function node(parts = {}) {
   const clock = new VirtualClock();
-  const disk = { synced: Promise.resolve(), appends: 0 };
+  const disk = { synced: Promise.resolve(), appends: 0, refuses: '', refused: 0 };
   const broker = await startBroker(
     { hotPath: true, ...parts },
     {
@@ -32,6 +32,10 @@ async function node(parts = {}) {
         const append = log.append.bind(log);
         log.append = (record) => {
           disk.appends++;
+          if (disk.refuses && Buffer.from(record).includes(disk.refuses)) {
+            disk.refused++;
+            return Promise.reject(new LatticeError('DISK_FULL', 'The disk is full.'));
+          }
           return disk.synced.then(() => append(record));
         };
         return log;
@@ -56,9 +60,9 @@ async function node(parts = {}) {
   return { ...broker, clock, disk, open, pacedSensor, hold };
 }
 
-async function pair() {
+async function pair(farParts = {}) {
   const links = (id: string, port: number) => ({ listen: { port: 0 }, peers: [{ id, host: '127.0.0.1', port }] });
-  const far = await node({ id: 'b2', links: links('b1', 1) });
+  const far = await node({ id: 'b2', links: links('b1', 1), ...farParts });
   const near = await node({ id: 'b1', links: links('b2', far.broker.addresses.linkPort as number) });
   await eventually(() => expect([near.broker.reachable(), far.broker.reachable()]).toEqual([['b2'], ['b1']]));
   // Writes the health reports that wait for another write.
@@ -88,11 +92,12 @@ async function expectWaiting(sensor: PacketClient, topic: string, parts = {}) {
 it('keeps to its budget, and delays no request by more than one token', async () => {
   const [clock, random] = [new VirtualClock(), seededRandom(1)];
   let [writes, sinceMs, worstMs] = [0, Infinity, 0];
-  const sync = new PromptSync(clock, () => {
+  const write = () => {
     writes++;
     worstMs = Math.max(worstMs, clock.monotonicMs() - sinceMs);
     sinceMs = Infinity;
-  });
+  };
+  const sync = new PromptSync(clock, write, () => false);
   while (clock.monotonicMs() < 10_000) {
     sinceMs = Math.min(sinceMs, clock.monotonicMs());
     sync.request();
@@ -154,6 +159,13 @@ describe('a reading that a gateway waits for', () => {
   });
 });
 
+it("ends a gateway's fetch when a client subscribes to the stream", async () => {
+  const { port, open } = await node();
+  const { payloads } = await pause(port, {});
+  await (await open()).subscribe(STREAM);
+  expect(await payloads).toEqual([]);
+});
+
 it('syncs at once for a shared subscription, but not while its members are offline', async () => {
   const { open, pacedSensor } = await node();
   const session = { clientId: 'logger', clean: false, properties: { sessionExpiryInterval: 60 } };
@@ -177,25 +189,60 @@ it('syncs at once for a bridge, but not while it is down', async () => {
   await expectWaiting(await pacedSensor(), HALL);
 });
 
-it('delivers the readings stream before its sync, in order', async () => {
-  const { open, hold, clock } = await node();
-  const { password, ...login } = credentials('gateway', 'g1');
-  const gateway = await open({ ...login, password: Buffer.from(password) });
-  const reader = await (await open()).subscribe(STREAM);
-  clock.advance(400);
-  const held = hold();
-  gateway.send(publishPacket(STREAM, 'after a quiet interval'));
-  expect((await reader.message()).payload).toBe('after a quiet interval');
-  await gateway.expectIdle();
-  held.resolve();
-  await gateway.next('puback');
-  for (const messageId of [2, 3]) {
-    await gateway.send(publishPacket(STREAM, `${messageId}`, { messageId })).expectIdle();
-    expect((await reader.message()).payload).toBe(`${messageId}`);
+describe('the readings stream', () => {
+  async function streaming() {
+    const site = await node();
+    const { password, ...login } = credentials('gateway', 'g1');
+    const gateway = await site.open({ ...login, password: Buffer.from(password) });
+    const reader = await (await site.open()).subscribe(STREAM);
+    site.clock.advance(400);
+    const send = (...ids: number[]) =>
+      gateway.send(...ids.map((messageId) => publishPacket(STREAM, `${messageId}`, { messageId }))).expectIdle();
+    const expectRead = async (...ids: number[]) => {
+      for (const id of ids) expect((await reader.message()).payload).toBe(`${id}`);
+      await reader.expectIdle();
+    };
+    const expectAcked = async (...ids: number[]) => {
+      for (const messageId of ids) expect(await gateway.next('puback')).toMatchObject({ messageId });
+    };
+    return { ...site, gateway, send, expectRead, expectAcked };
   }
-  clock.advance(250);
-  for (const messageId of [2, 3]) expect(await gateway.next('puback')).toMatchObject({ messageId });
-  await reader.expectIdle();
+
+  it('is delivered before its sync, once and in order', async () => {
+    const { hold, clock, send, expectRead, expectAcked } = await streaming();
+    const held = hold();
+    await send(1, 2, 3);
+    await expectRead(1, 2, 3);
+    held.resolve();
+    await expectAcked(1, 2, 3);
+    for (const id of [4, 5]) await send(id).then(() => expectRead(id));
+    clock.advance(250);
+    await expectAcked(4, 5);
+    await expectRead();
+  });
+
+  it('is synced at once and stays in order in a backlog', async () => {
+    const { send, expectRead, expectAcked, hold } = await streaming();
+    const [ids, held] = [Array.from({ length: 40 }, (_, at) => at + 1), hold()];
+    await send(...ids);
+    held.resolve();
+    await expectAcked(...ids);
+    await expectRead(...ids);
+  });
+
+  it("does not take the gateway's QoS 0 messages into the journal", async () => {
+    const { gateway, send, open, disk, clock, expectAcked, pacedSensor } = await streaming();
+    const topic = 'mesh/v1/home/d0/decoded';
+    const reader = await (await open()).subscribe(topic);
+    await pacedSensor();
+    await send(1);
+    disk.refuses = 'volatile';
+    gateway.send(publishPacket(topic, 'volatile', { qos: 0 }));
+    await reader.message();
+    clock.advance(250);
+    await expectAcked(1);
+    expect(disk.refused).toBe(0);
+  });
 });
 
 describe('a subscriber on another broker', () => {
@@ -225,25 +272,33 @@ describe('a subscriber on another broker', () => {
     expect([(await reader.message()).payload, (await reader.message()).payload]).toEqual(['0', '1']);
   });
 
-  it('gets a reading at most twice while its broker cannot write', async () => {
+  it('gets a reading at most twice while its broker fails some writes', async () => {
     const { near, far } = await pair();
     const reader = await (await far.open()).subscribe(HALL);
-    const [held, before] = [far.hold(), far.disk.appends];
+    const writer = await far.open();
+    far.disk.refuses = 'motion';
     await (await near.open()).publish(HALL, 'motion');
     await reader.message();
-    held.reject(new LatticeError('DISK_FULL', 'The disk is full.'));
-    const retry = async (check: () => unknown) =>
-      eventually(() => {
+    const retry = (check: () => unknown) =>
+      eventually(async () => {
+        await writer.publish('a/write/that/succeeds', '');
         for (const { clock } of [near, far]) clock.advance(500);
         return check();
       });
-    await retry(() => expect(far.disk.appends).toBeGreaterThan(before + 1));
+    await retry(() => expect(far.disk.refused).toBeGreaterThan(2));
     await reader.expectIdle();
-    far.disk.synced = Promise.resolve();
+    far.disk.refuses = '';
     await (await near.open()).publish(HALL, 'last', { retain: true });
     const payloads = [];
     void (async () => payloads.push((await reader.message()).payload, (await reader.message()).payload))();
     await retry(() => expect(payloads).toEqual(['motion', 'last']));
+  });
+
+  it('makes no reading urgent if its broker has low wear', async () => {
+    const { near, far } = await pair({ wear: 'low' });
+    await (await (await far.open()).subscribe(HALL)).subscribe(STREAM);
+    expect((await (await Consumer.at(near.port)).state()).streamed).toEqual([]);
+    await expectWaiting(await near.pacedSensor(), HALL);
   });
 
   it('tells gateways which devices the stream is read for, while its broker is reachable', async () => {

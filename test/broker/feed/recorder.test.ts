@@ -26,7 +26,7 @@ it('journals QoS 0 messages sooner with low wear, on the shards that are awaited
   const clock = new VirtualClock();
   const writesMs: number[] = [];
   const store = { appendDeferred() {}, commitPackets: () => writesMs.push(clock.monotonicMs()) };
-  const options = { store, clock, delayMs: 1_000, isClockSynced: () => true };
+  const options = { store, clock, delayMs: 1_000, promptSync: { request: () => false }, isClockSynced: () => true };
   const recorder = new FeedRecorder(options as unknown as FeedRecorderOptions);
   const packet = Buffer.from([0x30, 4, 0, 1, 0x61, 0x31]);
   recorder.markAwaited([7], 5_000);
