@@ -1,4 +1,5 @@
 /* Decides which price applies to a counter. The web console imports this file too, so it must run in a browser. */
+import { mediumIn, wordsIn } from '../../protocol/devices/number-kinds.ts';
 import { unitInName } from '../../protocol/unit-names.ts';
 import type { Meter, Role } from '../meters.ts';
 import { type Rate, rateText } from './rates.ts';
@@ -97,16 +98,12 @@ export const unitsFor = (unit: string): string[] =>
 const UNCLEAR_ENERGY =
   /\b(?:gas|heat(?! pump)|thermal|pv|solar|inverter|yield|export(?:ed)?|return(?:ed)?|produc(?:ed|tion)|generat(?:ed|ion|or))\b/i;
 
-const wordsOf = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z]|meter)|\P{L}+/gu, ' ');
-
 /** Guesses electricity, water or gas from a counter's unit and names; undefined if they are ambiguous. */
 function quantityOf(device: string, metric: string, unit: string): Quantity | undefined {
-  const [names, gas] = [wordsOf(`${device} ${metric}`), /\bgas\b/i];
-  if (gas.test(wordsOf(metric))) return 'gas';
-  if (unitFactor(unit, 'kWh')) return UNCLEAR_ENERGY.test(names) ? undefined : 'electricity';
-  const isWater = /\b(?:water|irrigation)\b/i.test(names);
-  if (!unitFactor(unit, 'L') || isWater === gas.test(names)) return undefined;
-  return isWater ? 'water' : 'gas';
+  const names = `${device} ${metric}`;
+  if (/\bgas\b/i.test(wordsIn(metric))) return 'gas';
+  if (unitFactor(unit, 'kWh')) return UNCLEAR_ENERGY.test(wordsIn(names)) ? undefined : 'electricity';
+  return unitFactor(unit, 'L') ? mediumIn(names) : undefined;
 }
 
 const BOUGHT: Partial<Record<Role, Quantity>> = {

@@ -2,11 +2,12 @@ import { createHash } from 'node:crypto';
 import type { DeviceMeta } from '../device-meta.ts';
 import { metricIn } from '../metrics.ts';
 import type { FieldRole } from '../payload/types.ts';
+import { convertBetween } from '../payload/units.ts';
 import type { MetricValue } from '../reading.ts';
 import { meshTopic } from '../topics.ts';
 import { rolesOf } from './field-kinds.ts';
 import type { MetricSetting } from './metric-settings.ts';
-import { isRising, type NumberKind, statedKindOf } from './number-kinds.ts';
+import { isRising, mediumIn, type NumberKind, statedKindOf } from './number-kinds.ts';
 
 /** Home Assistant publishes `online` here at startup; discovery is then republished. */
 export const HOME_ASSISTANT_STATUS_TOPIC = 'homeassistant/status';
@@ -141,21 +142,41 @@ function component(uniqueId: string, name: string, input: DiscoveredDevice): { p
   // Keep the channel number, so that sensors of one kind get distinct names. A path such as `inside.temperature` keeps its own
   // name.
   const number = /_\d+$/.exec(name)?.[0].replace('_', ' ') ?? '';
-  const unit = metric === undefined ? own(input.units) : (metric.haUnit ?? metric.symbol);
+  const names = [common.name, name, input.meta?.name ?? '', input.device];
+  const meter =
+    metric === undefined && (isRising(kind) || kind === 'net') ? meterOf(own(input.units), names) : undefined;
+  const unit = meter?.unit ?? (metric === undefined ? own(input.units) : (metric.haUnit ?? metric.symbol));
   const [deviceClass, stateClass] = classesOf(metric?.haDeviceClass, kind);
   return {
     p: 'sensor',
     ...common,
     ...(metric === undefined || label !== undefined || /[./]/.test(name) ? {} : { name: `${metric.label}${number}` }),
     val_tpl: template(name, value),
-    ...(deviceClass === undefined ? {} : { dev_cla: deviceClass }),
+    ...((meter ?? deviceClass) && { dev_cla: meter?.deviceClass ?? deviceClass }),
     ...(unit ? { unit_of_meas: unit } : {}),
     ...(stateClass === undefined ? {} : { stat_cla: stateClass }),
     ...(metric === undefined ? {} : { sug_dsp_prc: metric.decimals }),
   };
 }
 
-/** The device classes that Home Assistant accepts for a counter, each with its state class for a value that is no counter. */
+/** The units of each device class of a meter, spelled as in DEVICE_CLASS_UNITS of Home Assistant's sensor/const.py. */
+const METER_UNITS = {
+  energy: ['kWh', 'Wh', 'MWh', 'GWh', 'J', 'kJ', 'MJ', 'GJ'],
+  gas: ['m³', 'ft³', 'CCF', 'L'],
+  water: ['m³', 'ft³', 'CCF', 'L', 'gal'],
+  volume: ['m³', 'ft³', 'CCF', 'L', 'gal', 'mL'],
+};
+
+/** The device class and unit of a counter that is not in the metric table. The first of `names` with a medium decides between gas and water. */
+function meterOf(given = '', names: string[]): { deviceClass: string; unit: string } | undefined {
+  for (const deviceClass of ['energy', names.map(mediumIn).find(Boolean) ?? 'volume', 'volume'] as const) {
+    const unit = METER_UNITS[deviceClass].find((each) => each === given || convertBetween(1, given, each) === 1);
+    if (unit !== undefined) return { deviceClass, unit };
+  }
+  return undefined;
+}
+
+/** The device classes of the metric table that Home Assistant accepts for a counter, each with its state class for a value that is no counter. */
 const COUNTABLE: Record<string, string> = {
   energy: 'total',
   precipitation: 'measurement',

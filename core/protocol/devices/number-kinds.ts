@@ -49,3 +49,11 @@ function isMetered(name: string, unit: string): boolean {
 export function guessedKindOf(name: string, unit: string = unitInName(name) ?? ''): NumberKind {
   return rolesOf({ [name]: 0 })[name] === 'counter' || isMetered(name, unit) ? counterKindOf(name) : 'measurement';
 }
+
+export const wordsIn = (name: string): string => name.replace(/(?<=[a-z])(?=[A-Z]|meter)|\P{L}+/gu, ' ');
+
+/** The medium that a meter's name suggests; undefined if it has both or neither. */
+export function mediumIn(name: string): 'water' | 'gas' | undefined {
+  const [isWater, isGas] = [/\b(?:water|irrigation)\b/i, /\bgas\b/i].map((word) => word.test(wordsIn(name)));
+  return isWater === isGas ? undefined : isWater ? 'water' : 'gas';
+}

@@ -143,3 +143,24 @@ it.each([
 ] as const)('announces %s with %j as %s', (name, more, stateClass) => {
   expect(sensorOf(name, more).stat_cla).toBe(stateClass);
 });
+
+it.each([
+  ['boiler', 'kWh', {}, 'energy', 'kWh'],
+  ['boiler', 'kW.h', {}, 'energy', 'kWh'],
+  ['yield_today', 'wh', {}, 'energy', 'Wh'],
+  ['heat', 'GJ', { kinds: { heat: 'net' } }, 'energy', 'GJ'],
+  ['gas', 'kWh', {}, 'energy', 'kWh'],
+  ['gas', 'm3', {}, 'gas', 'm³'],
+  ['gasTotal', 'ccf', { device: 'water-heater' }, 'gas', 'CCF'],
+  ['total', 'ft3', { device: 'gasmeter' }, 'gas', 'ft³'],
+  ['water', 'l', {}, 'water', 'L'],
+  ['total', 'gallons', { labels: { total: 'Garden water' } }, 'water', 'gal'],
+  ['gas', 'gal', {}, 'volume', 'gal'],
+  ['oil', 'litres', {}, 'volume', 'L'],
+  ['water', 'hL', {}, undefined, 'hL'],
+  ['battery_store', 'kWh', { kinds: { battery_store: 'measurement' } }, undefined, 'kWh'],
+] as const)('announces the counter %s in %s with %j as %s in %s', (name, unit, more, deviceClass, symbol) => {
+  const sensor = sensorOf(name, { units: { [name]: unit }, roles: { [name]: 'counter' }, ...more });
+  expect([sensor.dev_cla, sensor.unit_of_meas]).toEqual([deviceClass, symbol]);
+  if (deviceClass) expect(TOTALS).toContain(sensor.stat_cla);
+});
