@@ -19,12 +19,14 @@ export function measurementsOf(context: QueryContext, source: MeasurementSource)
   return view ? [view] : visible(context, matching(policy, source.match));
 }
 
-/** The views that a statement reads. Only SHOW MEASUREMENTS finds one without naming it. */
+/** The views that a statement reads. SHOW MEASUREMENTS finds one without naming it, and so does SHOW TAG for Grafana's ad hoc filters. */
 export function viewsIn(statement: Statement): { name: string; database: string | undefined }[] {
   if (!('sources' in statement) || statement.type === 'delete' || statement.type === 'dropSeries') return [];
   const base = 'database' in statement ? statement.database : undefined;
   const listed = statement.type === 'showMeasurements' ? Object.values(VIEWS) : [];
-  if (statement.sources.length === 0) return listed.map((name) => ({ name, database: base }));
+  const implied =
+    statement.type === 'showTagKeys' || statement.type === 'showTagValues' ? Object.values(VIEWS) : listed;
+  if (statement.sources.length === 0) return implied.map((name) => ({ name, database: base }));
   return statement.sources.flatMap((source) => {
     if (source.type === 'subquery') return viewsIn(source.statement);
     const { match, database = base } = source;

@@ -27,8 +27,9 @@ export async function openViews(
     if (!home || home.policies.some((one) => one.measurement(name)) || opened.some((one) => one.name === name))
       continue;
     const isList = statement.type === 'showMeasurements';
-    const isCopy = isList && context.mayCopy && statement.sources.length + statement.rows.limit === 0;
-    if (isCopy || (isList && !measurementAt(home, 'raw', MEASUREMENTS.sensors))) continue;
+    const isImplied = 'sources' in statement && statement.sources.length === 0;
+    const isCopy = isImplied && context.mayCopy && !(isList && statement.rows.limit > 0);
+    if (isCopy || ((isList || isImplied) && !measurementAt(home, 'raw', MEASUREMENTS.sensors))) continue;
     const own = { ...context, home, warnings: new Set<string>(), devices: new Map(), hasCalls: hasCalls(statement) };
     // A plain SHOW MEASUREMENTS lists only measurements with a series, so give the view a placeholder.
     const series =

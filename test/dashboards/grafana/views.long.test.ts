@@ -151,7 +151,7 @@ describe.each([
     );
   });
 
-  it("offer each step of the manual's panel and alert in the query builder", async () => {
+  it("offer each step of the manual's panel and alert in the query builder, and tags in ad hoc filters", async () => {
     const view = await open(account, 'fleet');
     const where = `"quantity"::tag = 'temperature'`;
     const offers = {
@@ -160,6 +160,10 @@ describe.each([
       [`SHOW MEASUREMENTS WHERE ${where} LIMIT 100`]: 'lattice_value',
       'SHOW FIELD KEYS FROM "lattice_value"': 'value',
       'SHOW TAG KEYS FROM "lattice_value"': 'sensor',
+      'SHOW TAG KEYS': 'location',
+      'SHOW TAG KEYS WHERE time > now() - 12h': 'quantity',
+      'SHOW TAG VALUES WITH KEY = "location"': 'rooms',
+      'SHOW TAG VALUES WITH KEY = "quantity" WHERE time > now() - 12h': 'temperature',
       'SHOW TAG VALUES FROM "lattice_value" WITH KEY = "quantity"': 'temperature',
       [`SHOW TAG VALUES FROM "lattice_value" WITH KEY = "location" WHERE ${where}`]: 'rooms',
     };

@@ -3,7 +3,6 @@ import type { DataFrame, Field, FieldConfigSource, FieldOverrideContext } from '
 import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard';
 import { vi } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { queryOnce } from '../../../core/store-client/index.ts';
 import { INTERVAL_MIN, METRICSQL_PARAMETERS } from '../../../dashboards/grafana/data-source.ts';
 import { refIdOf } from '../../../dashboards/grafana/dialects/dialect.ts';
 import { interpolate } from '../../../dashboards/grafana/templates.ts';
@@ -37,6 +36,8 @@ standardTransformersRegistry.setInit(() =>
 
 /** The simulated browser's time zone, which has no daylight saving time. */
 export const ZONE = { name: 'Asia/Tokyo', offsetMs: 9 * 3_600_000 };
+
+type Series = { tags?: Record<string, string>; columns: string[]; values: (string | number | boolean | null)[][] };
 
 export interface Store {
   url: string;
@@ -275,20 +276,27 @@ export class DashboardView {
   }
 
   async #influx(statement: string) {
-    const { status, result } = await queryOnce({ ...this.#store, timeoutMs: 60_000 }, 'lattice', statement);
-    if (result === undefined || result.error !== undefined) throw new Error(`${status} ${result?.error}: ${statement}`);
-    return result.series;
+    // Like Grafana, `fetch` sends a User-Agent, without which the store lists no views.
+    const response = await this.#post('/query', { q: statement, db: 'lattice', epoch: 'ms' });
+    const body = (await response.json()) as { error?: string; results?: { error?: string; series?: Series[] }[] };
+    const { error, series = [] } = body.results?.[0] ?? { error: body.error };
+    if (error !== undefined) throw new Error(`${response.status} ${error}: ${statement}`);
+    return series;
   }
 
   async #prometheus<T>(path: string, parameters: Record<string, string | number>): Promise<T> {
+    const response = await this.#post(`/api/v1/${path}?${METRICSQL_PARAMETERS}`, parameters);
+    if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
+    return ((await response.json()) as { data: T }).data;
+  }
+
+  #post(path: string, parameters: Record<string, string | number>): Promise<Response> {
     const { url, username, password = '' } = this.#store;
-    const response = await fetch(`${url}/api/v1/${path}?${METRICSQL_PARAMETERS}`, {
+    return fetch(url + path, {
       method: 'POST',
       headers: username === undefined ? {} : { authorization: basicAuthHeader(username, password) },
       body: new URLSearchParams(Object.entries(parameters).map(([name, value]) => [name, String(value)])),
     });
-    if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
-    return ((await response.json()) as { data: T }).data;
   }
 }
 

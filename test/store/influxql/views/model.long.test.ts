@@ -292,6 +292,8 @@ describe.each(firstOf([1, 3]))('on %i stores', (count) => {
     expect(await rows('SHOW MEASUREMENTS WITH MEASUREMENT =~ /(?i)VAL/ LIMIT 100')).toEqual([['lattice_value']]);
     expect(await rows('SHOW FIELD KEYS FROM "autogen"."lattice_value"')).toEqual([['value', 'float']]);
     expect((await clients[0]!.query('SHOW MEASUREMENTS'))[0]?.values).toEqual([['lattice_sensors'], ['reading']]);
+    expect(await rows('SHOW TAG KEYS')).toContainEqual(['quantity']);
+    expect(JSON.stringify(await clients[0]!.query('SHOW TAG KEYS'))).not.toContain('quantity');
     for (const q of ['SELECT count(*) FROM /./', 'SHOW SERIES', 'SHOW FIELD KEYS', 'SHOW TAG KEYS FROM /./'])
       expect(JSON.stringify((await run(q)).series), q).not.toContain('lattice_value');
     expect((await run('DELETE FROM lattice_value')).error).toContain('is a view');
