@@ -59,6 +59,8 @@ export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
   for (const [index, panel] of ((dashboard.panels ?? []) as Panel[]).entries()) {
     // Grafana needs panel ids that are unique per dashboard; the SDK sets none.
     panel.id = index + 1;
+    // The SDK gives a state timeline a page size, for which Grafana draws a pager even below a single page.
+    delete panel.options?.perPage;
     for (const each of [panel, ...(panel.targets ?? [])]) Object.assign(each, { datasource });
   }
   const annotation = (state: 'firing' | 'resolved', iconColor: string) => ({

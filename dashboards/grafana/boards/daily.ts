@@ -56,7 +56,8 @@ export function daily(dialect: Dialect): Dashboard {
       })
         .interval('1d')
         .maxDataPoints(DAYS_MAX)
-        .overrideByFieldType('time', [{ id: 'unit', value: 'time:YYYY-MM-DD' }]),
+        // The time of day shows whether a day starts at midnight in the dashboard's time zone.
+        .overrideByFieldType('time', [{ id: 'unit', value: 'time:YYYY-MM-DD HH:mm' }]),
       extreme('Lowest', 'min'),
       extreme('Highest', 'max'),
     ],

@@ -33,7 +33,7 @@ describe('the generated files of Grafana', () => {
   it.each(ALL.map((dashboard) => [dashboard.uid, dashboard] as const))('%s is whole', (uid, dashboard) => {
     expect(uid).toMatch(/^lattice-(vm-)?(fleet|device|daily|gateways|brokers|time)$/);
     expect(dashboard.schemaVersion).toBe(42);
-    expect(JSON.stringify(dashboard)).not.toContain('inControlsMenu');
+    expect(JSON.stringify(dashboard)).not.toMatch(/inControlsMenu|perPage/);
     const panels = (dashboard.panels ?? []).filter((panel) => 'targets' in panel);
     expect(panels).toHaveLength(dashboard.panels?.length ?? -1);
     const ids = panels.map(({ id }) => id);
@@ -55,7 +55,11 @@ describe('the generated files of Grafana', () => {
     const uid: unknown = provisioned.datasources[0].uid;
     for (const dashboard of [...DASHBOARDS, ...INFLUXDB_DASHBOARDS]) {
       const values = { site: 'home', device: 'sim-001', metric: 'temperature', state: 'contact', policy: '1h' };
-      const queries = queriesOf(dashboard, { ...values, changed: '', since: '' }, { nowMs: 1_800_000_000_000 });
+      const queries = queriesOf(
+        dashboard,
+        { ...values, changed: '', since: '', zone: 'UTC' },
+        { nowMs: 1_800_000_000_000 },
+      );
       expect(queries.length).toBeGreaterThan(0);
       for (const { statement } of queries) expect(statement).not.toMatch(/\$(?!\/)/);
       expect(dashboard.templating?.list?.[0]).toMatchObject({ name: 'datasource', current: { value: uid } });
@@ -74,6 +78,7 @@ describe('the generated files of Grafana', () => {
         resolution: 'reading',
         changed: '',
         since: '',
+        zone: 'UTC',
       },
       { nowMs: 1e12 },
     );
@@ -88,6 +93,10 @@ describe('the generated files of Grafana', () => {
     );
     expect(queries.filter((query) => !query || query.length > 300 || /\/\*|--/.test(query))).toEqual([]);
     expect(ALL.flatMap(({ templating }) => templating?.list ?? []).filter(({ hide }) => hide)).toEqual([]);
+  });
+
+  it("sends InfluxDB no time zone of Grafana's, which may be `utc`", () => {
+    expect(JSON.stringify(INFLUXDB_DASHBOARDS)).not.toContain('__timezone');
   });
 
   it('has no interval between slashes, where Grafana 11.3 to 11.5 would escape it', () => {
