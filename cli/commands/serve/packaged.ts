@@ -50,11 +50,7 @@ export async function serveAsService(
     await delay(systemClock, POLL_MS);
   }
   const endpoints = loadEndpoints(dataDir);
-  const text = banner(endpoints)
-    .replace('logs go to standard error', 'log: sudo journalctl -u lattice')
-    .replace('sudo sudo', 'sudo')
-    .replace('Ctrl-C', 'sudo systemctl stop lattice');
-  return printResult(json, endpoints, text);
+  return printResult(json, endpoints, banner(endpoints, undefined, true));
 }
 
 /** Runs the node as the service's user. With a pipe, it is stopped as soon as it reports that it is ready. */

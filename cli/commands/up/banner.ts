@@ -1,12 +1,13 @@
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { shellQuote } from '../../../core/command/shell-quote.ts';
+import { serviceFolder } from '../../../core/files/service-folder.ts';
 import { coordinatorIn, deviceBrokerUrls, type Endpoints, storeTitle } from '../../../core/local-mesh/index.ts';
 import { hostOf, hostPort, isLoopback, withHost } from '../../../core/net/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
 
 /** The text that `serve` and `up --no-demo` print when the mesh is ready, with the addresses that other machines use. */
-export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)): string {
+export function banner(all: Endpoints, command = pasteableCommand(all.dataDir), isService = false): string {
   const endpoints = atFloatingAddress(all);
   const { brokers, store, stores = [store], console, username, password, reader, site, dataDir, nodes } = endpoints;
   const isTls = endpoints.tlsRequired === true;
@@ -32,14 +33,14 @@ export function banner(all: Endpoints, command = pasteableCommand(all.dataDir)):
   Username     ${username}
   Password     ${password}
   Read only    ${reader ? `${reader.username} / ${reader.password}` : command('user add NAME')}   (for ${isEmbedded ? 'Grafana and other dashboards' : 'the console and MQTT'})
-  Data         ${dataDir}   (logs ${nodes ? 'go to standard error' : 'are in logs/'})
+  Data         ${dataDir}   (${isService ? 'log: sudo journalctl -u lattice' : `logs ${nodes ? 'go to standard error' : 'are in logs/'}`})
   Network      ${networkLines(all, command).join('\n               ')}
 
   Add device:  ${command('device add NAME')}${nodes ? `\n  Add node:    ${command('token create')}` : ''}
   Subscribe:   ${command('sub')}
                mosquitto_sub -h ${host} -p ${brokers[0]?.port}${isTls ? ' --cafile ca.pem' : ''} -u ${shellQuote(username)} -P ${shellQuote(password)} -t '$readings/${site}/+' -v
   Check:       ${command('status')}     ${command('doctor')}
-  Stop:        Ctrl-C
+  Stop:        ${isService ? 'sudo systemctl stop lattice' : 'Ctrl-C'}
 `;
 }
 
@@ -68,7 +69,7 @@ function tlsLines({ brokers, tlsRequired }: Endpoints, host: string, command: (a
 }
 
 function networkLines(
-  { listen, deviceHosts = [], floatingAddress, nodes }: Endpoints,
+  { listen, deviceHosts = [], floatingAddress, nodes, dataDir }: Endpoints,
   command: (args: string) => string,
 ): string[] {
   const start = nodes ? 'serve' : 'up';
@@ -79,7 +80,7 @@ function networkLines(
   if (floatingAddress !== undefined) {
     return [
       `${floatingAddress} is the site's floating address. This node's own is ${deviceHosts.join(', ')}.`,
-      `It works once keepalived runs; on each node: sudo ${command('service install')}`,
+      `It works once keepalived runs; on each node: ${dataDir === serviceFolder() ? '' : 'sudo '}${command('service install')}`,
     ];
   }
   return [
