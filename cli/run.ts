@@ -2,6 +2,7 @@ import { CommanderError } from 'commander';
 import { type CommandIo, withIo } from '../core/command/io.ts';
 import { overrideExits } from '../core/command/options.ts';
 import { pasteableText } from '../core/command/pasteable-command.ts';
+import { reportedAs } from '../core/errors/exit-codes.ts';
 import { EXIT, errorLine, exitCodeOf } from '../core/errors/index.ts';
 import { createProgram } from './program.ts';
 
@@ -18,6 +19,11 @@ export function runCli(argv: readonly string[], io: CommandIo): Promise<number> 
       return Number(io.exitCode ?? EXIT.ok);
     } catch (error) {
       if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
+      // With --progress, a parent process reads standard error, and words the failure for its own user.
+      if (argv.includes('--progress')) {
+        const { code, message, remedy } = reportedAs(error);
+        io.stderr.write(`${JSON.stringify({ error: { code, message, remedy } })}\n`);
+      }
       io.stderr.write(`${pasteableText(errorLine(error))}\n`);
       return exitCodeOf(error);
     }

@@ -1,5 +1,5 @@
 import { readDeviceTls } from '../core/device/tls/index.ts';
-import { LatticeError } from '../core/errors/index.ts';
+import { LatticeError, textOf } from '../core/errors/index.ts';
 import { errorOf, type Input, readResponse, tryGateways } from '../core/gateway-client/index.ts';
 import { AGGREGATE_COLUMNS, type ExportRow, readEvents } from '../core/history/events.ts';
 import { tlsUrl } from '../core/net/index.ts';
@@ -37,8 +37,7 @@ export async function readHistory(options: Options, valuesMax: number): Promise<
         const shaped = every === undefined ? readingsOf(rows) : rows.map(periodOf(start.columns, consumption));
         return { rows: shaped, timeZone: start.timeZone, warnings: event.warnings };
       } else {
-        // The route words its errors for `lattice data export`, whose flags have the options' names.
-        const detail = event.detail.replace(/--(?=from|to|every)/g, '');
+        const detail = textOf(event.facts?.parts ?? [event.detail], (option) => option);
         throw errorOf({ ...event, detail }) ?? new LatticeError('UNREACHABLE', detail);
       }
     }

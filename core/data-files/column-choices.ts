@@ -22,6 +22,8 @@ export class ColumnChoices {
         if (option !== 'drop' && (at < 1 || value === ''))
           throw report.error(
             `${report.option(option, text)} needs the form COLUMN=${option === 'unit' ? 'UNIT' : 'NAME'}`,
+            undefined,
+            option,
           );
         this.#given.push({ option, column: text.slice(0, at), value });
       }
@@ -48,7 +50,11 @@ export class ColumnChoices {
     const unused = this.#given.find(({ isUsed }) => !isUsed);
     if (unused === undefined) return;
     const option = this.#report.option(unused.option, `"${unused.column}"`);
-    throw this.#report.error(`${option} names no column of values; available: ${available.join(', ')}`);
+    throw this.#report.error(
+      `${option} names no column of values; available: ${available.join(', ')}`,
+      undefined,
+      unused.option,
+    );
   }
 }
 

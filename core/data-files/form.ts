@@ -35,19 +35,3 @@ export const IMPORT_FIELDS: Record<string, FormField> = {
   separator: { label: 'Column separator' },
   encoding: { label: 'Text encoding' },
 };
-
-/** Matches a CLI flag with its argument in a message. It also matches quoted text from the file, so that this is left unchanged. */
-const FLAG =
-  /"[^"]*"|(?<= )--([a-z-]+)(?: (?:[A-Z/=]+[a-z]*|[dmy]{3}|serial|point|comma|start|end|s|column2=\w+)(?![\w+-]))?/g;
-
-/** Rewords an import message for the console's form. `fields` are the options that the message names, or whose value it quotes. */
-export function inFormWords(message: string, given: object = {}): { text: string; fields: string[] } {
-  const fields = Object.entries(given).flatMap(([key, value]) => (message.includes(`"${value}"`) ? key : []));
-  const text = message.replace(/with --layout \w+/, 'on the command line').replace(FLAG, (all, flag = '') => {
-    const key = flag.replace(/-(.)/g, (_: string, letter: string) => letter.toUpperCase());
-    if (!Object.hasOwn(IMPORT_FIELDS, key)) return all;
-    fields.push(key);
-    return `“${IMPORT_FIELDS[key]?.label}”`;
-  });
-  return { text: text.replace(/(“[^”]+”)( or \1)+/, '$1').replace(/(set “[^”]+”) (?=["\dU-])/, '$1 to '), fields };
-}

@@ -83,13 +83,21 @@ function strictDecoder(encoding: string, report: FileReport): (chunk?: Buffer) =
   try {
     decoder = new TextDecoder(encoding, { fatal: true });
   } catch {
-    throw report.error(`unknown encoding "${encoding}"; examples are utf-8, windows-1252 and shift_jis`);
+    throw report.error(
+      `unknown encoding "${encoding}"; examples are utf-8, windows-1252 and shift_jis`,
+      undefined,
+      'encoding',
+    );
   }
   return (chunk) => {
     try {
       return decoder.decode(chunk, { stream: chunk !== undefined });
     } catch {
-      throw report.error(`the text is not valid ${encoding}; set ${report.option('encoding', 'NAME')}`);
+      throw report.error(
+        `the text is not valid ${encoding}; set ${report.option('encoding', 'NAME')}`,
+        undefined,
+        'encoding',
+      );
     }
   };
 }
@@ -102,7 +110,11 @@ function detectEncoding(raw: string, line: number, report: FileReport): string {
   const option = report.option('encoding', 'NAME');
   // Reject what cannot be Windows-1252: Western text has isolated accents, so runs of high bytes indicate another script.
   if (/[\x80-\xff]{4}|[\x81\x8d\x8f\x90\x9d]/.test(raw)) {
-    throw report.error(`the text is not UTF-8; set ${option}, such as windows-1251, gbk or shift_jis`, line);
+    throw report.error(
+      `the text is not UTF-8; set ${option}, such as windows-1251, gbk or shift_jis`,
+      line,
+      'encoding',
+    );
   }
   const text = decodeLine(raw);
   report.warn(`not UTF-8, read as Windows-1252; ${option} overrides this`, line, text);

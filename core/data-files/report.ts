@@ -1,6 +1,10 @@
 import { io } from '../command/io.ts';
 import { count, oneLine } from '../command/output.ts';
 import { LatticeError } from '../errors/index.ts';
+import { IMPORT_FIELDS } from './form.ts';
+
+/** How the user sets options: as command-line flags, as YAML keys, or in the console's form. */
+type OptionStyle = 'flag' | 'key' | 'form';
 
 const LINES_SHOWN = 10;
 const WARNINGS_MAX = 2_000;
@@ -19,13 +23,12 @@ export class FileReport {
   skipped = 0;
   /** The field that each column is stored in. `unit` is the column's unit in the file. */
   readonly mapping: { from: string; to: string; unit?: string }[] = [];
-  readonly #optionStyle: 'flag' | 'key';
+  readonly optionStyle: OptionStyle;
   readonly #groups = new Map<string, Group>();
 
-  /** `optionStyle`: whether the user sets options as command-line flags or as YAML keys. */
-  constructor(file: string, optionStyle: 'flag' | 'key' = 'flag') {
+  constructor(file: string, optionStyle: OptionStyle = 'flag') {
     this.name = file === '-' ? 'standard input' : file;
-    this.#optionStyle = optionStyle;
+    this.optionStyle = optionStyle;
   }
 
   warn(reason: string, line?: number, example?: string): void {
@@ -50,16 +53,22 @@ export class FileReport {
     });
   }
 
-  /** An option as the user writes it: `--date-format dmy` or `dateFormat: dmy`. */
-  option(key: string, value: string): string {
-    if (this.#optionStyle === 'key') return `${key}: ${value}`;
-    return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)} ${value}`;
+  /** An option as the user writes it: `--date-format dmy`, `dateFormat: dmy` or “Date order”. Several values are alternatives. */
+  option(key: string, ...values: string[]): string {
+    const field = this.optionStyle === 'form' ? IMPORT_FIELDS[key] : undefined;
+    // A form lists a field's choices itself, and needs no placeholder such as NAME.
+    if (field) return `“${field.label}”${field.choices || /^[A-Z/=]*$/.test(`${values}`) ? '' : ` (${values})`}`;
+    const name =
+      this.optionStyle === 'key' ? key : `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+    return values.map((value) => `${name}${this.optionStyle === 'key' ? ':' : ''} ${value}`).join(' or ') || name;
   }
 
-  error(reason: string, line?: number): LatticeError {
+  /** `fields` are the options that can resolve the error. */
+  error(reason: string, line?: number, ...fields: string[]): LatticeError {
     return new LatticeError(
       'FILE_INVALID',
       `${this.name}${line === undefined ? '' : `, line ${line}`}: ${oneLine(reason, 600)}.`,
+      { facts: { fields } },
     );
   }
 }

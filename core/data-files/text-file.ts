@@ -45,7 +45,11 @@ export function openTextFile(
   try {
     const isRegular = bytes !== undefined || (path !== '-' && statSync(path).isFile());
     // A second pass gets a throwaway report, so that it does not repeat the warnings of the first.
-    return { report, lines: read(report), reopen: isRegular ? () => read(new FileReport(path)) : undefined };
+    return {
+      report,
+      lines: read(report),
+      reopen: isRegular ? () => read(new FileReport(path, report.optionStyle)) : undefined,
+    };
   } catch (cause) {
     throw coded(cause);
   }

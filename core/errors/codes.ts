@@ -1,3 +1,6 @@
+/** `page` is a file in docs/. */
+type Entry = { what: string; remedy: string; page?: string };
+
 /** All error codes. They appear in logs and dead letters and are part of the public contract, so never rename one. */
 export const ERROR_CODES = {
   // configuration and the command line
@@ -8,7 +11,8 @@ export const ERROR_CODES = {
   },
   NESTING_TOO_DEEP: {
     what: 'A JSON value has too many levels of objects and arrays.',
-    remedy: 'Flatten the value; see docs/design/limits.md.',
+    remedy: 'Flatten the value.',
+    page: 'design/limits.md',
   },
   FILE_INVALID: {
     what: 'A data file is malformed, ambiguous or too large.',
@@ -95,16 +99,19 @@ export const ERROR_CODES = {
   FORMAT_UNSUPPORTED: {
     what: 'A data file has a format version or record kind that this version cannot read.',
     remedy:
-      'The file was left unchanged. Run the version of Lattice that wrote it or a later one, or restore a backup; see docs/compatibility.md.',
+      'The file was left unchanged. Run the version of Lattice that wrote it or a later one, or restore a backup.',
+    page: 'compatibility.md',
   },
   ENCRYPTION_KEY_MISSING: {
     what: 'The encryption key was not given, or its file cannot be read.',
     remedy:
-      'Nothing was changed. Name the key file with --encryption-key-file, `encryptionKeyFile` or LATTICE_ENCRYPTION_KEY_FILE, as a user who may read it; see docs/encryption.md. Restore a download from the console with --recovery-key.',
+      'Nothing was changed. Name the key file with --encryption-key-file, `encryptionKeyFile` or LATTICE_ENCRYPTION_KEY_FILE, as a user who may read it. Restore a download from the console with --recovery-key.',
+    page: 'encryption.md',
   },
   ENCRYPTION_KEY_WRONG: {
     what: 'The file is not a key, or not the key that the data was encrypted with.',
-    remedy: 'Nothing was changed. Use the original key file; see docs/encryption.md.',
+    remedy: 'Nothing was changed. Use the original key file.',
+    page: 'encryption.md',
   },
   RECORD_UNREADABLE: {
     what: 'A saved rule, label or other record is damaged, or was written by a newer version.',
@@ -437,19 +444,23 @@ export const ERROR_CODES = {
   },
   STORE_EXTERNAL: {
     what: 'Lattice leaves this task to the external store; nothing was done.',
-    remedy: "Use the engine's own tools; see docs/external-stores.md.",
+    remedy: "Use the engine's own tools.",
+    page: 'external-stores.md',
   },
   ETCD_UNAVAILABLE: {
     what: 'The etcd cluster given with --etcd is unreachable or refused the login.',
-    remedy: 'Check its URLs, certificates and credentials; see docs/coordination.md.',
+    remedy: 'Check its URLs, certificates and credentials.',
+    page: 'coordination.md',
   },
   ZOOKEEPER_UNAVAILABLE: {
     what: 'The ZooKeeper ensemble given with --zookeeper is unreachable or refused access.',
-    remedy: 'Check its hosts, path and credentials; see docs/coordination.md.',
+    remedy: 'Check its hosts, path and credentials.',
+    page: 'coordination.md',
   },
   COORDINATION_ROLLED_BACK: {
     what: 'etcd or ZooKeeper went back to an earlier state, as after the restore of a snapshot.',
-    remedy: 'Repeat the lost changes, then run `lattice gap ack damage`; see docs/coordination.md.',
+    remedy: 'Repeat the lost changes, then run `lattice gap ack damage`.',
+    page: 'coordination.md',
   },
   STORE_MEMBER_AWAY: {
     what: 'The request needs a member of the store group that is offline.',
@@ -840,7 +851,8 @@ export const ERROR_CODES = {
   },
   MODBUS_FAILED: {
     what: 'A Modbus device could not be reached, did not respond, or refused the request.',
-    remedy: 'Check the address, the unit id and the line settings with `lattice modbus read`; see docs/modbus.md.',
+    remedy: 'Check the address, the unit id and the line settings with `lattice modbus read`.',
+    page: 'modbus.md',
   },
   DEVICE_OFFLINE: { what: 'The device is offline; the call was not sent.', remedy: 'Retry when it is back online.' },
   DEVICE_METHOD_UNKNOWN: { what: 'The device does not support that method.', remedy: 'Use one of the listed methods.' },
@@ -963,6 +975,12 @@ export const ERROR_CODES = {
     what: 'Some shards have no standby; if their owner fails, its buffered readings are delayed until it restarts.',
     remedy: 'Start the offline gateways, or add one; `lattice shards` shows the assignments.',
   },
-} as const satisfies Record<string, { what: string; remedy: string }>;
+} as const satisfies Record<string, Entry>;
 
 export type ErrorCode = keyof typeof ERROR_CODES;
+
+/** The remedy with its page of the manual, for the command line. */
+export function fullRemedyOf(code: ErrorCode): string {
+  const { remedy, page }: Entry = ERROR_CODES[code];
+  return page === undefined ? remedy : `${remedy} See docs/${page}.`;
+}

@@ -57,12 +57,15 @@ export function exitCodeOf(error: unknown): number {
   }
 }
 
-/** Formats an error as one line: code, message, remedy. */
-export function errorLine(error: unknown): string {
+/** The error to show to the user: a full disk even if it was wrapped in another error, and INTERNAL for an error without a code. */
+export function reportedAs(error: unknown): LatticeError {
   const cause = error instanceof LatticeError ? error.cause : error;
-  // Report a full disk even if it was wrapped in another error.
   if (!(cause instanceof LatticeError) && codeOf(cause) === 'DISK_FULL') {
-    return `DISK_FULL: ${messageOf(error).replace(/\.?$/, '.')} Free disk space, then repeat the command.`;
+    const remedy = 'Free disk space, then repeat the command.';
+    return new LatticeError('DISK_FULL', messageOf(error).replace(/\.?$/, '.'), { remedy });
   }
-  return error instanceof LatticeError ? error.toLine() : `INTERNAL: ${messageOf(error)}`;
+  return error instanceof LatticeError ? error : new LatticeError('INTERNAL', messageOf(error), { remedy: '' });
 }
+
+/** Formats an error as one line: code, message, remedy. */
+export const errorLine = (error: unknown): string => reportedAs(error).toLine().trimEnd();

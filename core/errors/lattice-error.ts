@@ -1,18 +1,29 @@
-import { ERROR_CODES, type ErrorCode } from './codes.ts';
+import { ERROR_CODES, type ErrorCode, fullRemedyOf } from './codes.ts';
+import { type ErrorFacts, type Part, textOf } from './facts.ts';
+
+interface Options {
+  cause?: unknown;
+  exitCode?: number;
+  remedy?: string;
+  facts?: ErrorFacts | undefined;
+}
 
 /** An error with a code from ERROR_CODES, which also supplies the default remedy. */
 export class LatticeError extends Error {
   readonly code: ErrorCode;
   /** Overrides the error code's usual exit code, for commands that were released with a different one. */
   declare readonly exitCode?: number;
+  declare readonly facts?: ErrorFacts;
   readonly #remedy: string | undefined;
 
-  constructor(code: ErrorCode, detail: string, options?: { cause?: unknown; exitCode?: number; remedy?: string }) {
-    super(detail, options);
+  constructor(code: ErrorCode, detail: string | Part[], options?: Options) {
+    super(Array.isArray(detail) ? textOf(detail) : detail, options);
     this.name = 'LatticeError';
     this.code = code;
     this.#remedy = options?.remedy;
     if (options?.exitCode !== undefined) this.exitCode = options.exitCode;
+    const facts = Array.isArray(detail) ? { ...options?.facts, parts: detail } : options?.facts;
+    if (facts !== undefined) this.facts = facts;
   }
 
   get remedy(): string {
@@ -20,7 +31,7 @@ export class LatticeError extends Error {
   }
 
   toLine(): string {
-    return `${this.code}: ${this.message} ${this.remedy}`;
+    return `${this.code}: ${this.message} ${this.#remedy ?? fullRemedyOf(this.code)}`;
   }
 }
 
@@ -29,6 +40,10 @@ export function codeOf(error: unknown): ErrorCode {
   if (error instanceof LatticeError) return error.code;
   return ['ENOSPC', 'EDQUOT'].includes(errnoOf(error) ?? '') ? 'DISK_FULL' : 'INTERNAL';
 }
+
+/** An error's facts, to spread into a response. */
+export const factsOf = (error: unknown): { facts?: ErrorFacts } =>
+  error instanceof LatticeError && error.facts ? { facts: error.facts } : {};
 
 /** A Node.js error's code, such as ENOSPC. */
 export function errnoOf(error: unknown): string | undefined {

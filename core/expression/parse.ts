@@ -1,7 +1,7 @@
 // jsep reads operators, by precedence, and literals. The operands are read here, in a hook, because metric and device names are not
 // JavaScript identifiers. That also keeps jsep from reading member access, arrays and sequences.
 import jsep from 'jsep';
-import { LatticeError } from '../errors/index.ts';
+import { type ErrorFacts, LatticeError } from '../errors/index.ts';
 import { FUNCTIONS } from './functions.ts';
 import { type BinaryOperator, COMPARISONS, type Expression, type ExpressionNode, type Reference } from './tree.ts';
 
@@ -56,12 +56,12 @@ export function parseExpression(text: string): Expression {
       : description;
     const start = Math.max(0, index - 60);
     const excerpt = `  ${shown(text.slice(start, index + 40))}\n  ${' '.repeat(index - start)}^\n`;
-    throw invalid(`${shown(fault).replace(/\.?$/, '.')}\n${excerpt}`);
+    throw invalid(`${shown(fault).replace(/\.?$/, '.')}\n${excerpt}`, { fields: ['formula'] });
   }
 }
 
-function invalid(detail: string): LatticeError {
-  return new LatticeError('USAGE', detail, { remedy: 'See docs/metrics.md for the syntax.' });
+function invalid(detail: string, facts?: ErrorFacts): LatticeError {
+  return new LatticeError('USAGE', detail, { remedy: 'See docs/metrics.md for the syntax.', facts });
 }
 
 /** The reference as it is written in an expression. */

@@ -3,14 +3,19 @@ import { tryParseJson } from '../bytes/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../errors/index.ts';
 
 /** A code of core/errors, its general meaning, and what happened in this case. */
-export const errorSchema = z.object({ code: z.string(), what: z.string().optional(), detail: z.string().optional() });
+export const errorSchema = z.object({
+  code: z.string(),
+  what: z.string().optional(),
+  detail: z.string().optional(),
+  facts: z.looseObject({}).optional(),
+});
 
 /** The error that a response body describes, or undefined if it has no known code. */
 export function errorOf(body: unknown): LatticeError | undefined {
   const { data } = errorSchema.safeParse(typeof body === 'string' ? tryParseJson(body) : body);
   if (data === undefined || !Object.hasOwn(ERROR_CODES, data.code)) return undefined;
   const code = data.code as ErrorCode;
-  return new LatticeError(code, data.detail ?? ERROR_CODES[code].what);
+  return new LatticeError(code, data.detail ?? ERROR_CODES[code].what, { facts: data.facts });
 }
 
 /** The JSON body, or undefined for NOT_FOUND. Rejects with the gateway's error, UNREACHABLE, and as `fetch` if it breaks off. */

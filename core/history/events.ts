@@ -1,4 +1,5 @@
 /* The response of the export operation: one JSON event per line. The console's page imports this file too. */
+import type { ErrorFacts } from '../errors/index.ts';
 
 export const RAW_COLUMNS = ['device', 'metric', 'value', 'unit'];
 /**
@@ -27,7 +28,7 @@ export type ExportEvent =
   | ExportStart
   | { type: 'rows'; done: number; rows: ExportRow[] }
   | { type: 'end'; warnings: string[] }
-  | { type: 'error'; code: string; detail: string };
+  | { type: 'error'; code: string; detail: string; facts?: ErrorFacts };
 
 /** Serializes an event as one line of JSON. Columns beyond ROW_COLUMNS go into `more`, since a 0.3.0 client cannot read longer rows. */
 export function eventLine(event: ExportEvent): string {

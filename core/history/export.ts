@@ -1,5 +1,5 @@
 import type { Sees } from '../auth/index.ts';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError, phrase } from '../errors/index.ts';
 import {
   counterKindOf,
   deviceId,
@@ -146,7 +146,10 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
           costColumns: request.cost ? extra : undefined,
         };
         if (limits.length > 0 && units.add(column.unit || column.metric).size > 1)
-          throw new LatticeError('USAGE', `One limit cannot serve ${[...units].join(' and ')}; choose one --metric.`);
+          throw new LatticeError(
+            'USAGE',
+            phrase`One limit cannot serve ${[...units].join(' and ')}; choose one --metric.`,
+          );
         const rowsOf = limits.length > 0 ? limitRows : column.kind === 'measurement' ? meanRows : counterRows;
         for await (const row of rowsOf(own.site, series, own.periods, warnings, site)) {
           if (rows.push(row) < AGGREGATES_PER_EVENT) continue;
@@ -200,10 +203,10 @@ function limitsOf({ above, below }: ExportRequest) {
 function extraColumns(request: ExportRequest): string[] | undefined {
   const totals = limitsOf(request).flatMap(({ side }) => [`hours_${side}`, `degree_days_${side}`]);
   if (totals.length === 0 && !request.cost) return undefined;
-  if (request.every === undefined) throw new LatticeError('USAGE', '--cost, --above and --below need --every.');
+  if (request.every === undefined) throw new LatticeError('USAGE', phrase`--cost, --above and --below need --every.`);
   if (totals.length === 0) return ['cost', 'currency', 'price', ...(request.itemize ? ['standing', 'credit'] : [])];
   if (request.metric?.length && !request.cost) return [...totals, 'hours_unknown'];
-  throw new LatticeError('USAGE', '--above and --below need --metric, and cannot be combined with --cost.');
+  throw new LatticeError('USAGE', phrase`--above and --below need --metric, and cannot be combined with --cost.`);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError, phrase } from '../errors/index.ts';
 import { utcOffsetMs, zonedToUtcMs } from '../protocol/payload/timestamps.ts';
 import { bucketStart, DAY_MS, HOUR_MS } from '../time/index.ts';
 import { ALL_TIME, type TimeRange } from './selection.ts';
@@ -28,7 +28,7 @@ export function periodsOf(every: string, timeZone: string): Periods {
   const widthMs = months > 0 ? DAY_MS : Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS];
   if (!(DAY_MS % widthMs === 0 || widthMs % DAY_MS === 0)) {
     const forms = 'an even part of a day, such as 15m, 1h or 6h, or whole days: 1d, 1w, 1mo, 1y';
-    throw new LatticeError('USAGE', `--every ${JSON.stringify(every)} must be ${forms}.`);
+    throw new LatticeError('USAGE', phrase`--every ${JSON.stringify(every)} must be ${forms}.`);
   }
   const offsetAt = (timeMs: number): number => utcOffsetMs(timeZone, timeMs);
   const offsets = Array.from({ length: 100 }, (_, half) => offsetAt(Calendar.UTC(1990, 6 * half)));

@@ -1,4 +1,4 @@
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError, type Part, phrase } from '../errors/index.ts';
 import { parseTimestamp } from '../protocol/index.ts';
 import { DAY_MS } from '../time/units.ts';
 
@@ -26,20 +26,20 @@ const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS };
 
 /** Resolves `from` and `to`; a time without an offset is in `timeZone`. Throws USAGE. */
 export function timeRangeOf({ from, to }: Selection, timeZone: string, nowMs: number): TimeRange {
-  const fromMs = from === undefined ? ALL_TIME.fromMs : timeMsOf('--from', from, timeZone, nowMs);
-  const toMs = to === undefined ? ALL_TIME.toMs : timeMsOf('--to', to, timeZone, nowMs);
+  const fromMs = from === undefined ? ALL_TIME.fromMs : timeMsOf(phrase`--from`, from, timeZone, nowMs);
+  const toMs = to === undefined ? ALL_TIME.toMs : timeMsOf(phrase`--to`, to, timeZone, nowMs);
   if (fromMs < toMs) return { fromMs, toMs };
-  const detail = `--from must be before --to, which is not included: for one day, give the next day as --to.`;
+  const detail = phrase`--from must be before --to, which is not included: for one day, give the next day as --to.`;
   throw new LatticeError('USAGE', detail);
 }
 
 /** Parses the time given for a command-line flag. If it is invalid, throws a USAGE error that names `flag`. */
-export function timeMsOf(flag: string, given: string, timeZone: string, nowMs: number): number {
+export function timeMsOf(subject: string | Part[], given: string, timeZone: string, nowMs: number): number {
   const timeMs = parseTime(given.trim().toLowerCase(), timeZone, Math.floor(nowMs));
   if (timeMs !== undefined && Math.abs(timeMs) < ALL_TIME.toMs) return timeMs;
   const forms =
     '2026-03, 2026-03-29, "2026-03-29 14:30", 2026-03-29T12:30Z, today, yesterday, now, or 7d for 7 days ago';
-  throw new LatticeError('USAGE', `${flag} ${JSON.stringify(given)} is not a time. Write ${forms}.`);
+  throw new LatticeError('USAGE', phrase`${subject} ${JSON.stringify(given)} is not a time. Write ${forms}.`);
 }
 
 function parseTime(text: string, timeZone: string, nowMs: number): number | undefined {

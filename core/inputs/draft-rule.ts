@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError, type Part, phrase } from '../errors/index.ts';
 import { parsePairs } from '../protocol/index.ts';
 import { filterOf, withRules } from './added-rules.ts';
 import { completeBinaryRule, withSourceFormat } from './codec/draft.ts';
@@ -27,7 +27,7 @@ const RULE_CHARS_MAX = 4_096;
 const GENERIC_LEVEL = /^(?:state|status|value|data|json|telemetry|sensors?|readings?)$/i;
 const LINE_PROTOCOL = /^[^\s,={["]+(?:,[^\s=]+=\S+)? [^\s=]+=\S/;
 
-const usage = (message: string): LatticeError => new LatticeError('USAGE', message);
+const usage = (message: string | Part[]): LatticeError => new LatticeError('USAGE', message);
 
 /** Completes a request with defaults from the rule that it replaces, or else from recent messages. Throws USAGE. */
 export function draftRule(given: RuleRequest, context: DraftContext, isExact = false): InputRule {
@@ -76,12 +76,14 @@ function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftC
   const [latest] = samples;
   const isFilter = /[+#{]/.test(topic);
   if (format === undefined && route?.input === 'rule')
-    throw usage(`The rule for ${route.rule.topic} reads this topic. Change that rule, or add --format to override it.`);
+    throw usage(
+      phrase`The rule for ${route.rule.topic} reads this topic. Change that rule${{ advice: ', or add --format to override it' }}.`,
+    );
   if (format === undefined && route !== undefined) {
     const hasOptions = [pick, rename, scale, offset, units].some((each) => each !== undefined);
     if (hasOptions && !request.device && !request.metric) return { ...request, format: 'refine' };
     throw usage(
-      `The decoder ${route.input} reads ${topic}. Refine its fields with --rename, --unit, --scale, --offset or --pick, or replace it with --format.`,
+      phrase`The decoder ${route.input} reads ${topic}.${{ advice: ' Refine its fields with --rename, --unit, --scale, --offset or --pick, or replace it with --format.' }}`,
     );
   }
   // Prefer a text sample when guessing the format, because the format `value` also reads objects, while `json` rejects text.
@@ -95,13 +97,17 @@ function guessed(request: RuleRequest, { config, added, seen, fieldsOf }: DraftC
     const accounts = [...new Set(samples.flatMap(({ account }) => account.replace(/^\$\w+\//, '') || []))];
     if (accounts.length !== 1) {
       const seenBy = accounts.length === 0 ? 'No unread message was seen on' : `${accounts.join(', ')} publish on`;
-      throw usage(`${seenBy} ${topic}. Name the device with --device, or with {device} for a level of the topic.`);
+      throw usage(
+        phrase`${seenBy} ${topic}. Name the device with --device, or with {device} for a level of the topic.`,
+      );
     }
     rule.device = accounts[0];
   }
   const taken = fieldsOf(rule.device ?? '');
   if (isFilter && format === undefined && topic.endsWith('#') && taken.length > 0)
-    throw usage(`${topic} may include topics that a decoder reads. Name one topic, or add --format to replace it.`);
+    throw usage(
+      phrase`${topic} may include topics that a decoder reads. Name one topic${{ advice: ', or add --format to replace it' }}.`,
+    );
   if (isFilter || request.metric !== undefined || (rule.format !== 'json' && rule.format !== 'value')) return rule;
   const siblings = seen.filter((each) => each.account === latest?.account && each.topic !== topic);
   const metrics = added.filter(({ device }) => device === rule.device).map(({ metric = '' }) => metric);
@@ -124,7 +130,9 @@ function withCaptures({ topic, device }: RuleRequest): string {
 
 function formatOf(sample = '{'): InputRule['format'] {
   if (sample.includes('\ufffd'))
-    throw usage('The payload is binary. Read it with --codec, --format cbor or --format protobuf.');
+    throw usage(
+      phrase`The payload is binary.${{ advice: ' Read it with --codec, --format cbor or --format protobuf.' }}`,
+    );
   if (LINE_PROTOCOL.test(sample)) return 'line-protocol';
   if (isSenml(tryParse(Buffer.from(sample)))) return 'senml';
   return hasFields(sample) ? 'json' : 'value';

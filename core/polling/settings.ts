@@ -1,5 +1,5 @@
 import type { AccountDirectory } from '../auth/index.ts';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError, type Part, phrase } from '../errors/index.ts';
 import { loadMap, type RegisterMap } from '../modbus/index.ts';
 import type { Endpoint } from './descriptor.ts';
 import { type Polling, parsePolling } from './pollers.ts';
@@ -19,7 +19,7 @@ export interface PollOptions {
 
 const EVERY_MS_DEFAULT = 10_000;
 
-const usage = (text: string): LatticeError => new LatticeError('USAGE', text);
+const usage = (text: Part[] | string): LatticeError => new LatticeError('USAGE', text);
 
 /**
  * Applies the options to an account's polling settings. One node polls a network endpoint, so `moved` has the new settings of the
@@ -43,7 +43,7 @@ export function pollingOf(
   const usual = model?.node ?? (isLocal ? endpoints.gateways[0]?.id : undefined);
   const node = options.node === undefined ? usual : gatewayOf(endpoints, options.node);
   if (isLocal && node === undefined)
-    throw usage('A serial port is polled by the node that has it; name it with --node.');
+    throw usage(phrase`A serial port is polled by the node that has it${{ advice: '; name it with --node' }}.`);
   return {
     polling: { ...changed, node },
     moved: sharing.filter(([, other]) => other.node !== node).map(([name, other]) => [name, { ...other, node }]),
@@ -52,13 +52,13 @@ export function pollingOf(
 
 function withOptions(before: Polling | undefined, options: PollOptions): Polling {
   const kind = options.modbus !== undefined ? 'modbus' : options.poll !== undefined ? 'http' : before?.kind;
-  if (kind === undefined) throw usage('The device is not polled. Give --modbus or --poll.');
-  if (kind !== 'modbus' && options.map !== undefined) throw usage('--map needs --modbus.');
-  if (kind !== 'http' && options.header !== undefined) throw usage('--header needs --poll.');
+  if (kind === undefined) throw usage(phrase`The device is not polled. Give --modbus or --poll.`);
+  if (kind !== 'modbus' && options.map !== undefined) throw usage(phrase`--map needs --modbus.`);
+  if (kind !== 'http' && options.header !== undefined) throw usage(phrase`--header needs --poll.`);
   const kept = (before?.kind === kind ? before.settings : {}) as { url?: string; map?: unknown; headers?: string[] };
   const url = options.modbus ?? options.poll ?? kept.url;
   const map = typeof options.map === 'string' ? loadMap(options.map) : (options.map ?? kept.map);
-  if (kind === 'modbus' && map === undefined) throw usage('--modbus needs --map, a shipped map or a YAML file.');
+  if (kind === 'modbus' && map === undefined) throw usage(phrase`--modbus needs --map, a shipped map or a YAML file.`);
   // Headers may be secrets, which must not follow the device to another server.
   const isSameServer = URL.parse(url ?? '')?.origin === URL.parse(kept.url ?? '')?.origin;
   const headers = options.header?.filter(Boolean) ?? (isSameServer ? kept.headers : undefined);
@@ -75,7 +75,7 @@ function gatewayOf({ gateways, nodes }: Endpoints, name: string): string | undef
   const found = gateways.find(({ id }) => id === name.replace(/^node-/, 'gateway-') || id === name);
   if (found !== undefined || name === 'any') return found?.id;
   const names = gateways.map(({ id }) => (nodes ? id.replace('gateway-', 'node-') : id));
-  throw usage(`--node must be \`any\` or one that runs a gateway: ${names.join(', ')}.`);
+  throw usage(phrase`--node must be \`any\` or one that runs a gateway: ${names.join(', ')}.`);
 }
 
 /** The polling settings to record in the audit log. They omit secrets, since users with the `reader` role can read that log. */

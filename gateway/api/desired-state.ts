@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
-import { codeOf, type ErrorCode, LatticeError } from '../../core/errors/index.ts';
+import { codeOf, type ErrorCode, LatticeError, schemaFacts } from '../../core/errors/index.ts';
 import { FLEET, SHADOWS } from '../../core/operations/desired-state.ts';
 import { parseShadowRequest } from '../../core/protocol/index.ts';
 import type { Sites } from '../devices/multi-site/index.ts';
@@ -38,7 +38,7 @@ export function shadowRoutes(
 ): void {
   const plugin = async (scope: FastifyInstance): Promise<void> => {
     const route = router(scope, {
-      invalid: (error) => new LatticeError('SHADOW_INVALID', z.prettifyError(error)),
+      invalid: (error) => new LatticeError('SHADOW_INVALID', z.prettifyError(error), { facts: schemaFacts(error) }),
       errorHandler: sendErrorWith('SHADOW_INVALID', shadowStatusOf),
       nestingCode: 'SHADOW_INVALID',
     });

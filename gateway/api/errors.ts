@@ -1,6 +1,15 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
-import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+import {
+  codeOf,
+  ERROR_CODES,
+  type ErrorCode,
+  type ErrorFacts,
+  factsOf,
+  LatticeError,
+  messageOf,
+  schemaFacts,
+} from '../../core/errors/index.ts';
 
 /** The HTTP status for each error code. Any other error is a fault of the gateway, and gets 500. */
 const STATUSES: Partial<Record<ErrorCode, number>> = {
@@ -70,9 +79,9 @@ const STATUSES: Partial<Record<ErrorCode, number>> = {
 
 export type ErrorHandler = (error: Error & { statusCode?: number }, request: unknown, reply: FastifyReply) => unknown;
 
-export function describeError(error: unknown): { code: ErrorCode; what: string; detail: string } {
+export function describeError(error: unknown): { code: ErrorCode; what: string; detail: string; facts?: ErrorFacts } {
   const code = codeOf(error);
-  return { code, what: ERROR_CODES[code].what, detail: messageOf(error) };
+  return { code, what: ERROR_CODES[code].what, detail: messageOf(error), ...factsOf(error) };
 }
 
 export const sendError: ErrorHandler = (error, _request, reply) => {
@@ -88,7 +97,7 @@ export function sendErrorWith(invalid: ErrorCode, statusOf: (error: unknown) => 
     const { statusCode = 500 } = error;
     const code = statusCode < 500 ? invalid : codeOf(error);
     const status = statusCode < 500 ? statusCode : code === 'OPERATOR_REQUIRED' ? 403 : statusOf(error);
-    return reply.code(status).send({ code, ...ERROR_CODES[code], detail: messageOf(error) });
+    return reply.code(status).send({ ...describeError(error), code, ...ERROR_CODES[code] });
   };
 }
 
@@ -101,5 +110,7 @@ export function notFound(reply: FastifyReply, what: string): object {
 export function checked<T>(schema: z.ZodType<T>, given: unknown, invalid?: (error: z.ZodError) => LatticeError): T {
   const { data, error } = schema.safeParse(given);
   if (error === undefined) return data as T;
-  throw invalid?.(error) ?? new LatticeError('COORDINATION_REJECTED', z.prettifyError(error));
+  throw (
+    invalid?.(error) ?? new LatticeError('COORDINATION_REJECTED', z.prettifyError(error), { facts: schemaFacts(error) })
+  );
 }

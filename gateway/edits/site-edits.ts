@@ -1,5 +1,5 @@
 import { shellQuote } from '../../core/command/shell-quote.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../core/errors/index.ts';
 import { hasCondition, matchesPattern, nearNames, timeRangeOf } from '../../core/history/index.ts';
 import { hearsPassersBy } from '../../core/inputs/index.ts';
 import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
@@ -178,8 +178,12 @@ export class SiteEdits {
     if (overlap !== undefined) {
       const [start, end] = overlap.map((ms) => new Date(ms).toISOString());
       const both = `Both devices have history from ${start} to ${end}.`;
-      const advice = `Keep the readings of both with --interleave, or delete one's first with \`lattice data delete --device ${old} --from ${start}\`.`;
-      if (!interleave) throw new LatticeError('REFUSED_FOR_SAFETY', `${both} ${advice}`);
+      const advice = `, or delete one's first with \`lattice data delete --device ${old} --from ${start}\``;
+      if (!interleave)
+        throw new LatticeError(
+          'REFUSED_FOR_SAFETY',
+          phrase`${both} Keep the readings of both with --interleave${{ advice }}.`,
+        );
       notes.push(
         `${both} Their readings are mixed there. Where those have expired, the rollup with more readings is kept.`,
       );

@@ -48,10 +48,10 @@ export function findColumns(
     (at === 0 && isOwnExport(layout.headings) && options.timeColumn === undefined) ||
     (isFlux && /^(?:|result|table|_start|_stop)$/.test(heading));
   const headings = layout.headings.map((heading, at) => (isUnused(heading, at) ? '' : heading));
-  const named = (name: string | undefined): number[] | undefined =>
+  const named = (option: string, name: string | undefined): number[] | undefined =>
     (name !== undefined && headings.includes(name) ? [name] : name?.split(','))?.map((each) => {
       const column = namedColumn(headings, each);
-      if (column === undefined) throw report.error(`no column "${each}"; ${available}`);
+      if (column === undefined) throw report.error(`no column "${each}"; ${available}`, undefined, option);
       return column;
     });
   const found = (keys: readonly string[]): number[] => [findColumn(headings, keys) ?? []].flat();
@@ -61,14 +61,22 @@ export function findColumns(
   // In a file of `lattice data export`, `time` is local and lacks the milliseconds.
   const exact = isOwnExport(layout.headings) ? layout.headings.indexOf('time_utc') : undefined;
   const chosen = options.timeColumn === undefined ? exact : namedColumn(layout.headings, options.timeColumn);
-  const time = timeColumns(headings, starts, chosen ?? named(options.timeColumn)?.[0]);
+  const time = timeColumns(headings, starts, chosen ?? named('timeColumn', options.timeColumn)?.[0]);
   if ((!options.isReplay || options.timeColumn !== undefined) && time.length === 0)
-    throw report.error(`no timestamp column; set ${report.option('timeColumn', 'NAME')}; ${available}`);
+    throw report.error(
+      `no timestamp column; set ${report.option('timeColumn', 'NAME')}; ${available}`,
+      undefined,
+      'timeColumn',
+    );
   const device =
-    named(options.deviceColumn) ?? layout.deviceColumns?.filter((at) => headings[at]) ?? found(HEADINGS.device);
+    named('deviceColumn', options.deviceColumn) ??
+    layout.deviceColumns?.filter((at) => headings[at]) ??
+    found(HEADINGS.device);
   const hasUnits = (at: number): boolean => sample.every((cells) => !cells[at] || isUnit(standardUnit(cells[at])));
   const isLong = found(HEADINGS.value).length > 0;
-  const metric = named(options.metricColumn) ?? found(HEADINGS.metric).filter((at) => isLong && !device.includes(at));
+  const metric =
+    named('metricColumn', options.metricColumn) ??
+    found(HEADINGS.metric).filter((at) => isLong && !device.includes(at));
   // In an InfluxDB 1 export with a single `value` field, the measurement (column `name`) is used as the metric.
   const isLone = sample.every((cells) => cells.slice(headings.indexOf('time') + 1).filter(parseNumber).length <= 1);
   const isMeasurement = /^name,(?:tags,)?time,/.test(headings.join()) && isQuantity(sample[0]?.[0] ?? '');

@@ -102,7 +102,9 @@ export async function unpivotDays(
   if (labels === 'starts' && slots.some(({ minute }) => minute > DAY_MINUTES))
     report.warn('the columns after midnight were read as the next day');
   if (labels === 'numbers')
-    report.warn('the numbered columns were read as intervals from midnight; --keep-names makes each a metric');
+    report.warn(
+      `the numbered columns were read as intervals from midnight; ${report.option('keepNames')} makes each a metric`,
+    );
   const headings = ['time', 'value', ...kept.map((at) => cellAt(header.cells, at))];
   const unpivot = (record: CsvRecord): CsvRecord[] => {
     const { cells, line } = record;
@@ -165,6 +167,7 @@ function placeValues(
     throw report.error(
       `the row has more cells than the header; if the clocks changed that day, set ${report.option('timeZone', 'AREA/CITY')}`,
       line,
+      'timeZone',
     );
   const advice = `if the file ignores daylight saving, set its offset, such as ${report.option('timeZone', 'UTC+01:00')}`;
   if (times.length < inOrder.length)
@@ -177,7 +180,7 @@ function placeValues(
     const fault = slots[at]?.repeat
       ? 'repeats a time that this day has once; keep one column for each time'
       : `has a value, but this day has no such time; ${advice}`;
-    throw report.error(`column "${heading}" ${fault}`, line);
+    throw report.error(`column "${heading}" ${fault}`, line, ...(slots[at]?.repeat ? [] : ['timeZone']));
   });
   return placed.sort(([a], [b]) => a - b);
 }

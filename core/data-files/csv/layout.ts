@@ -91,7 +91,11 @@ export function findLayout(head: readonly string[], options: FileOptions, report
   if (!hasData) throw report.error('no header row with rows of data below it');
   const { separator, header, records, text, data } = found;
   if (header.cells.length === 1 && data.length === 0 && /\d/.test(header.cells.join())) {
-    throw report.error(`no header row was found; add one, or set ${report.option('separator', 'CHARACTER')}`);
+    throw report.error(
+      `no header row was found; add one, or set ${report.option('separator', 'CHARACTER')}`,
+      undefined,
+      'separator',
+    );
   }
   if (header.cells.length > COLUMNS_MAX) throw report.error(`the table exceeds the limit of ${COLUMNS_MAX} columns`);
   const above = records.slice(0, records.indexOf(header)).filter(({ cells }) => !isAnnotation(cells));

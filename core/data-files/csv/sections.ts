@@ -73,9 +73,9 @@ export class Sections {
    */
   check(report: FileReport): void {
     const reason = 'a table for the same period starts here; if it is of another sensor, put each in its own file';
-    const refusal = `${reason}, else set --one-series`;
+    const refusal = `${reason}, else set ${report.option('oneSeries')}`;
     const { equal, different, line } = this.#revisits;
-    if (different > Math.max(1, equal, this.#remembered.size / 4)) throw report.error(refusal, line);
+    if (different > Math.max(1, equal, this.#remembered.size / 4)) throw report.error(refusal, line, 'oneSeries');
     const isSorted = this.#sections.every(({ rows }) => rows >= RUN_ROWS_MIN);
     for (const [at, { line, hasHeader, times, values }] of this.#sections.entries()) {
       const before = this.#sections[at - 1];
@@ -84,7 +84,7 @@ export class Sections {
       if (!hasHeader && -gap(times, before.times) < Math.min(width(times), width(before.times)) / 4) continue;
       const tolerance = hasHeader ? 0 : Math.min(width(values), width(before.values));
       const distance = gap(values, before.values);
-      if (Number.isFinite(distance) && distance > tolerance) throw report.error(refusal, line);
+      if (Number.isFinite(distance) && distance > tolerance) throw report.error(refusal, line, 'oneSeries');
       report.warn(reason, line);
     }
   }

@@ -191,7 +191,7 @@ export class SeriesFinder {
   /** Throws FILE_INVALID if the rows may still be of several series. */
   check(report: FileReport): void {
     const advice = (column: string): string =>
-      `set --device-column ${column} to separate them, or --one-series if they are one`;
+      `set ${report.option('deviceColumn', column)} to separate them, or ${report.option('oneSeries')} if they are one`;
     for (const candidate of this.#candidates) {
       if (new Set([...candidate.labels].map((label) => label.normalize())).size < 2) continue;
       const verdict = this.#verdict(candidate);
@@ -199,14 +199,21 @@ export class SeriesFinder {
       const column = `column "${names.at(-1)}" (${[...candidate.labels].slice(0, 3).join(', ')})`;
       // A shell expands some characters within double quotes.
       const value = /["$`\\!]/.test(`${names}`) ? shellQuote(`${names}`) : `"${names}"`;
-      if (verdict === 'suspect') throw report.error(`${column} seems to name several series; ${advice(value)}`);
+      if (verdict === 'suspect')
+        throw report.error(
+          `${column} seems to name several series; ${advice(value)}`,
+          undefined,
+          'deviceColumn',
+          'oneSeries',
+        );
       if (verdict === 'possible') report.warn(`${column} was read as a state, but may name series; ${advice(value)}`);
     }
     if (this.#last.size === 1 && this.#otherTitle !== undefined) {
       const { text, line } = this.#otherTitle;
       throw report.error(
-        `"${text}" seems to start another sensor; put each in its own file, else set --one-series`,
+        `"${text}" seems to start another sensor; put each in its own file, else set ${report.option('oneSeries')}`,
         line,
+        'oneSeries',
       );
     }
     if (this.#last.size === 1) this.sections.check(report);

@@ -66,7 +66,11 @@ export class TimeColumn {
     const { timeZone = 'UTC' } = options;
     const fixed = FIXED_ZONE.exec(timeZone)?.[0];
     if (fixed === undefined && !isTimeZone(timeZone))
-      throw report.error(`unknown time zone "${timeZone}"; examples are Europe/Berlin and UTC+01:00`);
+      throw report.error(
+        `unknown time zone "${timeZone}"; examples are Europe/Berlin and UTC+01:00`,
+        undefined,
+        'timeZone',
+      );
     // Take a fixed offset from the heading. `(CEST)` is one, but `(CET)` is ignored, because it often means local time.
     const stated = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?|(?<=\()(?:[ECMP]DT|CEST|MESZ)(?=\))/i.exec(heading);
     this.#headingZone = stated?.[0].trim() ?? fixed ?? '';
@@ -199,6 +203,7 @@ export class TimeColumn {
       throw this.#report.error(
         `the time zone in "${example.text}" is unknown or ambiguous; set ${option}`,
         example.line,
+        'timeZone',
       );
     }
     if (localMs.certain !== undefined) return;
@@ -260,6 +265,7 @@ export class TimeColumn {
       throw this.#report.error(
         `"${text}" did not exist in ${zone}; if the logger stays on standard time, set ${option}`,
         line,
+        'timeZone',
       );
     }
     for (const { line, text } of skipped)
@@ -291,6 +297,8 @@ export class TimeColumn {
     throw report.error(
       `"${text}" is not a date; set ${asSerial} for spreadsheet dates, or ${report.option('precision', 'UNIT')} for time since 1970`,
       line,
+      'dateFormat',
+      'precision',
     );
   }
 
@@ -299,11 +307,11 @@ export class TimeColumn {
     const { ambiguous, dmy, mdy } = this.#first;
     const most = Math.max(...Object.values(this.#fits));
     const orders = (['dmy', 'mdy', 'ymd'] as const).filter((order) => this.#fits[order] === most);
-    const choice = (among: string[]): string => among.map((order) => report.option('dateFormat', order)).join(' or ');
     if (dmy !== undefined && mdy !== undefined) {
       throw report.error(
-        `"${dmy.text}" has the day first, but "${mdy.text}" in line ${mdy.line} has the month first; set ${choice(['dmy', 'mdy'])}`,
+        `"${dmy.text}" has the day first, but "${mdy.text}" in line ${mdy.line} has the month first; set ${report.option('dateFormat', 'dmy', 'mdy')}`,
         dmy.line,
+        'dateFormat',
       );
     }
     // Dotted dates such as 01.03.2026 are not ambiguous, because the locales that write them put the day first.
@@ -315,7 +323,11 @@ export class TimeColumn {
         ? 'mdy'
         : 'ymd';
     if (orders.includes(stated) && /yy\W|\Wyy/i.test(this.#heading)) return stated;
-    throw report.error(`the date "${ambiguous.text}" is ambiguous; set ${choice(orders)}`, ambiguous.line);
+    throw report.error(
+      `the date "${ambiguous.text}" is ambiguous; set ${report.option('dateFormat', ...orders)}`,
+      ambiguous.line,
+      'dateFormat',
+    );
   }
 
   #offsetMs(zone: string): number | undefined {

@@ -98,7 +98,7 @@ export class ValueColumn {
     // Some large numbers look like lists by chance, but not most of a column's.
     this.#hasLists = decimal === undefined && lists > 3 * grouped;
     const listed = this.#hasLists ? lists : 0;
-    const advice = `if they are numbers with grouped thousands, set ${this.#report.option('decimal', 'point')} or comma`;
+    const advice = `if they are numbers with grouped thousands, set ${this.#report.option('decimal', 'point or comma')}`;
     if (listed > 0) this.#report.warn(`"${this.label}" has lists; ${advice}`);
     const isText = numbers === 0 ? texts > 0 : !isKnown && (identifiers > 0 || texts + listed > numbers - listed);
     this.type = isText ? 'text' : 'number';
@@ -110,7 +110,11 @@ export class ValueColumn {
       !isMeterUnit(standardUnit(this.choice.unit).replace(/W$/, 'Wh'))
     ) {
       const option = this.#report.option('rename', `"${this.label}=NAME"`);
-      throw this.#report.error(`"${this.label}" is no known quantity in ${this.choice.unit}; name one with ${option}`);
+      throw this.#report.error(
+        `"${this.label}" is no known quantity in ${this.choice.unit}; name one with ${option}`,
+        undefined,
+        'rename',
+      );
     }
     if (units.length === 0) this.#headingUnit ||= quantity?.unit ?? '';
     // Detect Grafana's "short" format, in which K, Mil and Bil are multipliers rather than units: 950, then 1.2 K.
@@ -201,8 +205,8 @@ export class ValueColumn {
       return 'point';
     }
     if (mark !== undefined && other === undefined) return mark;
-    const choice = `${this.#report.option('decimal', 'point')} or ${this.#report.option('decimal', 'comma')}`;
-    throw this.#report.error(`the number "${cell}" of "${this.label}" is ambiguous; set ${choice}`, line);
+    const choice = this.#report.option('decimal', 'point', 'comma');
+    throw this.#report.error(`the number "${cell}" of "${this.label}" is ambiguous; set ${choice}`, line, 'decimal');
   }
 }
 

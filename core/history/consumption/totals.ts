@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError, phrase } from '../../errors/index.ts';
 import type { MetricSetting } from '../../protocol/index.ts';
 import { DAY_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';
@@ -77,7 +77,10 @@ export async function* countTotals(
       if (toMs < range.fromMs || (toMs === fromMs && amount === 0 && note === undefined)) continue;
       const endMs = Math.min(Math.max(toMs, fromMs + 1), range.toMs);
       if (endMs - Math.max(fromMs, range.fromMs) > STEP_PERIODS_MAX * periods.widthMs)
-        throw new LatticeError('QUERY_LIMIT', 'Over a million periods lie between two readings; use a longer --every.');
+        throw new LatticeError(
+          'QUERY_LIMIT',
+          phrase`Over a million periods lie between two readings; use a longer --every.`,
+        );
       for (let atMs = Math.max(fromMs, range.fromMs); atMs < endMs; atMs = open.toMs) {
         if (open === undefined || atMs >= open.toMs) {
           if (open !== undefined) yield finished(open);

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError, phrase } from '../../errors/index.ts';
 import { HOUR_MS } from '../../time/units.ts';
 import type { Periods } from '../periods.ts';
 import { ALL_TIME, type TimeRange } from '../selection.ts';
@@ -41,7 +41,7 @@ export async function* limitTotals(
       if (atMs === ALL_TIME.fromMs) atMs = stretch.fromMs;
       const endMs = Math.min(stretch.toMs, series.toMs);
       if (endMs - atMs > GAP_PERIODS_MAX * periods.widthMs)
-        throw new LatticeError('QUERY_LIMIT', 'Over a million periods have no readings; use a longer --every.');
+        throw new LatticeError('QUERY_LIMIT', phrase`Over a million periods have no readings; use a longer --every.`);
       for (; atMs < endMs; atMs = Math.min(endMs, open.toMs)) {
         if (open === undefined || atMs >= open.toMs) {
           if (open !== undefined) yield open;

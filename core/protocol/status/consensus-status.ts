@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { codeOf, errnoOf, factsOf } from '../../errors/index.ts';
 import { foundGatewaySchema, memberStateSchema } from './membership-status.ts';
 
 /** A gateway's view of the consensus cluster: `GET /agreement`, and part of its status. */
@@ -7,6 +8,8 @@ export const consensusStatusSchema = z.object({
   role: z.enum(['leader', 'follower', 'candidate', 'learner', 'waiting', 'failed', 'client']),
   /** Why the role is `failed`, or why a `client` cannot use the external engine. */
   reason: z.string().optional(),
+  /** For the role `failed`: `disk`, `rollback` or `other`. */
+  cause: z.string().optional(),
   leader: z.string().optional(),
   term: z.number(),
   /** The last committed and last applied log indexes. */
@@ -31,3 +34,9 @@ export const consensusStatusSchema = z.object({
   found: z.array(foundGatewaySchema).optional(),
 });
 export type ConsensusStatus = z.infer<typeof consensusStatusSchema>;
+
+/** The `cause` of an error that took a gateway out of the cluster. */
+export function consensusCauseOf(error: unknown): 'disk' | 'rollback' | 'other' {
+  if (factsOf(error).facts?.values?.['isRolledBack']) return 'rollback';
+  return codeOf(error).startsWith('DISK_') || ['EROFS', 'EIO'].includes(errnoOf(error) ?? '') ? 'disk' : 'other';
+}

@@ -1,10 +1,11 @@
+import type { ErrorFacts } from '../../errors/index.ts';
 import type { AlertNotification } from '../alerts/alert-rules.ts';
 import type { Lookup } from './automation-text.ts';
 import { outputText } from './words.ts';
 
 /*
- * Reads the sentences of alerts, problems and automations. It serves records without facts: those that releases up to 0.5.0 stored, and those
- * that their gateways send during an upgrade. The patterns match those releases, so they do not follow changes of wording.
+ * Reads the sentences of alerts, problems and automations up to release 0.5.0, and of errors up to 0.6.0. They have no facts, and are still
+ * stored, or sent during an upgrade. The patterns match those releases, so they do not follow changes of wording.
  */
 
 const READING = /([\w.:-]+)@([\w.-]*\w)(?: is (true|false|-?(?:0|[1-9]\d*)(?:\.\d+)?)(?=[,)]|$))?/g;
@@ -89,3 +90,19 @@ export const saysDiffers = (text: string): boolean => text.startsWith('The site 
 /** The part of a problem's `reason` that stays the same while the problem lasts. Digits within a name are kept, as is a leading `NAME:`. */
 export const withoutFigures = (reason: string): string =>
   reason.replace(/(?<![\w.-])(?!^[^\s:]+:)\d[\d.]*(?: ?(?:m?s|min|h|d|[KMG]i?B|(?:second|minute|hour|day)s?)\b)?/g, '');
+
+/** The `cause` in the `reason` why a gateway is out of the cluster. */
+export const consensusCauseIn = (reason: string): string =>
+  /\b(EROFS|EIO)\b/.test(reason) ? 'disk' : /rolled back/.test(reason) ? 'rollback' : 'other';
+
+const SCHEMA_FAULTS = [/^✖ (?<text>.+)\n +→ at (?<key>\w+)/, /^(?<key>[\w ]+)[\w.]*: (?<text>.+?)(?:; \w+: .*)?$/];
+
+/** The facts in an error's message: the first fault of an invalid request, or a syntax error in a formula. */
+export function errorFactsIn(message: string): ErrorFacts {
+  const { key, text = '' } = SCHEMA_FAULTS.map((format) => format.exec(message)).find(Boolean)?.groups ?? {};
+  const fault = text
+    .replace(/^Too \w+: expected \w+ to/, 'must')
+    .replace('>=', 'at least ')
+    .replace('<=', 'at most ');
+  return key ? { fields: [key], values: { fault } } : { fields: /\^\n/.test(message) ? ['formula'] : [] };
+}

@@ -81,5 +81,6 @@ async function faultOf(response: Response): Promise<ApiFault> {
     code,
     message: fault.detail ?? fault.what ?? fault.message ?? `The gateway returned HTTP ${response.status}.`,
     remedy: Object.hasOwn(ERROR_CODES, code) ? ERROR_CODES[code as ErrorCode].remedy : '',
+    facts: fault.facts,
   };
 }

@@ -192,8 +192,8 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
       if (![401, 429].includes(fault.status)) return sendHtml(reply, errorPage(fault.message));
       return sendLogin(request, reply, fault.code === 'AUTH_REQUIRED' ? undefined : fault.message);
     }
-    const { code, message, remedy } = fault;
-    return reply.send({ code, message, remedy } satisfies ApiFault);
+    const { code, message, remedy, facts } = fault;
+    return reply.send({ code, message, remedy, facts } satisfies ApiFault);
   });
   app.setNotFoundHandler(() => {
     throw new LatticeError('UNREACHABLE', 'Not found.');
@@ -278,6 +278,7 @@ function faultOf(error: unknown): ApiFault & { status: number } {
       code: error.code,
       message: error.message,
       remedy: error.remedy,
+      facts: error.facts,
     };
   }
   const status = typeof error === 'object' && error !== null && 'statusCode' in error ? Number(error.statusCode) : 500;

@@ -1,3 +1,4 @@
+import type { ErrorFacts } from '../../../core/errors/index.ts';
 import type { SilenceLimit } from '../../../core/liveness/index.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import type { SwitchView } from '../../../core/protocol/automations/automations.ts';
@@ -330,4 +331,5 @@ export interface ApiFault {
   code: string;
   message: string;
   remedy: string;
+  facts?: ErrorFacts | undefined;
 }

@@ -1,7 +1,6 @@
-/*
- * The gateway's error messages are written for the command line. This file rewords them for the web console, and finds the form field that
- * an error is about.
- */
+/* Words an error for the console from its facts, and finds the form field that it is about. */
+import { type ErrorFacts, textOf } from '../../../core/errors/facts.ts';
+import { errorFactsIn } from '../../../core/protocol/wording/released-sentences.ts';
 
 export interface FieldName {
   label: string;
@@ -10,8 +9,7 @@ export interface FieldName {
 }
 
 const FLAG = /(?<![^\s`(])--([a-z][a-z-]+)/g;
-/** Capture the `key` and `text` of the first problem in a schema validation error, in each of the gateway's two message formats. */
-const SCHEMA_FAULTS = [/^✖ (?<text>.+)\n +→ at (?<key>\w+)/, /^(?<key>[\w ]+)[\w.]*: (?<text>.+?)(?:; \w+: .*)?$/];
+const COUNTED: Record<string, string> = { string: 'character', array: 'item' };
 
 function fieldFor(key: string | undefined, fields: readonly FieldName[]): FieldName | undefined {
   if (!key) return undefined;
@@ -20,8 +18,8 @@ function fieldFor(key: string | undefined, fields: readonly FieldName[]): FieldN
 }
 
 /**
- * Replaces the command-line flags in a message with the labels of the matching form fields. Then drops each clause that still has a flag or
- * a `lattice` command, so the result may be empty.
+ * For a text without facts, such as a remedy or a stored reason. Replaces its flags with the labels of the matching form fields, then drops
+ * each clause that still has a flag or a `lattice` command, so the result may be empty.
  */
 export function plainText(message: string, fields: readonly FieldName[] = []): string {
   return message
@@ -35,24 +33,35 @@ export function plainText(message: string, fields: readonly FieldName[] = []): s
     .replace(/^[.;, ]+(?:or )?(.?)/, (_all, first: string) => first.toUpperCase());
 }
 
+/** Says what is wrong with a field's value. */
+function faultText(label: string, { fault, min, max, type, isInclusive }: NonNullable<ErrorFacts['values']>): string {
+  const [limit, noun] = [min ?? max, COUNTED[`${type}`]];
+  if (limit === undefined) return `${label}${/^must/.test(`${fault}`) ? '' : ':'} ${`${fault}`.replace(/\.*$/, '.')}`;
+  const [inclusive, exclusive] = min === undefined ? ['at most', 'below'] : ['at least', 'above'];
+  const bound = `${isInclusive === false ? exclusive : inclusive} ${limit}`;
+  return noun ? `${label} must have ${bound} ${noun}${limit === 1 ? '' : 's'}.` : `${label} must be ${bound}.`;
+}
+
 /** An error's text, and the field that it is about, if any. */
 export function explain(
-  { message, code, field: label }: Error & { code?: string; field?: string },
+  { message, code, field: label, facts }: Error & { code?: string; field?: string; facts?: ErrorFacts | undefined },
   fields: readonly FieldName[] = [],
 ): { field: FieldName | undefined; text: string } {
-  const { key, text = '' } = SCHEMA_FAULTS.map((format) => format.exec(message)).find(Boolean)?.groups ?? {};
-  const keyed = fieldFor(key, fields);
-  if (keyed) {
-    const fault = text
-      .replace(/^Too \w+: expected \w+ to/, 'must')
-      .replace('>=', 'at least ')
-      .replace('<=', 'at most ');
-    return { field: keyed, text: `${keyed.label}${/^must/.test(fault) ? '' : ':'} ${fault.replace(/\.*$/, '.')}` };
+  const { fields: keys = [], values, parts } = facts ?? errorFactsIn(message);
+  const first = (...all: (string | undefined)[]) => all.map((each) => fieldFor(each, fields)).find(Boolean);
+  const keyed = first(...keys);
+  if (keyed && values?.['fault']) return { field: keyed, text: faultText(keyed.label, values) };
+  const ofCode = first(code, code?.endsWith('_EXISTS') ? 'name' : '') ?? keyed;
+  // A caller may have replaced the message.
+  if (parts && textOf(parts) === message) {
+    const options = parts.map((part) => (typeof part === 'object' && 'option' in part ? part.option : ''));
+    const text = textOf(parts, (option) => first(option)?.label.replace(/.+/, '“$&”') ?? option);
+    return { field: first(...options) ?? ofCode, text };
   }
+  // An error that names no field goes to the one whose flag it mentions, or whose label is its subject.
   const flags = [...message.matchAll(FLAG)].map(([, flag]) => flag);
-  const keys = [label, ...flags, code, code?.endsWith('_EXISTS') ? 'name' : '', /\^\n/.test(message) ? 'formula' : ''];
   const subject = message.toLowerCase().replace(/^(cannot use )?the /, '');
   const named = fields.find((each) => subject.startsWith(`${each.label.toLowerCase()} `));
-  const field = keys.map((each) => fieldFor(each, fields)).find(Boolean) ?? named;
+  const field = first(label, ...flags) ?? ofCode ?? named;
   return { field, text: plainText(message, fields) || message.replace(FLAG, '$1') };
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, recordDamage } from '../../../core/files/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
+import { consensusCauseOf } from '../../../core/protocol/status/consensus-status.ts';
 import { delay } from '../../../core/time/index.ts';
 import { GroupNode, type MemberChange, type ReplicaStatus } from '../consensus/index.ts';
 import { GroupMachine, RaftCoordinator } from '../coordination/drivers/raft/index.ts';
@@ -115,7 +116,9 @@ export class RaftConsensus implements Consensus {
     return {
       driver: 'raft',
       role: this.#failure !== undefined ? 'failed' : roleOf(status),
-      ...(this.#failure === undefined ? {} : { reason: messageOf(this.#failure) }),
+      ...(this.#failure === undefined
+        ? {}
+        : { reason: messageOf(this.#failure), cause: consensusCauseOf(this.#failure) }),
       ...(status?.leader === undefined ? {} : { leader: status.leader }),
       term: status?.term ?? 0,
       ...(status === undefined ? {} : { commit: status.commit, applied: status.applied }),

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { Sees } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf, phrase } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import type { TimeRange } from '../../../core/history/index.ts';
 import {
@@ -489,7 +489,7 @@ export class AlertService {
     const rules = [...this.engine.mirror.rules.values()];
     if (rules.some(({ selector, condition }) => selector.where || readsAttributes(condition))) return;
     const older = (await this.#options.olderGateways?.())?.join(', ');
-    if (older) refuse(`Every node needs release 0.7.0 for --where and attributes. Upgrade or start ${older}.`);
+    if (older) refuse(phrase`Every node needs release 0.7.0 for --where and attributes. Upgrade or start ${older}.`);
   }
 
   #clarified(when: string): string {

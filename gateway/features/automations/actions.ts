@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, type Part } from '../../../core/errors/index.ts';
 import { isMeshName, parseShadowRequest } from '../../../core/protocol/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from '../notifications/index.ts';
 import type { Action } from './core/rule.ts';
@@ -11,7 +11,7 @@ const CONTROL_TOPIC = /^(\$|(lattice|mesh|homeassistant)(\/|$))|\/bridge\/(reque
 const FORMS = 'publish TOPIC PAYLOAD, call DEVICE METHOD [JSON], shadow DEVICE JSON or webhook URL';
 const WORDS = /^(\S+)\s+(?:"([^"]+)"|(\S+))\s*(.*)$/s;
 
-export function refuse(problem: string): never {
+export function refuse(problem: string | Part[]): never {
   throw new LatticeError('AUTOMATION_INVALID', problem);
 }
 

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, type Part, phrase } from '../../../core/errors/index.ts';
 import { DAYS, dailyOf, runsOf } from '../../../core/protocol/automations/automation-runs.ts';
 import { span } from '../../../core/protocol/wording/automation-text.ts';
 import { checkThreshold, readsField } from '../alerts/core/index.ts';
@@ -18,31 +18,31 @@ export function checkRule(rule: Rule, timeZone: string): void {
   new Schedule(rule, timeZone);
   const hasOwnInputs = threshold?.inputs.some(({ device }) => device === undefined) ?? false;
   if (when === undefined && cron === undefined && between.length === 0)
-    refuse('Give --when, --at, --between or --cron.');
+    refuse(phrase`Give --when, --at, --between or --cron.`);
   if (target === undefined && rule.onEnter.length + rule.onLeave.length === 0)
-    refuse('Give --switch, --on-enter or --on-leave.');
+    refuse(phrase`Give --switch, --on-enter or --on-leave.`);
   if (threshold?.attributes) refuse('Only an alert rule can read an attribute. Write the limit as a number.');
-  if (hasOwnInputs && devices.length === 0) refuse('Name the sensor with --device.');
+  if (hasOwnInputs && devices.length === 0) refuse(phrase`Name the sensor with --device.`);
   if (when === undefined && (devices.length > 0 || hysteresis !== undefined || rule.until !== undefined || forMs > 0))
-    refuse('--device, --for, --until and --hysteresis need --when.');
+    refuse(phrase`--device, --for, --until and --hysteresis need --when.`);
   if (hysteresis && threshold?.checks.every(({ operator }) => operator === '==' || operator === '!='))
     refuse('Hysteresis applies only to >, >=, < and <=.');
   if (threshold !== undefined) checkThreshold(threshold, hysteresis);
   const inputs = threshold?.inputs.map(inputName) ?? [];
   for (const name of Object.keys(rule.staleMsByInput ?? {}))
     if (!inputs.includes(name))
-      refuse(`--stale names ${name}, but the condition uses ${inputs.join(', ') || 'nothing'}.`);
+      refuse(phrase`--stale names ${name}, but the condition uses ${inputs.join(', ') || 'nothing'}.`);
   if (rule.deviceTimerMs !== undefined) {
     if (rule.safe === 'on') refuse("A device's timer switches it off, so it cannot be used with the safe state on.");
-    if (target === undefined) refuse('--device-timer needs --switch.');
+    if (target === undefined) refuse(phrase`--device-timer needs --switch.`);
     if (target.timer === undefined)
       refuse(
         `${target.device} has no timer that Lattice can set. Tasmota from 13.4, Shelly from Gen 2 and some Zigbee plugs have one, but not those made by Tuya.`,
       );
   }
-  if (cron === undefined && rule.moreRuns?.length) refuse('Further times need a first one in --cron.');
+  if (cron === undefined && rule.moreRuns?.length) refuse(phrase`Further times need a first one in --cron.`);
   if ((cron === undefined) !== (durationMs === undefined))
-    refuse('A start time and --duration go together, as in --duration 10m.');
+    refuse(phrase`A start time and --duration go together, as in ${{ advice: '--duration ' }}10m.`);
   if (rule.minOnMs > (rule.maxRunMs ?? rule.minOnMs)) refuse('The minimum on time exceeds the maximum run time.');
 }
 
@@ -60,11 +60,11 @@ export function checkSensors(rule: Rule, directory: Directory & { names(): strin
 }
 
 /** Why the rule cannot run beside the others: it shares a switch with one, or closes a loop. */
-export function conflictOf(rule: Rule, others: readonly Rule[], directory: Directory): string | undefined {
+export function conflictOf(rule: Rule, others: readonly Rule[], directory: Directory): Part[] | undefined {
   for (const other of others) {
     const [owner, user] = rule.target !== undefined && commands(other, rule, directory) ? [rule, other] : [other, rule];
     if (owner.target !== undefined && commands(user, owner, directory))
-      return `The automation ${other.label ?? other.name} already switches ${switchName(owner.target)}. ${adviceFor(rule, other)}`;
+      return phrase`The automation ${other.label ?? other.name} already switches ${switchName(owner.target)}. ${adviceFor(rule, other)}`;
   }
   const triggers = ({ target }: Rule, next: Rule): boolean =>
     target !== undefined &&
@@ -75,25 +75,28 @@ export function conflictOf(rule: Rule, others: readonly Rule[], directory: Direc
   const paths = new Map([[rule, [rule.name]]]);
   for (const [last, path] of paths) {
     if (triggers(last, rule))
-      return `This would form a loop, each switch triggering the next: ${[...path, rule.name].join(' → ')}.`;
+      return phrase`This would form a loop, each switch triggering the next: ${[...path, rule.name].join(' → ')}.`;
     for (const next of others) if (!paths.has(next) && triggers(last, next)) paths.set(next, [...path, next.name]);
   }
   return undefined;
 }
 
-/** Advice on merging two conflicting automations into one. The console omits the sentence that names command-line flags. */
-function adviceFor(rule: Rule, other: Rule): string {
+/** Advice on merging two conflicting automations into one. */
+function adviceFor(rule: Rule, other: Rule): string | Part[] {
   const share = (...keys: (keyof Rule)[]) =>
     keys.every((key) => JSON.stringify(rule[key]) === JSON.stringify(other[key]));
-  const again = `Add ${other.name} again with --replace and`;
+  const again = (change: string): Part => ({ advice: ` Add ${other.name} again with --replace and ${change}` });
   if (keyOf(rule) !== keyOf(other)) return 'Edit or remove that one.';
   const isTimesOnly = rule.when === undefined || share('when', 'devices');
   if (isTimesOnly && rule.cron && other.cron)
-    return `Edit that one, and add a time. ${again} all its times: ${timeFlags(other, rule)}`;
+    return ['Edit that one, and add a time.', again(`all its times: ${timeFlags(other, rule)}`)];
   if (isTimesOnly && rule.between[0] && other.between[0] && share('cron'))
-    return `Edit that one, and list both windows, with a comma. ${again} both windows: --between ${[...other.between, ...rule.between]}`;
+    return [
+      'Edit that one, and list both windows, with a comma.',
+      again(`both windows: --between ${[...other.between, ...rule.between]}`),
+    ];
   if (rule.when && other.when && share('cron', 'between'))
-    return `Give that one a custom condition that joins both, as in temperature@SENSOR > 30 or humidity@OTHER > 80${other.until ? ', and join the conditions that end it with "and"' : ''}. ${again} the new --when.`;
+    return phrase`Give that one a custom condition that joins both, as in temperature@SENSOR > 30 or humidity@OTHER > 80${other.until ? ', and join the conditions that end it with "and"' : ''}.${again('the new --when.')}`;
   return 'A switch has one automation, which is on only while both its schedule and its condition allow. Edit or remove that one.';
 }
 

@@ -192,7 +192,7 @@ export class AutomationService {
           old?.cron && rule.cron && old.cron !== rule.cron ? ` To keep its times too: ${timeFlags(old, rule)}` : '';
         const conflict =
           old && !request.replace && request.revision === undefined
-            ? `The automation ${rule.name} exists. Add --replace to change it.${kept}`
+            ? [`The automation ${rule.name} exists.`, { advice: ` Add --replace to change it.${kept}` }]
             : conflictOf(rule, others, directory);
         if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);
         if (old?.isPaused && request.isPaused === false)

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../core/errors/index.ts';
 import { suitsRole, unitsOfRole } from '../../../core/history/energy/candidates.ts';
 import { type Meter, meaningOf, meterMeaningOf } from '../../../core/history/index.ts';
 import { factsOf, fieldsOf } from '../../history/index.ts';
@@ -17,10 +17,10 @@ export async function checkMeter(site: Site, { device, metric, role }: Meter, gi
   const unit = givenUnit ?? own.unit;
   if (!suitsRole(unit, role)) {
     const found = givenUnit ? `not ${unit}` : `but ${device}:${metric} has ${unit || 'none'}`;
-    const advice = unit ? '' : ' Add --unit with the unit of its readings.';
+    const advice = unit ? '' : phrase` Add --unit with the unit of its readings.`;
     throw new LatticeError(
       'USAGE',
-      `The role ${role} needs a unit such as ${unitsOfRole(role).join(', ')}, ${found}.${advice}`,
+      phrase`The role ${role} needs a unit such as ${unitsOfRole(role).join(', ')}, ${found}.${advice}`,
     );
   }
   if (own.kind !== 'measurement' && meterMeaningOf(metric, { unit, kind: 'measurement' }).kwPerUnit)

@@ -20,7 +20,10 @@ export async function* csvHistory(
   const { devices, batches } = table;
   if (options.device !== undefined && devices.filter(Boolean).length > 1) {
     throw report.error(
-      `--device would merge the rows of ${devices.length} devices (${devices.slice(0, 3).join(', ')}); omit it, or name their column in --drop`,
+      `${report.option('device')} would merge the rows of ${devices.length} devices (${devices.slice(0, 3).join(', ')}); omit it, or name their column in ${report.option('drop')}`,
+      undefined,
+      'device',
+      'drop',
     );
   }
   const fileName = file.reopen === undefined ? 'csv' : basename(report.name).replace(/\.\w+(\.gz)?$/i, '');

@@ -29,8 +29,8 @@ export async function* laidOut(
   if (layout === 'original' && isSteered) throw report.error('--layout original takes no options that map series');
   if (layout === 'devices' && db !== undefined) throw report.error("devices are in the site's database; omit --db");
   const check = (): void => {
-    const tooMany = `it has over ${count(SERIES_MAX)} series; --drop TAG ignores a tag that identifies no sensor`;
-    if (mapping.isFull && (isSteered || options.layout)) throw report.error(tooMany);
+    const tooMany = `it has over ${count(SERIES_MAX)} series; ${report.option('drop', 'TAG')} ignores a tag that identifies no sensor`;
+    if (mapping.isFull && (isSteered || options.layout)) throw report.error(tooMany, undefined, 'drop');
     if (mapping.isFull) report.warn(`not all of it became devices, because ${tooMany}`);
     mapping.checkOptions();
   };

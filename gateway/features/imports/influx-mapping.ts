@@ -97,7 +97,7 @@ export class InfluxMapping {
     const own = this.#parse(piece, add, (message) => isOnlyCopy && this.#skip(message));
     if (own > 0 && isOnlyCopy && !this.#copyOwn(piece, lines))
       this.#skip(
-        `Lattice's own ${this.#options.takesOwn && !this.#options.device ? "summaries, logs or other sites' readings" : 'measurements'}; import them with --layout original`,
+        `Lattice's own ${this.#options.takesOwn && !this.#options.device ? "summaries, logs or other sites' readings" : 'measurements'}; import them ${this.#report.optionStyle === 'form' ? 'on the command line' : 'with --layout original'}`,
       );
     return lines;
   }
@@ -113,7 +113,9 @@ export class InfluxMapping {
     const { deviceColumn, metricColumn = [] } = this.#options;
     const tags = [...this.#tagKeys];
     const unknown = [deviceColumn?.split(',') ?? [], metricColumn].flat().find((key) => !tags.includes(key));
-    if (unknown !== undefined) throw this.#report.error(`no tag "${unknown}"; available: ${tags.join(', ')}`);
+    const option = unknown === metricColumn ? 'metricColumn' : 'deviceColumn';
+    if (unknown !== undefined)
+      throw this.#report.error(`no tag "${unknown}"; available: ${tags.join(', ')}`, undefined, option);
     const metrics = [...this.#rivals.values()].flat().map(({ metric }) => metric);
     this.#choices.checkUsed([...new Set(metrics), ...tags]);
   }
@@ -208,7 +210,7 @@ export class InfluxMapping {
     if ([...ofMetric, ...wider].some(({ isDropped }) => isDropped)) return undefined;
     const renamed = ofMetric.find(({ name }) => name)?.name;
     if (usual.isAttribute && renamed === undefined) {
-      const reason = "Home Assistant's attributes are not readings; --rename OLD=NEW makes one a metric";
+      const reason = `Home Assistant's attributes are not readings; ${this.#report.option('rename', 'OLD=NEW')} makes one a metric`;
       return void this.#report.warn(reason, undefined, series.field);
     }
     const name = renamed ?? usual.metric;
@@ -220,10 +222,14 @@ export class InfluxMapping {
     // An export has each field on its own line, apart from the attributes that state its unit.
     if (unit === '' && series.tags.has('entity_id') && /temperature|dew_point|pressure|wind_speed/.test(series.field))
       this.#report.warn(
-        `${metric} of ${usual.device} has no unit, and was not converted; --unit ${usual.device}.${metric}=UNIT states it`,
+        `${metric} of ${usual.device} has no unit, and was not converted; ${this.#report.option('unit', `${usual.device}.${metric}=UNIT`)} states it`,
       );
     if (given !== undefined && convert === undefined)
-      throw this.#report.error(`${metric} cannot be converted from ${given}; --rename it to a quantity in that unit`);
+      throw this.#report.error(
+        `${metric} cannot be converted from ${given}; name a quantity in that unit with ${this.#report.option('rename')}`,
+        undefined,
+        'rename',
+      );
     // Appends the unit to the name if it does not fit the metric, so that a battery in volts is not charted as a percentage.
     const isOtherQuantity = unit !== '' && convert === undefined && metricOf(metric) !== undefined;
     const device = deviceId(onlyDevice ?? wider[0]?.name ?? usual.device);
@@ -234,7 +240,7 @@ export class InfluxMapping {
     const rivals = this.#rivals.get(targetKey(route)) as Route[];
     const own = route.parts.filter((part) => part && !rivals.every(({ parts }) => parts.includes(part)));
     if (rivals.length > 1) {
-      const advice = '--device-column TAG makes devices of them, and --drop TAG one series';
+      const advice = `${this.#report.option('deviceColumn', 'TAG')} makes devices of them, and ${this.#report.option('drop', 'TAG')} one series`;
       this.#report.warn(`several series are ${route.metric} of ${route.device}, and each got its own field; ${advice}`);
     }
     const wanted = [...own, route.metric].join('.');

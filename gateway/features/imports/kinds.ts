@@ -71,7 +71,9 @@ export class ImportKinds {
       for (const metric of matches) if (name !== '' || !kinds.has(metric)) kinds.set(metric, kind);
       if (matches.length > 0) continue;
       throw this.#report.error(
-        `--kind ${name || kind} matches no metric, so no kind was set; repeat the import with --kind METRIC=${kind} for one of: ${metrics.join(', ')}`,
+        `${this.#report.option('kind', name || kind)} matches no metric, so no kind was set; repeat the import with ${this.#report.option('kind', `METRIC=${kind}`)} for one of: ${metrics.join(', ')}`,
+        undefined,
+        'kind',
       );
     }
     return underPresentNames(imported, moved).flatMap((each) => {
@@ -93,7 +95,11 @@ export class ImportKinds {
       const series = parseSeriesKey(key);
       const { site, device } = typeof series === 'string' ? {} : Object.fromEntries(series.tags);
       if (site && device && this.#imported.set(`${key} ${metric}`, { site, device, metric }).size > METRICS_MAX)
-        throw this.#report.error(`--kind is limited to files with ${METRICS_MAX} metrics over all devices`);
+        throw this.#report.error(
+          `${this.#report.option('kind')} is limited to files with ${METRICS_MAX} metrics over all devices`,
+          undefined,
+          'kind',
+        );
     }
   }
 }

@@ -87,7 +87,9 @@ export class MeterRows {
       const { from, to } = column;
       const former = from === to && /[ _][AC]$/.test(to) && quantityOf(to.replace(/.(.)$/, ' ($1)'))?.metric;
       if (!former || metrics.includes(former) || !(await has(former)) || (await has(to))) continue;
-      report.warn(`"${from}" continues the stored metric ${former}; to keep it apart, set --keep-names`);
+      report.warn(
+        `"${from}" continues the stored metric ${former}; to keep it apart, set ${report.option('keepNames')}`,
+      );
       names.set(to, former);
       column.to = former;
     }
@@ -182,7 +184,11 @@ export class MeterRows {
     } = this.#target;
     const short = series.filter((each) => shiftOf(each, true) > 0);
     if (times === 'end' && short.length < series.length)
-      throw report.error('the rows must be evenly spaced, and at most an hour apart, for --times');
+      throw report.error(
+        `the rows must be evenly spaced, and at most an hour apart, for ${report.option('times')}`,
+        undefined,
+        'times',
+      );
     if (table.isEndTime && short.length < series.length)
       report.warn('amounts that are uneven or over an hour apart count from their timestamp on, although it is an end');
     if (short.length === 0) return false;
@@ -201,7 +207,7 @@ export class MeterRows {
     const [read, other] = isEnd ? ['end', 'start'] : ['start', 'end'];
     if (!times)
       report.warn(
-        `the times were read as the ${read}s of intervals${misfit ? ', like those already stored' : ''}; if they are the ${other}s, set --times ${other}`,
+        `the times were read as the ${read}s of intervals${misfit ? ', like those already stored' : ''}; if they are the ${other}s, set ${report.option('times', other)}`,
       );
     return isEnd;
   }
@@ -212,7 +218,9 @@ export class MeterRows {
     const [first, last] = [intervals[0], intervals.at(-1)] as [Interval, Interval];
     const [from, to] = [sinceMs ?? first.atMs, last.atMs + last.lengthMs].map((ms) => new Date(ms).toISOString());
     return this.#target.report.error(
-      `${name} has values of "${metric}" ${which}, and both would be counted; delete those from ${from} to ${to} first, or set another --device NAME`,
+      `${name} has values of "${metric}" ${which}, and both would be counted; delete those from ${from} to ${to} first, or set another ${this.#target.report.option('device', 'NAME')}`,
+      undefined,
+      'device',
     );
   }
 
@@ -226,7 +234,9 @@ export class MeterRows {
     // A few bills may happen to rise slightly.
     const found = seen === 'total' && USE.test(metric) && table.hasIntervals && rows.length <= 12 ? undefined : seen;
     if (isOpen && !found && (isUse || !metricOf(metric)))
-      report.warn(`"${metric}" may hold meter readings (total) or each interval's use (amount); set --kind KIND`);
+      report.warn(
+        `"${metric}" may hold meter readings (total) or each interval's use (amount); set ${report.option('kind', 'KIND')}`,
+      );
     const lacksUnit = !unit && (USE.test(metric) || (isUse && /^val/i.test(metric)));
     if (lacksUnit)
       report.warn(`"${metric}" has no unit; if it is in kWh, set ${report.option('unit', `"${metric}=kWh"`)}`);
@@ -287,8 +297,10 @@ function withoutRepeats(rows: TableRow[], metric: string, report: FileReport): T
       remove(row, metric);
     } else
       throw report.error(
-        `"${metric}" has another amount for this time in line ${last.line}; remove one, set --time-zone AREA/CITY if the clocks went back, or --one-series to count both`,
+        `"${metric}" has another amount for this time in line ${last.line}; remove one, set ${report.option('timeZone', 'AREA/CITY')} if the clocks went back, or ${report.option('oneSeries')} to count both`,
         row.line,
+        'timeZone',
+        'oneSeries',
       );
   }
   return kept;
@@ -315,7 +327,10 @@ function withoutOverlaps(rows: TableRow[], metric: string, report: FileReport): 
     let rest = value;
     for (let at = first; startMs(kept[at]) < startMs(row) + lengthOf(row); at++)
       rest -= Number(kept[at]?.values[metric]);
-    const hint = kept[first]?.lengthMs === row.lengthMs ? '; if the clocks went back, set --time-zone AREA/CITY' : '';
+    const hint =
+      kept[first]?.lengthMs === row.lengthMs
+        ? `; if the clocks went back, set ${report.option('timeZone', 'AREA/CITY')}`
+        : '';
     if (Math.abs(rest) <= Math.abs(value) / 1_000)
       report.warn(`skipped a value that repeats or sums up the rows that it overlaps${hint}`, row.line);
     else report.skip(`a value of "${metric}" that overlaps other rows, and differs from them${hint}`, row.line);

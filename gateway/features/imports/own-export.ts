@@ -36,7 +36,11 @@ export async function* ownPieces(own: OwnExport, options: MappingOptions, target
     const unit = choice.unit ?? stated;
     const convert = (choice.name ?? choice.unit) && unit ? converterOf(metric, standardUnit(unit)) : undefined;
     if (!convert && (choice.unit || (choice.name && unit && metricOf(metric))))
-      throw report.error(`${metric} cannot be converted from ${unit}; --rename it to a quantity in that unit`);
+      throw report.error(
+        `${metric} cannot be converted from ${unit}; name a quantity in that unit with ${report.option('rename')}`,
+        undefined,
+        'rename',
+      );
     if (unit && !convert && unit !== metricOf(metric)?.symbol) units.push({ site, device, metric, unit });
     getOrCreate(mapped, `${from} ${metric}`, () => report.mapping.push({ from, to: metric, ...(unit && { unit }) }));
     devices.add(device);
@@ -129,14 +133,23 @@ async function survey(own: OwnExport, options: MappingOptions, choices: ColumnCh
   }
   for (const [key, name] of bare)
     if (texts.has(key))
-      report.warn(`"${name}" has numbers, but is read as text; --decimal and --missing override this`);
+      report.warn(
+        `"${name}" has numbers, but is read as text; ${report.option('decimal')} and ${report.option('missing')} override this`,
+      );
     // Decoders keep a numeral as text under such a name, and releases up to 0.5.0 exported it without quotes.
     else if (pathOf(name).isIdentifier)
-      report.warn(`"${name}" is read as numbers; for text, use --rename ${shellQuote(`${name}=${name}_text`)}`);
+      report.warn(
+        `"${name}" is read as numbers; for text, use ${report.option('rename', shellQuote(`${name}=${name}_text`))}`,
+      );
   if (options.device !== undefined && devices.size > 1)
-    throw report.error(`--device would merge the rows of ${devices.size} devices; omit it`);
+    throw report.error(
+      `${report.option('device')} would merge the rows of ${devices.size} devices; omit it`,
+      undefined,
+      'device',
+    );
   const names = [...metrics].flatMap((name) => (choices.of(name).isDropped ? [] : (choices.of(name).name ?? name)));
-  if (new Set(names).size < names.length) throw report.error('--rename would merge two metrics');
+  if (new Set(names).size < names.length)
+    throw report.error(`${report.option('rename')} would merge two metrics`, undefined, 'rename');
   choices.checkUsed([...metrics]);
   // An export drops a text field's suffix, unless the device has a field of the shorter name.
   const [fields, stored] = [new Map<string, string>(), new Set<string>()];

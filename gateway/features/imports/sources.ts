@@ -65,7 +65,7 @@ export class TimestampScaler {
     const timeNs = BigInt(digits) * NS_PER_UNIT[unit];
     const isScaled = !isExport && timeNs >= PLAUSIBLE_NS.min && timeNs < PLAUSIBLE_NS.max;
     this.#report.warn(
-      `the timestamp was read in ${isScaled ? unit : 'ns, which is around 1970'}; --precision overrides this`,
+      `the timestamp was read in ${isScaled ? unit : 'ns, which is around 1970'}; ${this.#report.option('precision')} overrides this`,
       line,
       digits,
     );
@@ -129,7 +129,7 @@ export async function* pointLines(
       lastNs.set(key, timeNs);
       if (repeats > 0)
         report.warn(
-          'a repeated timestamp was moved by 1 ns to keep the row, so sums count both; for several devices, set --device-column',
+          `a repeated timestamp was moved by 1 ns to keep the row, so sums count both; for several devices, set ${report.option('deviceColumn')}`,
           line,
         );
       lines.push(repeats === 0 ? encoded : encoded.replace(/-?\d+(?=\n?$)/, String(timeNs + BigInt(repeats))));

@@ -68,7 +68,9 @@ export class StoreRemote {
     if (statusCode === UNAUTHORIZED)
       return new LatticeError('STORE_AUTH', `${this.url} rejected the operator's credentials.`);
     const reason = errorIn(body).replace(/\.$/, '');
-    return new LatticeError('STORE_REFUSED', `${this.url} returned HTTP ${statusCode}: ${reason}.`);
+    return new LatticeError('STORE_REFUSED', `${this.url} returned HTTP ${statusCode}: ${reason}.`, {
+      facts: { values: { status: statusCode } },
+    });
   }
 }
 

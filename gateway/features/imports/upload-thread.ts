@@ -1,8 +1,7 @@
 /* Converts an uploaded file. It posts each batch of lines and waits until that is stored, and then posts the result. */
 import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
-import { inFormWords } from '../../../core/data-files/form.ts';
-import { openTextFile } from '../../../core/data-files/index.ts';
+import { FileReport, openTextFile } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
 import type { ImportResult } from '../../../core/operations/adding.ts';
@@ -16,8 +15,8 @@ import type { Upload } from './upload.ts';
 const SERIES_MAX = 2_000;
 
 const { name, contentBase64, options, known, timeZone, dryRun } = workerData as Upload;
-const file = openTextFile(name, { ...options, unreadable: 'USAGE', bytes: Buffer.from(contentBase64, 'base64') });
-const { report } = file;
+const [report, bytes] = [new FileReport(name, 'form'), Buffer.from(contentBase64, 'base64')];
+const file = openTextFile(name, { ...options, unreadable: 'USAGE', bytes, report });
 const series = new Map<string, ImportResult['series'][number]>();
 
 function summarize({ key, names, values, stamp }: ParsedLine): undefined {
@@ -60,9 +59,9 @@ try {
   }
   Object.assign(result, { series: [...series.values()], kinds: kinds.settings(moved), isPartial: report.skipped > 0 });
   result.units = underPresentNames(units, moved);
-  result.notes = report.warnings.map((warning) => inFormWords(warning).text);
+  result.notes = report.warnings;
 } catch (error) {
   if (!(error instanceof LatticeError)) throw error;
-  result.question = inFormWords(error.message, options);
+  result.question = { text: error.message, fields: error.facts?.fields ?? [] };
 }
 parentPort!.postMessage(result);

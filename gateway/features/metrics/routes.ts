@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { type AuditParts, auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';
@@ -15,10 +15,11 @@ export function metricRoutes(
   parts: AuditParts,
 ): void {
   const route = router(app, {
-    invalid: ({ issues }) =>
+    invalid: (error) =>
       new LatticeError(
         'USAGE',
-        issues.map(({ path, message }) => `${path.join('.') || 'request'}: ${message}.`).join(' '),
+        error.issues.map(({ path, message }) => `${path.join('.') || 'request'}: ${message}.`).join(' '),
+        { facts: schemaFacts(error) },
       ),
   });
   route(METRIC_SETTINGS.list, async ({ query: { device }, sees }) => {

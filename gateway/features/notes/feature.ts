@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../core/errors/index.ts';
 import { timeMsOf } from '../../../core/history/index.ts';
 import { NOTES, type Note, noteSchema } from '../../../core/operations/notes.ts';
 import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
@@ -56,8 +56,8 @@ function serve(route: Route, site: Site): void {
       if (sees?.(device) === false || !(await exists(device)))
         throw new LatticeError('USAGE', (!sees && devices.warning([device])) || 'None of your devices has that name.');
       const createdAtMs = Math.floor(clock.wallMs());
-      const atMs = timeMsOf('--at', at, settings.current.timeZone, createdAtMs);
-      if (atMs > createdAtMs + AHEAD_MS_MAX) throw new LatticeError('USAGE', '--at must not be in the future.');
+      const atMs = timeMsOf(phrase`--at`, at, settings.current.timeZone, createdAtMs);
+      if (atMs > createdAtMs + AHEAD_MS_MAX) throw new LatticeError('USAGE', phrase`--at must not be in the future.`);
       return all().add({ device, atMs, text, createdAtMs }, actorOf(request));
     },
     note,

@@ -1,5 +1,5 @@
 import { type AccountDirectory, changedRecord, scopeViewOf } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import { renameSchema, USES } from '../../../core/operations/uses.ts';
@@ -111,7 +111,10 @@ export async function renameLocation(site: Site, rename: Rename, actor: Record<s
     const plan = planOf(await placesOf(site, await readAccounts()), rename, open !== undefined);
     if (dryRun) return plan;
     if (plan.needsMerge && !merge)
-      throw new LatticeError('REFUSED_FOR_SAFETY', `${plan.warning} Choose another name, or confirm with --merge.`);
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        phrase`${plan.warning} Choose another name${{ advice: ', or confirm with --merge' }}.`,
+      );
     draft.act = actOf({ merge, state: 'started', usedBy: plan.usedBy.slice(0, BATCH_MAX) });
     draft.set('', { from, to });
     return plan;

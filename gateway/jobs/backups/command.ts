@@ -9,6 +9,7 @@ import type { BackupsView } from '../../../core/operations/backups.ts';
 
 const TIMEOUT_MS = 12 * 3_600_000;
 const progressSchema = z.object({ progress: z.object({ percent: z.number(), leftMs: z.number().optional() }) });
+const failureSchema = z.object({ error: z.object({ message: z.string(), remedy: z.string() }) });
 
 export interface Run {
   signal: AbortSignal;
@@ -43,13 +44,16 @@ export function spawnCommand(args: string[], { signal, onProgress }: Run, input?
   const child = spawn(process.execPath, all, { signal, timeout: TIMEOUT_MS });
   child.stdin.on('error', () => {}).end(input);
   let errors = '';
+  let failure: z.output<typeof failureSchema>['error'] | undefined;
   createInterface(child.stderr).on('line', (line) => {
+    failure ??= tryParseJson(line, failureSchema)?.error;
     const progress = tryParseJson(line, progressSchema)?.progress;
     if (!progress) errors = `${errors} ${line}`.slice(0, 2_000).trim();
     else if (!signal.aborted) onProgress({ share: progress.percent / 100, leftMs: progress.leftMs });
   });
   const ended = once(child, 'close').then(([code, killedBy]) => {
     if (code === 0) return errors;
+    if (failure) errors = `${failure.message} ${failure.remedy}`.slice(0, 2_000).trim();
     throw new LatticeError('BACKUP_FAILED', errors || `The ${args[0]} ended with ${killedBy ?? `exit code ${code}`}.`);
   });
   return { output: child.stdout, ended };

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { factsOf, LatticeError } from '../../../core/errors/index.ts';
 import { type EncryptionKey, findKeyNote } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -56,7 +56,7 @@ function sourceOf(store: StoreRemote): SourceStore {
     name: store.id,
     list: () =>
       store.ask('POST', '/store/snapshot').catch((error: unknown) => {
-        if (!messageOf(error).includes('HTTP 404')) throw error;
+        if (factsOf(error).facts?.values?.['status'] !== 404) throw error;
         throw new LatticeError(
           'BACKUP_FAILED',
           `${store.id} runs a release without snapshots. Upgrade it, or back up to a file.`,

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { bestConsensusStatus, consensusText, consensusWarnings } from '../../../cli/views/cluster-table.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
+import { consensusCauseOf } from '../../../core/protocol/status/consensus-status.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { nodeLogFs } from '../../../core/wal/index.ts';
 import { markRolledBack, openRaftStorage } from '../../../gateway/cluster/consensus/storage/index.ts';
@@ -81,7 +82,10 @@ describe('the consensus table', () => {
     const folder = mkdtempSync(join(tmpdir(), 'lattice-rolled-back-'));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     await markRolledBack(folder, nodeLogFs);
-    const reason = await openRaftStorage(folder, { clock: systemClock }).catch(({ message }) => message);
+    const error = await openRaftStorage(folder, { clock: systemClock }).catch((thrown) => thrown);
+    expect(consensusCauseOf(error)).toBe('rollback');
+    // Release 0.6.0 sends no cause.
+    const reason = 'Its data folder was rolled back to an earlier copy.';
     const [warning] = consensusWarnings([{ id: 'g2', agreement: { ...candidate, role: 'failed', reason } }]);
     expect(warning).toContain('It rejoins by itself');
   });

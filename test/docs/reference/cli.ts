@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { fullRemedyOf } from '../../../core/errors/codes.ts';
 import { ERROR_CODES, type ErrorCode, EXIT, exitCodeOf, LatticeError } from '../../../core/errors/index.ts';
 import { SOURCE_ENTRY } from '../../support/mesh.ts';
 import { type CommandNode, commandTree } from '../command-tree.ts';
@@ -35,7 +36,7 @@ export function cliPage(): string {
 
 export function errorsPage(): string {
   const rows = (Object.keys(ERROR_CODES) as ErrorCode[]).sort().map((name) => {
-    const { what, remedy } = ERROR_CODES[name];
+    const [{ what }, remedy] = [ERROR_CODES[name], fullRemedyOf(name)];
     return [code(name), what, remedy, String(exitCodeOf(new LatticeError(name, '')))];
   });
   return page(

@@ -149,7 +149,7 @@ const CONSOLE: Api = {
   port: 8080,
   description:
     'A session cookie can replace HTTP Basic. An unknown `Host` (see `listen.names`) or a cross-origin POST gets 403.',
-  error: outline<ApiFault>({ code: 'string', message: 'string', remedy: 'string' }),
+  error: outline<ApiFault>({ code: 'string', message: 'string', remedy: 'string', facts: 'object' }),
   routes: {
     'GET /health': { summary: 'Liveness.', access: 'public', response: z.object({ status: z.literal('ok') }) },
     'GET /': {

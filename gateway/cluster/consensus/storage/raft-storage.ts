@@ -60,7 +60,9 @@ export async function openRaftStorage(directory: string, deps: RaftStorageDeps):
   await fs.makeDirectory(directory);
   await finishForgetting(directory, fs);
   if (await isRolledBack(directory, fs))
-    throw new LatticeError('RAFT_STORAGE_DAMAGED', 'Its data folder was rolled back to an earlier copy.');
+    throw new LatticeError('RAFT_STORAGE_DAMAGED', 'Its data folder was rolled back to an earlier copy.', {
+      facts: { values: { isRolledBack: true } },
+    });
   const log = await openRaftLog(directory, { ...deps, fs });
   try {
     if (fs.failure !== undefined) throw fs.failure;

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError, type Part, phrase } from '../../../../core/errors/index.ts';
 import { ALERT_CONDITIONS } from '../../../../core/protocol/index.ts';
 import { NUMBER } from '../../../../core/units/attributes.ts';
 import { OWN_LIMIT } from '../../../../core/units/conditions.ts';
@@ -104,23 +104,27 @@ function parseSimple(text: string): Condition {
     const [at, end] = [match.index, match.index + match[0].length];
     return { text: quoted ?? match[0], at, end, isQuoted: quoted !== undefined };
   });
-  const fail = (token: Token | undefined, problem: string): never => {
+  const fail = (token: Token | undefined, problem: string | Part[]): never => {
     const { at, end } = token ?? { at: text.trimEnd().length + 1, end: text.trimEnd().length + 2 };
-    throw new LatticeError('ALERT_RULE_INVALID', `${problem}\n  ${text}\n  ${' '.repeat(at)}${'^'.repeat(end - at)}\n`);
+    throw new LatticeError(
+      'ALERT_RULE_INVALID',
+      phrase`${problem}\n  ${text}\n  ${' '.repeat(at)}${'^'.repeat(end - at)}\n`,
+    );
   };
   const [first, second, third, extra] = tokens;
   const stray = tokens.find((token) => !token.isQuoted && /^["']$/.test(token.text));
   if (stray !== undefined) fail(stray, 'This quote is not closed.');
-  const phrase = tokens.map((token) => (token.isQuoted ? '"' : token.text.toLowerCase())).join(' ');
-  const kind = PHRASES.find((each) => each === phrase);
+  const words = tokens.map((token) => (token.isQuoted ? '"' : token.text.toLowerCase())).join(' ');
+  const kind = PHRASES.find((each) => each === words);
   if (kind !== undefined) return { kind };
-  if (phrase === 'disk filling') return { kind: 'disk', operator: '>', limit: DISK_PERCENT };
+  if (words === 'disk filling') return { kind: 'disk', operator: '>', limit: DISK_PERCENT };
   if (first === undefined || first.text === '' || isOperatorLike(first)) return fail(first, 'Expected a metric name.');
   if (second === undefined || !isOperatorLike(second)) {
-    if (/^anomaly\b/.test(phrase) && first.text.length === 'anomaly'.length) {
+    if (/^anomaly\b/.test(words) && first.text.length === 'anomaly'.length) {
       return third === undefined ? { kind: 'anomaly', metric: second?.text } : fail(third, 'Expected one metric.');
     }
-    if (phrase.startsWith('silent ')) fail(second, "Give the duration separately, as in --when silent --for '10m'.");
+    if (words.startsWith('silent '))
+      fail(second, phrase`Give the duration separately${{ advice: ", as in --when silent --for '10m'" }}.`);
     if (tokens.some(isOperatorLike)) fail(second, 'Expected a comparison. Quote a metric name that has spaces.');
     return fail(second, `Expected a comparison. Conditions: ${ALERT_CONDITIONS.map(({ when }) => when).join(', ')}.`);
   }
@@ -128,7 +132,7 @@ function parseSimple(text: string): Condition {
   if (operator === undefined) return fail(second, `Expected one of ${OPERATORS.join(' ')}.`);
   if (third === undefined || isOperatorLike(third)) return fail(third, 'Expected a value.');
   if (extra !== undefined) fail(extra, 'Expected nothing after the value.');
-  if (phrase.startsWith('disk ') && third.text.endsWith('%')) {
+  if (words.startsWith('disk ') && third.text.endsWith('%')) {
     const limit = Number(third.text.slice(0, -1));
     if (!operator.startsWith('>')) fail(second, 'Expected > or >=; the limit is the share of the disk in use.');
     return limit > 0 && limit < 100 ? { kind: 'disk', operator, limit } : fail(third, 'Expected 1% to 99%.');

@@ -1,3 +1,4 @@
+import { phrase, textOf } from '../../../../core/errors/index.ts';
 import type { ExpressionNode } from '../../../../core/expression/index.ts';
 import { METRICS, metricOf } from '../../../../core/protocol/index.ts';
 import { isQuantity, own, quantityOf } from '../../../devices/registry/quantity.ts';
@@ -10,7 +11,7 @@ const PLAUSIBLE_MAX = { temperature: 15, humidity: 30, moisture: 50, battery: 80
 /** Comparisons whose units may differ can use one hysteresis only if it is at most this fraction of each comparison's limit. */
 const SHARE_MAX = 0.2;
 const KEEPS_UNIT = /^(?:abs|min|max|avg|mean|round|floor|ceil|clamp)$/;
-const ADVICE = "Say when it ends with --until, as in --until 'temperature < 27'.";
+const ADVICE = phrase`Say when it ends with --until, as in ${{ advice: '--until ' }}'temperature < 27'.`;
 
 /**
  * Names what an expression measures, to tell whether two comparisons have the same unit. The result is a known quantity, a metric's name
@@ -65,10 +66,11 @@ export function fitsAll(threshold: Threshold, hysteresis: number | undefined): b
 
 /** Validates the hysteresis of a new or edited rule against its condition. Throws ALERT_RULE_INVALID. */
 export function checkHysteresis(threshold: Threshold, hysteresis: number | undefined): void {
-  if (hysteresis !== undefined && threshold.until !== undefined) refuse('Give --until or --hysteresis, not both.');
+  if (hysteresis !== undefined && threshold.until !== undefined)
+    refuse(phrase`Give --until or --hysteresis, not both.`);
   if (hysteresis && !threshold.checks.some(takesHysteresis)) refuse('Hysteresis applies only to >, >=, < and <=.');
   if (!fitsAll(threshold, hysteresis))
-    refuse(`One hysteresis cannot serve ${kindsOf(threshold).join(' and ')}. ${ADVICE}`);
+    refuse(phrase`One hysteresis cannot serve ${kindsOf(threshold).join(' and ')}. ${ADVICE}`);
 }
 
 export function hysteresisWarnings(threshold: Threshold, hysteresis: number | undefined): string[] {
@@ -78,7 +80,7 @@ export function hysteresisWarnings(threshold: Threshold, hysteresis: number | un
   if (!hysteresis || until !== undefined) return [];
   const [kinds, subject] = [kindsOf(threshold), `The hysteresis of ${hysteresis}`];
   if (!fitsAll(threshold, hysteresis))
-    return [`${subject} cannot serve ${kinds.join(' and ')}, so each uses its default. ${ADVICE}`];
+    return [`${subject} cannot serve ${kinds.join(' and ')}, so each uses its default. ${textOf(ADVICE)}`];
   if (kinds.length > 1) return [`${subject} applies to ${kinds.join(' and ')}. Check that they have the same unit.`];
   return checks.filter(takesHysteresis).flatMap((check) => {
     const kind = kindOf(check.left, references);
@@ -88,6 +90,6 @@ export function hysteresisWarnings(threshold: Threshold, hysteresis: number | un
     if (!isOutOfReach && hysteresis <= (own(PLAUSIBLE_MAX, kind) ?? Infinity)) return [];
     const at = `${Number(end.toPrecision(10))} ${metricOf(kind)?.symbol ?? ''}`.trim();
     const effect = check.limit === undefined ? '' : `: the condition ends only at ${at}`;
-    return `${subject} is implausible for ${kind}${effect}. ${ADVICE}`;
+    return `${subject} is implausible for ${kind}${effect}. ${textOf(ADVICE)}`;
   });
 }

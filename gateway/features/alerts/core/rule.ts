@@ -1,3 +1,4 @@
+import { phrase } from '../../../../core/errors/index.ts';
 import { renameDevice } from '../../../../core/expression/index.ts';
 import { type AlertRule, type AlertRuleRequest, type DeviceFacts, fnv1a } from '../../../../core/protocol/index.ts';
 import { type Condition, parseCondition, storedUntil, storedWhen, writtenWhen } from './condition.ts';
@@ -84,14 +85,15 @@ export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settin
   const stored = until && storedUntil(until);
   const isKept = known?.when === storedWhen(when) && known.until === stored && hysteresisOf(known) === given.hysteresis;
   if (condition.kind === 'threshold' && !isKept) checkThreshold(condition, given.hysteresis);
-  if (condition.kind !== 'threshold' && until !== undefined) refuse('--until applies only to a condition on metrics.');
+  if (condition.kind !== 'threshold' && until !== undefined)
+    refuse(phrase`--until applies only to a condition on metrics.`);
   if (hysteresis > 0 && !hasLimit(condition)) refuse('Hysteresis applies only to >, >=, < and <=.');
   if (condition.kind === 'silent' && forMs < SILENT_MS_MIN) refuse('`silent` needs a duration of at least 1 s.');
   if (condition.kind === 'store unreachable' && device !== '*') refuse('`store unreachable` takes no device pattern.');
   if (given.locations?.length && isAboutSites(when)) refuse('Sites have no location.');
   if (given.locations?.length && !isAboutDevices(condition))
     refuse(`${condition.kind === 'automation fault' ? 'Automations' : 'Brokers and gateways'} have no location.`);
-  if (given.where?.length && !isAboutDevices(condition)) refuse('--where applies only to a rule about devices.');
+  if (given.where?.length && !isAboutDevices(condition)) refuse(phrase`--where applies only to a rule about devices.`);
   if (given.notifiesScopes && !isAboutDevices(condition) && !isAboutSites(when))
     refuse('Only a rule about devices or sites can notify the people responsible for them.');
   const hasDefaultHysteresis = given.hysteresis === undefined && (until !== undefined || hasLimit(condition));

@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { LatticeError, messageOf, type Part } from '../../../../core/errors/index.ts';
 import {
   type Expression,
   type ExpressionNode,
@@ -222,6 +222,6 @@ export function isSameInput(a: Input, b: Input): boolean {
   return a.metric === b.metric && a.device === b.device && a.isQuantity === b.isQuantity;
 }
 
-export function refuse(problem: string): never {
+export function refuse(problem: string | Part[]): never {
   throw new LatticeError('ALERT_RULE_INVALID', problem);
 }

@@ -1,3 +1,4 @@
+import { phrase } from '../../../../core/errors/index.ts';
 import type { Level } from './comparison.ts';
 import { parseCondition } from './condition.ts';
 import { checkHysteresis } from './hysteresis.ts';
@@ -8,7 +9,7 @@ import { verdictOf } from './verdict.ts';
 export function withUntil(when: Threshold, text: string | undefined): Threshold {
   if (text === undefined) return when;
   const until = parseCondition(text);
-  if (until.kind !== 'threshold') return refuse('--until compares metrics, as in temperature < 27.');
+  if (until.kind !== 'threshold') return refuse(phrase`--until compares metrics, as in temperature < 27.`);
   const added = until.inputs.filter((input) => !when.inputs.some((each) => isSameInput(each, input)));
   const isPerField = when.isPerField && added.length === 0 && !until.checks.some(({ isForAll }) => isForAll);
   const attributes = until.attributes

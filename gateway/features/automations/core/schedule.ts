@@ -1,5 +1,5 @@
 import { createTask, validate } from 'node-cron';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../../core/errors/index.ts';
 import { type Runs, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
 import type { Situation } from './controller.ts';
@@ -75,7 +75,7 @@ function matcherOf(cron: string): (date: Date) => boolean {
   if (fields.length !== 5 || !validate(cron))
     throw new LatticeError(
       'AUTOMATION_INVALID',
-      `"${cron}" is not a five-field cron expression, like '0 6 * * *'. Give each further time separately, or use --at 06:00,18:30.`,
+      phrase`"${cron}" is not a five-field cron expression, like '0 6 * * *'. Give each further time separately${{ advice: ', or use --at 06:00,18:30' }}.`,
     );
   // crontab(5) matches either of a day of the month and a weekday, node-cron only both.
   const hasBoth = DAY_FIELDS.every((at) => /^[^*?]/.test(fields[at] ?? ''));

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../../core/errors/index.ts';
 import { timeMsOf } from '../../../../core/history/index.ts';
 import { HUB, hubDeletionSchema } from '../../../../core/operations/hub.ts';
 import { auditedRequest, type Route } from '../../../api/index.ts';
@@ -14,7 +14,8 @@ export function deletionRoutes(route: Route, site: Site, hub: Hub): void {
     deletions: (await select(site, hub, query.site, query.since)).found.map((one) => hubDeletionSchema.parse(one)),
   }));
   route(HUB.undo, async ({ body: { id, site: name, since } }, request) => {
-    if (id ? since : !name || !since) throw new LatticeError('USAGE', "Give a deletion's id, or --site and --since.");
+    if (id ? since : !name || !since)
+      throw new LatticeError('USAGE', phrase`Give a deletion's id, or --site and --since.`);
     const { deletions, found } = await select(site, hub, name, since);
     const chosen = found.filter((one) => (id ? one.id === id : one.state !== 'undone'));
     if (id && chosen.length === 0)
@@ -31,7 +32,7 @@ export function deletionRoutes(route: Route, site: Site, hub: Hub): void {
 }
 
 async function select({ decoding, clock }: Site, hub: Hub, name?: string, since?: string) {
-  const sinceMs = since === undefined ? 0 : timeMsOf('--since', since, decoding.timeZone, clock.wallMs());
+  const sinceMs = since === undefined ? 0 : timeMsOf(phrase`--since`, since, decoding.timeZone, clock.wallMs());
   const loaded = hub.current ?? (await hub.refresh());
   if (name !== undefined && !loaded?.members.get(name))
     throw new LatticeError('USAGE', `This hub has no site ${name}.`);

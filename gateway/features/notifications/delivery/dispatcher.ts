@@ -197,7 +197,8 @@ export class Dispatcher {
     const nowMs = trust?.doubt() === 'stepped' ? first.event.queuedMs : clock.wallMs();
     // After a day of HTTP 500 for one notification, sets it aside so that it does not block later ones, which the server may accept.
     const isBlocking =
-      messageOf(error).startsWith('HTTP 500') &&
+      error instanceof DeliveryError &&
+      error.httpStatus === 500 &&
       nowMs - first.event.queuedMs > RETRY_FOR_MS.superseded &&
       isStillFiring(first.event, this.#options);
     // A refusal applies to the whole message. After any other error, the next attempt collects the other changes again.

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { ERROR_CODES } from '../../../../core/errors/index.ts';
+import { z } from 'zod';
+import { ERROR_CODES, LatticeError, phrase, schemaFacts } from '../../../../core/errors/index.ts';
 import { explain, plainText } from '../../../../dashboards/console/web/errors.ts';
 import { numberOf } from '../../../../dashboards/console/web/input.ts';
 
@@ -12,13 +13,36 @@ it.each([
   ['The name is taken.', 'Name', 'The name is taken.'],
   ['name: must be short; keep: must be whole.', 'Name', 'Name must be short.'],
   ['✖ Too small: expected number to be >=1\n  → at keep', 'Copies', 'Copies must be at least 1.'],
-])('places and rewords %j', (message, label, text) => {
+])('places and rewords %j, which has no facts', (message, label, text) => {
   const fault = explain(new Error(message), FIELDS);
   expect([fault.field?.label, fault.text]).toEqual([label, text]);
 });
 
+it.each([
+  [z.number().min(1), 0, 'Copies must be at least 1.'],
+  [z.number().positive(), 0, 'Copies must be above 0.'],
+  [z.string().max(2), 'abc', 'Copies must have at most 2 characters.'],
+  [z.array(z.string()).min(1, 'Choose one'), [], 'Copies: Choose one.'],
+  [z.number().int('must be whole'), 0.5, 'Copies must be whole.'],
+])('words an invalid value from its facts alone (%#)', (keep, value, text) => {
+  const facts = schemaFacts(z.object({ keep }).safeParse({ keep: value }).error!);
+  expect(explain(new LatticeError('USAGE', 'name: The name --until', { facts }), FIELDS)).toEqual({
+    field: FIELDS[2],
+    text,
+  });
+});
+
+it('words options as labels, omits advice for the command line, and leaves values as they are', () => {
+  const error = new LatticeError('USAGE', phrase`${'a --keep'} needs --until${{ advice: ', or --force' }}.`);
+  expect(error.message).toBe('a --keep needs --until, or --force.');
+  expect(explain(error, FIELDS)).toEqual({ field: FIELDS[1], text: 'a --keep needs “Stay on until”.' });
+  error.message = 'Fan 1 is taken.';
+  expect(explain(error, FIELDS).text).toBe('Fan 1 is taken.');
+});
+
 it('shows no remedy with a flag or a command', () => {
-  for (const { remedy } of Object.values(ERROR_CODES)) expect(plainText(remedy)).not.toMatch(/--[a-z]|`lattice /);
+  for (const { remedy } of Object.values(ERROR_CODES))
+    expect(plainText(remedy)).not.toMatch(/--[a-z]|`lattice |see docs\//);
 });
 
 it.each(

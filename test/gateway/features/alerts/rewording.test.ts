@@ -1,5 +1,12 @@
 import { afterEach, expect, it, vi } from 'vitest';
+import { z } from 'zod';
+import { consensusWarnings } from '../../../../cli/views/cluster-table.ts';
+import { LatticeError, type Part } from '../../../../core/errors/index.ts';
+import { errorOf } from '../../../../core/gateway-client/index.ts';
+import { consensusCauseOf } from '../../../../core/protocol/status/consensus-status.ts';
 import { newNtfyTopic } from '../../../../core/webhooks/index.ts';
+import { explain } from '../../../../dashboards/console/web/errors.ts';
+import { checked, describeError } from '../../../../gateway/api/errors.ts';
 import { SENTENCES } from '../../../../gateway/features/alerts/core/sentences.ts';
 import { Role } from '../../../../gateway/features/alerts/engine/role.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
@@ -13,10 +20,11 @@ const vaults = Array.from({ length: 10 }, (_, at) => `vault-${at}`);
 
 afterEach(() => vi.restoreAllMocks());
 
+const garbled = (text: string) =>
+  text.replace(/[a-z]{2,}/g, (word) => `q${[...word].reverse().join('')}`).replace(/[.:;,] /g, ' / ');
+
 /** Changes every word and punctuation mark of every sentence, and adds the phrases that would mislead a reader of sentences. */
 function reword(): void {
-  const garbled = (text: string) =>
-    text.replace(/[a-z]{2,}/g, (word) => `q${[...word].reverse().join('')}`).replace(/[.:;,] /g, ' / ');
   for (const [kind, sentence] of Object.entries(SENTENCES))
     vi.spyOn(SENTENCES, kind).mockImplementation(
       (context) => `The site ${garbled(sentence(context))} / has a new sensor; 3 still firing`,
@@ -101,4 +109,38 @@ it('decides titles, units, scopes and repeats the same, however the sentences ar
   expect(amounts).toEqual(expect.arrayContaining(['50 °F', '41 °F']));
   expect(amounts.join()).not.toContain('°C');
   expect(JSON.stringify(usual.sent)).not.toContain('facts');
+});
+
+/** An error as a client receives it, with other words, and with those that would mislead a reader of sentences. */
+function misworded(error: unknown): LatticeError {
+  const { code, message, facts } = errorOf(JSON.stringify(describeError(error)))!;
+  const misleading = 'name: EIO rolled back --label ';
+  const parts = facts?.parts?.map((part): Part => (typeof part === 'string' ? garbled(part) : part));
+  return new LatticeError(code, parts ? [misleading, ...parts] : misleading + garbled(message), { facts });
+}
+
+it('places an error at the same field, however it is worded', async () => {
+  const fields = ['name', 'label', 'until', 'hysteresis', 'forMs'].map((name) => ({ label: name, name }));
+  const site = await Site.start();
+  const requests = [
+    () => site.add({ name: 'a', when: 'silent', until: 'temperature < 3' }),
+    () => site.add({ name: 'a', when: 'temperature > 5', until: 'silent' }),
+    () => site.add({ name: 'a', when: 'temperature > 5', until: 'temperature < 3', hysteresis: 1 }),
+    () => checked(z.object({ forMs: z.number().min(0) }), { forMs: -1 }),
+  ];
+  const places = [];
+  for (const request of requests) places.push(explain(await Promise.try(request).catch(misworded), fields).field?.name);
+  await site.stop();
+  expect(places).toEqual(['until', 'until', 'until', 'forMs']);
+});
+
+it.each([
+  [new LatticeError('DISK_FAILED', 'EROFS'), 'until its disk works'],
+  [new LatticeError('DISK_FULL', 'No space'), 'until its disk works'],
+  [new LatticeError('RAFT_STORAGE_DAMAGED', 'Old', { facts: { values: { isRolledBack: true } } }), 'by itself'],
+  [new LatticeError('RAFT_STORAGE_DAMAGED', 'Corrupt'), 'To rejoin'],
+])('gives the same advice for %s, however it is worded', (error, advice) => {
+  const failure = misworded(error);
+  const agreement = { role: 'failed', reason: failure.message, cause: consensusCauseOf(failure) } as never;
+  expect(consensusWarnings([{ id: 'g', agreement }])[0]).toContain(advice);
 });

@@ -56,6 +56,5 @@ export function Progress({ label, progress }: Work & { label: string }) {
   );
 }
 
-/** Turns the message of a failed backup or restore into an Error for display, without its error code and references to the docs. */
-export const errorOf = (problem: string | undefined): Error | undefined =>
-  problem ? new Error(problem.replace(/\b[A-Z_]{5,}: |; see docs\/\S+(?=\.)/g, '')) : undefined;
+/** The problem of a failed backup or restore, for ErrorMessage. */
+export const errorOf = (problem: string | undefined): Error | undefined => (problem ? new Error(problem) : undefined);
