@@ -56,8 +56,7 @@ export function daily(dialect: Dialect): Dashboard {
       })
         .interval('1d')
         .maxDataPoints(DAYS_MAX)
-        // The time of day shows whether a day starts at midnight in the dashboard's time zone.
-        .overrideByFieldType('time', [{ id: 'unit', value: 'time:YYYY-MM-DD HH:mm' }]),
+        .overrideByFieldType('time', [{ id: 'unit', value: `time:YYYY-MM-DD${dialect.hasSiteDays ? ' HH:mm' : ''}` }]),
       extreme('Lowest', 'min'),
       extreme('Highest', 'max'),
     ],

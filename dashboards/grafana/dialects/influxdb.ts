@@ -120,6 +120,7 @@ const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters
 export const influxdb: Dialect = {
   language: 'influxql',
   caveat: CAVEAT,
+  hasSiteDays: true,
   heldDays: DAYS,
   series(aggregate, selection) {
     const select = { ...lines(aggregate, selection), ...ql.PER_INTERVAL };
