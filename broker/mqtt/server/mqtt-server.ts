@@ -21,11 +21,11 @@ import { Handshake } from './handshake.ts';
 import type { HeldConnections } from './held-connections.ts';
 import type { Ingress } from './ingress.ts';
 import { KeyRotation } from './key-rotation.ts';
-import { LivePersistence } from './live-persistence.ts';
 import type { MessageRouter } from './message-router.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 import { PacketHandlers } from './packet-handlers.ts';
 import { type FastPathHandler, type Intercept, PacketPump } from './packet-pump.ts';
+import { AedesPersistence } from './persistence.ts';
 import { Presence } from './presence.ts';
 import { disconnect } from './replies.ts';
 import type { Roaming } from './roaming.ts';
@@ -115,7 +115,7 @@ export class MqttServer {
     this.#keyRotation = new KeyRotation(options);
     const subscriptions = new Subscriptions({ ...options, switches, log: throttled, keyRotation: this.#keyRotation });
     const handlers = new PacketHandlers({ ...options, switches, subscriptions });
-    const persistence = new LivePersistence({ store, connections: this.#connections });
+    const persistence = new AedesPersistence(store, this.#connections);
     const wills = new StoredWills(options);
     this.#aedes = new Aedes({
       id: config.id,

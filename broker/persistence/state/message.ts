@@ -11,16 +11,13 @@ export interface Message {
   /** Index within a batch record. */
   readonly index?: number;
   readonly topic: string;
-  /** A string only if enqueued as one through Aedes's persistence interface. */
+  /** A string only if a checkpoint or a migrated session marks it as text. */
   readonly payload: Buffer | string;
   readonly qos: Qos;
   /** The outgoing retain flag, set when the message is sent for a new subscription. */
   readonly retain: boolean;
   /** The payload is a view of a reusable buffer; copy it with ownMessage() to keep it. */
   readonly isView?: boolean;
-  /** Aedes's message id, set only through its persistence interface. */
-  readonly brokerId?: string | undefined;
-  readonly brokerCounter?: number | undefined;
   /** The publishing broker and its incarnation, if remote. */
   readonly source?: string | undefined;
   /** The sequence at its source; see sequenceOf. */

@@ -135,19 +135,6 @@ export type BrokerRecord =
     }
   /** The wall clock stepped back; earlier timestamps are shifted to match. */
   | ({ kind: 'putBack' } & StampsPutBack)
-  /** A message queued through Aedes's persistence interface. */
-  | {
-      kind: 'enqueue';
-      clientIds: string[];
-      topic: string;
-      payload: Buffer;
-      isText: boolean;
-      qos: Qos;
-      brokerId?: string | undefined;
-      brokerCounter?: number | undefined;
-    }
-  /** A QoS 2 message stored through Aedes's persistence interface. */
-  | { kind: 'incoming'; clientId: string; messageId: number; topic: string; payload: Buffer; retain: boolean }
   /** Starts a session's migration to this broker, with its state except the queue. */
   | {
       kind: 'moveBegin';
@@ -214,14 +201,7 @@ export function decodeRecord(bytes: Uint8Array): BrokerRecord {
   return record;
 }
 
-const CARRIES_PAYLOAD: ReadonlySet<BrokerRecord['kind']> = new Set([
-  'publish',
-  'will',
-  'retained',
-  'enqueue',
-  'incoming',
-  'moved',
-]);
+const CARRIES_PAYLOAD: ReadonlySet<BrokerRecord['kind']> = new Set(['publish', 'will', 'retained', 'moved']);
 
 const KINDS = Object.keys({
   publish: true,
@@ -238,8 +218,6 @@ const KINDS = Object.keys({
   willGone: true,
   retained: true,
   putBack: true,
-  enqueue: true,
-  incoming: true,
   moveBegin: true,
   given: true,
   moved: true,

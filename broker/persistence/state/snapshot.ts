@@ -44,8 +44,6 @@ export type SnapshotFrame =
       qos: Qos;
       retain: boolean;
       isText: boolean;
-      brokerId?: string | undefined;
-      brokerCounter?: number | undefined;
       source?: string | undefined;
       sequence?: number | undefined;
       marks?: MessageMarks | undefined;

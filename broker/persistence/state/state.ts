@@ -4,7 +4,7 @@ import { type Applied, isApplied, nothingApplied } from './applied.ts';
 import { Distribution } from './distribution.ts';
 import { FeedState } from './feed-state.ts';
 import { type AcceptedPosition, Intake } from './intake.ts';
-import { deliveryIdOf, lesserQos, type Message, sequenceOf } from './message.ts';
+import { lesserQos, sequenceOf } from './message.ts';
 import type { QueueLimits } from './outbound-queue.ts';
 import type { BrokerRecord, Sequences, StoredSubscription } from './records.ts';
 import { type Retained, type RetainedLimits, RetainedStore, retainedMessage } from './retained-store.ts';
@@ -123,25 +123,11 @@ export class BrokerState {
           else incoming.delete(record.messageId);
         });
         break;
-      case 'incoming': {
-        const message = {
-          position,
-          topic: record.topic,
-          payload: record.payload,
-          qos: 2,
-          retain: record.retain,
-        } as const;
-        this.#onKnown(position, record.clientId, ({ incoming }) => incoming.set(record.messageId, message));
-        break;
-      }
       case 'will':
         this.wills.keep(position, record);
         break;
       case 'willGone':
         this.wills.spend(position, record.clientId, record.connection);
-        break;
-      case 'enqueue':
-        this.#enqueueFor(position, record, applied);
         break;
       case 'moveBegin':
         this.#onKnown(position, record.clientId, (session) => {
@@ -270,17 +256,6 @@ export class BrokerState {
     for (const filter of [...session.subscriptions.keys()]) this.#unsubscribe(session, filter);
     this.sessions.delete(session.clientId);
     this.onSessionsChanged();
-  }
-
-  #enqueueFor(position: number, record: BrokerRecord & { kind: 'enqueue' }, applied: Applied): void {
-    const { topic, qos, brokerId, brokerCounter } = record;
-    const payload = record.isText ? record.payload.toString('utf8') : record.payload;
-    const message: Message = { position, topic, payload, qos, retain: false, brokerId, brokerCounter };
-    for (const clientId of record.clientIds) {
-      this.#on(position, clientId, (session) => {
-        this.#distribution.enqueue(session, deliveryIdOf(message, false), message, topic, qos, applied);
-      });
-    }
   }
 
   #on(position: number, clientId: string, change: (session: Session) => void): void {

@@ -1,52 +1,29 @@
-import legacyAssert from 'node:assert';
-import assert from 'node:assert/strict';
-import { createRequire } from 'node:module';
-import { describe, it } from 'vitest';
-import { DurablePersistence, type StoredPacket } from '../../../../broker/mqtt/server/persistence.ts';
+import { expect, it } from 'vitest';
+import { Connections } from '../../../../broker/mqtt/server/connection.ts';
+import { AedesPersistence } from '../../../../broker/mqtt/server/persistence.ts';
 import { openStore } from '../../support/store.ts';
 
-interface NodeTestContext {
-  plan(count: number): void;
-  diagnostic(): void;
-  assert: Record<string, (...values: unknown[]) => void>;
-}
+/* Clients reach the other cases in test/broker/sessions.test.ts and test/broker/delivery.test.ts. */
 
-/** Runs a node:test test under Vitest, and enforces its `t.plan`. */
-function nodeTest(name: string, body: (t: NodeTestContext) => Promise<void>): void {
-  it(name, async () => {
-    let planned: number | undefined;
-    let made = 0;
-    const counted = new Proxy(legacyAssert as unknown as NodeTestContext['assert'], {
-      get: (target, property: string) => {
-        return (...values: unknown[]) => {
-          made += 1;
-          target[property]?.(...values);
-        };
-      },
-    });
-    await body({
-      plan: (count) => {
-        planned = count;
-      },
-      diagnostic: () => {},
-      assert: counted,
-    });
-    if (planned !== undefined) assert.equal(made, planned, 'assertions made as planned');
-  });
-}
+it('hides stored wills from Aedes, and keeps them when Aedes deletes one', async () => {
+  const store = await openStore();
+  const will = { topic: 'gone', qos: 1, retain: false } as const;
+  await store.commit({ kind: 'will', clientId: 'c', brokerId: 'b1', will, payload: Buffer.from('offline') });
+  const persistence = new AedesPersistence(store, new Connections());
+  expect(await persistence.streamWill().toArray()).toEqual([]);
+  await persistence.delWill();
+  expect(store.state.wills.has('c')).toBe(true);
+});
 
-/** Creates the session first, because Aedes' suite stores QoS 2 messages of clients without one, which a broker never does. */
-class SuitePersistence extends DurablePersistence {
-  override async incomingStorePacket(
-    client: { id: string },
-    packet: StoredPacket & { messageId?: number },
-  ): Promise<void> {
-    await this.store.commit({ kind: 'session', clientId: client.id, username: 'suite' });
-    await super.incomingStorePacket(client, packet);
-  }
-}
-
-describe('the suite that every persistence of Aedes must pass', () => {
-  const suite = createRequire(import.meta.url)('aedes-persistence/abstract.js') as (options: object) => void;
-  suite({ test: nodeTest, testAsync: true, persistence: async () => new SuitePersistence(await openStore()) });
+it('rejects a QoS 2 message of a closed connection, and journals nothing for an unknown packet id', async () => {
+  const store = await openStore();
+  await store.commit({ kind: 'session', clientId: 'c', username: 'c' });
+  const { position } = store.state;
+  const persistence = new AedesPersistence(store, new Connections());
+  const [client, packet] = [{ id: 'c' }, { messageId: 1 }];
+  await expect(persistence.incomingStorePacket(client)).rejects.toMatchObject({ code: 'UNREACHABLE' });
+  await expect(persistence.incomingGetPacket(client, packet)).rejects.toThrow('No such packet.');
+  await persistence.incomingDelPacket(client, packet);
+  await persistence.outgoingUpdate(client, packet);
+  expect(store.state.position).toBe(position);
 });
