@@ -8,7 +8,7 @@ import { progress, Sites } from './aged/sites.ts';
 import { checkCases, FLAG, readOptions, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
 import { type OwnFigure, tellFigures } from './tell.ts';
 
-const HELP = `npm run bench:aged [-- OPTIONS]
+const HELP = `npm run bench -- aged [OPTIONS]
 
 Measures \`lattice serve\` with the year of a small business: 30 sensors each minute and 10 meters every 10 s, 47 million readings.
 Times are medians, without a command's start-up. Run \`npm run build\` first. Exit code 1 when a goal is missed, 2 when it cannot run.
@@ -31,7 +31,7 @@ Times are medians, without a command's start-up. Run \`npm run build\` first. Ex
   --help        this text
 
 Example:
-  $ npm run bench:aged -- --case queries --case pages`;
+  $ npm run bench -- aged --case queries --case pages`;
 
 const cache = { ...TEXT, default: join(homedir(), '.cache/lattice-bench') };
 const options = readOptions(HELP, { quick: FLAG, case: TEXTS, days: TEXT, minutes: TEXT, cache });

@@ -19,7 +19,7 @@ const WHOLE: Extent & { rounds: number } = { rounds: 3, warmUpMs: 1_000, measure
 const QUICK_MS_MAX = 44_000;
 const QUICK: typeof WHOLE = { rounds: 1, warmUpMs: 300, measureMs: 800, messages: 10_000 };
 
-const HELP = `npm run bench:broker [-- OPTIONS]
+const HELP = `npm run bench -- broker [OPTIONS]
 
 Compares a Lattice broker with Mosquitto on this machine, with the same load in turn, and prints both, with the ratio of the
 medians. Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run takes some ten minutes.
@@ -36,9 +36,9 @@ Cases (* with --quick):
 ${CASES.map(({ name, title, isQuick }) => `  ${isQuick ? '*' : ' '} ${name.padEnd(26)} ${title}`).join('\n')}
 
 Examples:
-  $ npm run bench:broker -- --quick
-  $ npm run bench:broker -- --case link --case link-wire --rounds 5
-  $ npm run bench:broker -- --json --data /mnt/ssd | tail -1`;
+  $ npm run bench -- broker --quick
+  $ npm run bench -- broker --case link --case link-wire --rounds 5
+  $ npm run bench -- broker --json --data /mnt/ssd | tail -1`;
 
 const options = readOptions(HELP, {
   quick: FLAG,

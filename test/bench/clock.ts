@@ -20,7 +20,7 @@ const QUICK_MS_MAX = 44_000;
 const MS_PER_S = 1_000;
 const SIMULATOR = { name: 'simulator' };
 
-const HELP = `npm run bench:clock [-- OPTIONS]
+const HELP = `npm run bench -- clock [OPTIONS]
 
 Gateways' clocks as processes of this machine, three in each case. They share CLOCK_MONOTONIC, so what each shows at the same moment is
 compared exactly with the master, every 100 ms, once they have had ${WHOLE.settleMs / MS_PER_S} s to settle. "Blocked": the main thread of
@@ -43,9 +43,9 @@ ${PEER_CASES.map(({ name, title }) => `  * ${name.padEnd(14)} beside chrony, ${t
   * simulator      events per CPU second of the virtual-time simulator
 
 Examples:
-  $ npm run bench:clock -- --quick
-  $ npm run bench:clock -- --case udp --case udp-blocked --seconds 20
-  $ npm run bench:clock -- --json | tail -1`;
+  $ npm run bench -- clock --quick
+  $ npm run bench -- clock --case udp --case udp-blocked --seconds 20
+  $ npm run bench -- clock --json | tail -1`;
 
 const options = readOptions(HELP, {
   quick: FLAG,

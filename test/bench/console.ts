@@ -21,7 +21,7 @@ const HOME_TILES = 60;
 const WRITE_LINES = 20_000;
 const SETUP_TIMEOUT_MS = 180_000;
 
-const HELP = `npm run bench:console [-- OPTIONS]
+const HELP = `npm run bench -- console [OPTIONS]
 
 Starts \`lattice serve\`, to which every device reports each 10 s, and opens pages in Chromium with an empty
 cache. Measures the time until a location of Home is painted with values, and with 24-hour lows and highs; until the device list is painted,
@@ -34,7 +34,7 @@ Exit code 1 when a goal is missed, 2 when it cannot run.
   --help        this text
 
 Example:
-  $ npm run bench:console -- --devices 20000`;
+  $ npm run bench -- console --devices 20000`;
 
 const options = readOptions(HELP, { quick: FLAG, devices: TEXT });
 const fleet = fleetOf(wholeNumber('devices', options.devices, options.quick ? 500 : 10_000));

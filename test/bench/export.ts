@@ -22,7 +22,7 @@ const SETTLE_MS = 3_000;
 const SAMPLE_MS = 20;
 const LAUNCHER = resolve(import.meta.dirname, '../../bin/lattice.js');
 
-const HELP = `npm run bench:export [-- OPTIONS]
+const HELP = `npm run bench -- export [OPTIONS]
 
 Writes ${READINGS.toLocaleString('en')} readings of three metrics to \`lattice serve\`, restarts it, and exports them with \`lattice data export\` in each format.
 Measures the time and the added memory: the node's peak RSS (VmHWM) over its RSS before the first export, and the command's peak

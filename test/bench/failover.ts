@@ -15,7 +15,7 @@ const WHOLE = { rounds: 5, kills: 100, freezes: 20, warmUpMs: 500, measureMs: 3_
 const QUICK = { rounds: 1, kills: 100, freezes: 20, warmUpMs: 200, measureMs: 500 };
 const QUICK_ROUND_MS_MAX = 13_500;
 
-const HELP = `npm run bench:failover [-- OPTIONS]
+const HELP = `npm run bench -- failover [OPTIONS]
 
 Three members on this machine, each a process with its disk, which syncs: from SIGKILL of the leader (and from SIGSTOP, after which
 nothing but its silence tells) to the first write that is acknowledged, by a client that tries each survivor every 5 ms. The same
@@ -31,9 +31,9 @@ Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run t
   --help        this text
 
 Examples:
-  $ npm run bench:failover -- --quick
-  $ npm run bench:failover -- --kills 10 --freezes 5 --rounds 2
-  $ npm run bench:failover -- --json --data /mnt/ssd | tail -1`;
+  $ npm run bench -- failover --quick
+  $ npm run bench -- failover --kills 10 --freezes 5 --rounds 2
+  $ npm run bench -- failover --json --data /mnt/ssd | tail -1`;
 
 const options = readOptions(HELP, {
   quick: FLAG,

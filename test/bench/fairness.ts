@@ -24,7 +24,7 @@ const ALERTS = 9;
 const ALERT_WAIT_MS = 40_000;
 const STORE_QUIET_MS = 10_000;
 
-const HELP = `npm run bench:fairness [-- OPTIONS]
+const HELP = `npm run bench -- fairness [OPTIONS]
 
 flood: One device publishes to \`lattice serve\` in a loop, from its own process and without waiting for PUBACKs. Meanwhile another client
 of the same account publishes a QoS 1 reading every ${PROBE_INTERVAL_MS} ms, and ${ALERTS} of them breach an alert rule. Measures the

@@ -54,7 +54,7 @@ const SYSTEMS: Record<string, (folder: string, load: Omit<Run, 'isTasmota'>) => 
 };
 const PEERS = ['lean', 'node-red'];
 
-const HELP = `npm run bench:fleet [-- OPTIONS]
+const HELP = `npm run bench -- fleet [OPTIONS]
 
 Devices publish three metrics at QoS 1 and a fixed rate. Measures the rate at which they are stored, CPU, memory (PSS) and the bytes
 written to the whole disk. Every run starts its system in an empty folder. Run npm run build first; needs Linux, a quiet machine, and
@@ -102,10 +102,10 @@ Systems
   --help          show this text
 
 Examples:
-  $ npm run bench:fleet -- --quick
-  $ npm run bench:fleet -- --case home --system serve --system node-red
-  $ npm run bench:fleet -- --case peak-40k --system serve --system metrics
-  $ npm run bench:fleet -- --minutes 20`;
+  $ npm run bench -- fleet --quick
+  $ npm run bench -- fleet --case home --system serve --system node-red
+  $ npm run bench -- fleet --case peak-40k --system serve --system metrics
+  $ npm run bench -- fleet --minutes 20`;
 
 const options = readOptions(HELP, {
   quick: FLAG,

@@ -45,13 +45,13 @@ const CASES: Record<string, Case> = {
   idle: { start: (folder) => startLattice(DEMO, { folder }), devices: 0, cpuPercentMax: 5 },
 };
 
-const HELP = `npm run bench:footprint [-- OPTIONS]
+const HELP = `npm run bench -- footprint [OPTIONS]
 
 Measures memory (PSS), CPU and disk writes while ${DEVICES} devices each publish one reading a second at QoS 1. Memory and CPU cover every
 server process, but not the devices. Writes are those of the whole disk, so run it on a quiet machine. Linux only.
 Exits with 1 if a target is missed, and with 2 if it cannot run.
 
-  peer       Mosquitto, Node-RED and InfluxDB, as in bench:ingest
+  peer       Mosquitto, Node-RED and InfluxDB, as in the ingest benchmark
   serve      lattice serve; run npm run build first
   serve-10x  the same with ten times the devices
   small      lattice up with one broker and one gateway
@@ -66,8 +66,8 @@ Exits with 1 if a target is missed, and with 2 if it cannot run.
   --help        show this text
 
 Examples:
-  $ npm run bench:footprint -- --quick
-  $ npm run bench:footprint -- --case small --case low-wear --data /mnt/sd`;
+  $ npm run bench -- footprint --quick
+  $ npm run bench -- footprint --case small --case low-wear --data /mnt/sd`;
 
 const options = readOptions(HELP, { quick: FLAG, case: TEXTS, data: { ...TEXT, default: tmpdir() } });
 checkCases(options.case, Object.keys(CASES));

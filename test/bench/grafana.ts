@@ -19,7 +19,7 @@ const LINES_PER_WRITE = 20_000;
 /** Turns off these background jobs, since the benchmark writes the rollups and consumption data to the store itself. */
 const SETTINGS = { gateway: { jobs: { rollups: 'off', retention: 'off', consumption: 'off' } } };
 
-const HELP = `npm run bench:grafana [-- OPTIONS]
+const HELP = `npm run bench -- grafana [OPTIONS]
 
 Sends the queries of Grafana's dashboards to \`lattice serve\` with its default limits. No Grafana server runs. Prints the median of
 up to five loads. Exit code 1 when a dashboard fails or misses its goal, 2 when it cannot run.

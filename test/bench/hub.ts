@@ -4,7 +4,7 @@ import { measureBacklog, measureTraffic } from './hub/link.ts';
 import { checkCases, FLAG, readOptions, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
 import { type OwnFigure, tellFigures } from './tell.ts';
 
-const HELP = `npm run bench:hub [-- OPTIONS]
+const HELP = `npm run bench -- hub [OPTIONS]
 
 Measures a hub and its sites on \`lattice serve\`. A site has 25 sensors that report four metrics each minute.
 Exit code 1 when a goal is missed, 2 when it cannot run. The first two cases need root, for network namespaces.
@@ -21,7 +21,7 @@ Exit code 1 when a goal is missed, 2 when it cannot run. The first two cases nee
   --help        this text
 
 Example:
-  $ npm run bench:hub -- --case victoriametrics --sites 5000`;
+  $ npm run bench -- hub --case victoriametrics --sites 5000`;
 
 const options = readOptions(HELP, { quick: FLAG, case: TEXTS, sites: TEXT });
 const { quick } = options;

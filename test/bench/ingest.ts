@@ -34,7 +34,7 @@ const QUICK_SEARCH_MS = 12_000;
 const RULES = { perSecond: 10_000, rounds: 5, roundsQuick: 2 };
 const KINDS = ['numbered', 'plain', 'tasmota'];
 
-const HELP = `npm run bench:ingest [-- OPTIONS]
+const HELP = `npm run bench -- ingest [OPTIONS]
 
 Readings a second from devices into the store, with QoS 1 and everything on this machine: through a mesh as \`lattice up\` makes it, and
 through Mosquitto, Node-RED and InfluxDB, set up as their documentation says. ${DEVICES.toLocaleString('en')} devices on ${CONNECTIONS} connections publish at a steady rate;
@@ -60,10 +60,10 @@ The first run installs Node-RED from the registry into ${CACHE}; it is no depend
   --help           this text
 
 Examples:
-  $ npm run bench:ingest -- --quick
-  $ npm run bench:ingest -- --rate 10000 --profile .artifacts/profile
-  $ npm run bench:ingest -- --rules 1000
-  $ npm run bench:ingest -- --json | tail -1`;
+  $ npm run bench -- ingest --quick
+  $ npm run bench -- ingest --rate 10000 --profile .artifacts/profile
+  $ npm run bench -- ingest --rules 1000
+  $ npm run bench -- ingest --json | tail -1`;
 
 const options = readOptions(HELP, {
   quick: FLAG,

@@ -16,7 +16,7 @@ const RECOVERIES = 5;
 const RECOVERY_GOAL_MB = 100;
 const BYTES_PER_MB = 1e6;
 
-const HELP = `npm run bench:log [-- OPTIONS]
+const HELP = `npm run bench -- log [OPTIONS]
 
 Measures the log that brokers, gateways and the store keep their data in: records of ${RECORD_BYTES} bytes appended and synced, read back, and recovered
 as at the start of a process. Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run takes some ten seconds.
@@ -28,8 +28,8 @@ as at the start of a process. Ends with code 1 when a goal is missed, with 2 whe
   --help         this text
 
 Examples:
-  $ npm run bench:log -- --data /mnt/ssd
-  $ npm run bench:log -- --json | tail -1`;
+  $ npm run bench -- log --data /mnt/ssd
+  $ npm run bench -- log --json | tail -1`;
 
 const options = readOptions(HELP, { quick: FLAG, records: TEXT, data: { ...TEXT, default: tmpdir() } });
 const records = wholeNumber('records', options.records, options.quick ? RECORDS.quick : RECORDS.whole);

@@ -20,7 +20,7 @@ const RESIDENT_MB_MAX = 250;
 const SAMPLE_MS = 1_000;
 const BYTES_PER_MB = 1024 * 1024;
 
-const HELP = `npm run bench:mesh [-- OPTIONS]
+const HELP = `npm run bench -- mesh [OPTIONS]
 
 A mesh as \`lattice up\` makes it, and ${DEVICES.toLocaleString('en')} devices with a reading a second each, on this machine: whether all are stored, how soon, and how much
 memory each process takes; also the time to start and to stop.
@@ -31,8 +31,8 @@ Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run t
   --help         this text
 
 Examples:
-  $ npm run bench:mesh -- --quick
-  $ npm run bench:mesh -- --json | tail -1`;
+  $ npm run bench -- mesh --quick
+  $ npm run bench -- mesh --json | tail -1`;
 
 const options = readOptions(HELP, { quick: FLAG });
 const durationS = options.quick ? DURATION_S.quick : DURATION_S.whole;

@@ -22,7 +22,7 @@ const GOALS = { drainPerSecond: 50_000, liveMs: 2_000, residentMb: 250 };
 const SITE_KEY = 'a site key of the benchmark';
 const GATEWAY = fileURLToPath(new URL('outage/gateway.ts', import.meta.url));
 
-const HELP = `npm run bench:outage [-- OPTIONS]
+const HELP = `npm run bench -- outage [OPTIONS]
 
 A store was away for an hour at ${LIVE_PER_SECOND.toLocaleString('en')} readings a second: ${WHOLE.backlog.toLocaleString('en')} readings wait in a gateway's buffer on disk. Then it is back,
 while as many come in as before. Measures how quickly the backlog drains, how late live readings are in the store meanwhile, and the
@@ -35,8 +35,8 @@ reading once. Ends with code 1 when a goal is missed, with 2 when it cannot run.
   --help           this text
 
 Examples:
-  $ npm run bench:outage -- --quick
-  $ npm run bench:outage -- --json | tail -1`;
+  $ npm run bench -- outage --quick
+  $ npm run bench -- outage --json | tail -1`;
 
 const options = readOptions(HELP, { quick: FLAG, backlog: TEXT });
 const extent = options.quick ? QUICK : WHOLE;

@@ -15,7 +15,7 @@ import { endWithParent } from './processes.ts';
 import { FLAG, readOptions, TEXT, wholeNumber } from './program.ts';
 import { figureOf, tellFigures } from './tell.ts';
 
-const HELP = `npm run bench:polling [-- OPTIONS]
+const HELP = `npm run bench -- polling [OPTIONS]
 
 Has \`lattice serve\` poll 20 registers of each unit of a pymodbus server every second, and measures the whole node's CPU, storage
 included. The peer is a pymodbus client loop that stores nothing. Then a second node joins, and the first is killed.

@@ -21,7 +21,7 @@ const WARM_UP_MS = 3_000;
 const RECOUNT_MS = 10_000;
 const DRAIN_MS_MAX = 30_000;
 
-const HELP = `npm run bench:postgres [-- OPTIONS]
+const HELP = `npm run bench -- postgres [OPTIONS]
 
 Runs \`lattice serve\` with a PostgreSQL copy while ${DEVICES.length} devices publish at QoS 1, and measures the copy's rate, lag and CPU. The lag is the
 age of the newest row of a device, less its publishing interval. The peer is psql's COPY of the same rows into the same table,

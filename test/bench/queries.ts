@@ -20,7 +20,7 @@ const OPEN_BRACKET = 0x5b;
 /** The number of `[` in a response that do not start a row: those of results, series, columns and values. */
 const OTHER_BRACKETS = 4;
 
-const HELP = `npm run bench:queries [-- OPTIONS]
+const HELP = `npm run bench -- queries [OPTIONS]
 
 Writes ${POINTS.toLocaleString('en')} points of three fields to \`lattice serve\`, then runs one and four concurrent \`${SELECT}\` as a
 reader, in JSON and not chunked, and counts the rows. Measures the time, the peak RSS of the whole node (VmHWM), and the slowest

@@ -10,7 +10,7 @@ import { drive, mqttPublisher } from './replicated/load.ts';
 import { NatsCluster } from './replicated/nats.ts';
 import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 
-const HELP = `npm run bench:replicated [-- OPTIONS]
+const HELP = `npm run bench -- replicated [OPTIONS]
 
 Measures three nodes of \`lattice serve --ack replicated\` on this machine: the readings acknowledged and stored per second, from 48
 connections with 32 in flight each, and the time from the death of the floating address's holder to a device's next stored reading.

@@ -42,7 +42,7 @@ const COLUMNS = {
 type Column = keyof typeof COLUMNS;
 type Cost = Partial<Record<Column, number>>;
 
-const HELP = `npm run bench:scaling [-- OPTIONS]
+const HELP = `npm run bench -- scaling [OPTIONS]
 
 Measures what a site of one broker and one gateway costs while each device, on its own connection, publishes a reading every
 ${INTERVAL_MS / 1_000} s: CPU, memory (PSS) and disk writes. Then adds ${HISTORY_MINUTES} minutes of history, and measures its size and two dashboard queries.
@@ -62,8 +62,8 @@ Takes about six minutes. Exits with 2 if it cannot run, or if a reading is not s
   --help        show this text
 
 Examples:
-  $ npm run bench:scaling -- --quick
-  $ npm run bench:scaling -- --case victoria --devices 5000 --json`;
+  $ npm run bench -- scaling --quick
+  $ npm run bench -- scaling --case victoria --devices 5000 --json`;
 
 const options = readOptions(HELP, { quick: FLAG, devices: TEXTS, case: TEXTS, data: { ...TEXT, default: tmpdir() } });
 checkCases(options.case, Object.keys(CASES));

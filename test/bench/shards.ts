@@ -22,7 +22,7 @@ const FLEET_S = 3_600;
 const DEVICES = 90;
 const INTERVAL_MS = 200;
 
-const HELP = `npm run bench:shards [-- OPTIONS]
+const HELP = `npm run bench -- shards [OPTIONS]
 
 A whole mesh on this machine, three gateways, ${DEVICES} devices with ${1_000 / INTERVAL_MS} readings a second each. One gateway after the other is killed by
 SIGKILL: how long until the store has the first reading of one of its devices that was published after the kill, written by the
@@ -36,8 +36,8 @@ Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run t
   --help        this text
 
 Examples:
-  $ npm run bench:shards -- --quick
-  $ npm run bench:shards -- --json | tail -1`;
+  $ npm run bench -- shards --quick
+  $ npm run bench -- shards --json | tail -1`;
 
 interface FleetCounts {
   sent: number;

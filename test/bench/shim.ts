@@ -8,7 +8,7 @@ import { readOptions, runIn, TEXT, wholeNumber } from './program.ts';
 
 const HELP = `What the shim of a card costs its machine: memory, and what is written to the disk for each reading.
 
-Usage: npm run bench:shim -- [--minutes N] [--folder DIR] [--json]
+Usage: npm run bench -- shim [--minutes N] [--folder DIR] [--json]
 
 It runs as the service on a card does, with a reading every 5 s: with a broker, without one, and without one and without
 \`buffer.wear: low\`. Bytes are those that the system counts, which are whole pages. Goals, checked after 10 minutes or more:

@@ -13,7 +13,7 @@ const ROOT = join(import.meta.dirname, '../..');
 const VERSION_GOAL_MS = 150;
 const READY_GOAL_S = 6;
 
-const HELP = `npm run bench:startup [-- OPTIONS]
+const HELP = `npm run bench -- startup [OPTIONS]
 
 Measures the wall time of \`lattice --version\` and \`lattice --help\` (median of 15), and of \`lattice up\` until the demo is ready
 (median of 3), started with the Node.js that runs npm. Exit code 1 when a goal is missed, 2 when it cannot run.
@@ -24,7 +24,7 @@ Measures the wall time of \`lattice --version\` and \`lattice --help\` (median o
   --help              this text
 
 Example:
-  $ npm run bench:startup -- --executable "$(command -v lattice)"`;
+  $ npm run bench -- startup --executable "$(command -v lattice)"`;
 
 const options = readOptions(HELP, { quick: FLAG, executable: TEXT });
 const executable = resolve(options.executable ?? join(ROOT, 'bin/lattice.js'));

@@ -22,7 +22,7 @@ const WHOLE = { rounds: 3, merges: 5 };
 const QUICK = { rounds: 1, merges: 3 };
 const CASES = ['apart', 'healing', 'size'] as const;
 
-const HELP = `npm run bench:state [-- OPTIONS]
+const HELP = `npm run bench -- state [OPTIONS]
 
 apart    Two replicas of 1,000 devices with 8 fields that part, and meet after 20 and after 100 updates of each device on either side: the
          bytes from one to the other (deflated), the time to merge them, and what the two take in memory. The same with Yjs, Automerge and
@@ -39,9 +39,9 @@ Ends with code 1 when a goal is missed, with 2 when it cannot run. A whole run t
   --help        this text
 
 Examples:
-  $ npm run bench:state -- --quick
-  $ npm run bench:state -- --case size
-  $ npm run bench:state -- --json | tail -1`;
+  $ npm run bench -- state --quick
+  $ npm run bench -- state --case size
+  $ npm run bench -- state --json | tail -1`;
 
 /** A figure with an optional peer value. */
 type StateFigure = Omit<Figure, 'peer'> & { peer: number | null };

@@ -24,7 +24,7 @@ const BATCH = 5_000;
 const PIECE_BODIES = 100;
 const TELL_EVERY_MS = 10_000;
 
-const HELP = `npm run bench:store [-- OPTIONS]
+const HELP = `npm run bench -- store [OPTIONS]
 
 Compares the embedded store with Debian's influxd on this machine: points written per second by size of batch and number of
 series, each answered when it is synced; bytes per point on disk, once everything is packed; memory; and how long ten
@@ -40,9 +40,9 @@ some 15 minutes.
   --help           this text
 
 Examples:
-  $ npm run bench:store -- --quick
-  $ npm run bench:store -- --only queries --points 2000000
-  $ npm run bench:store -- --json --data /mnt/ssd | tail -1`;
+  $ npm run bench -- store --quick
+  $ npm run bench -- store --only queries --points 2000000
+  $ npm run bench -- store --json --data /mnt/ssd | tail -1`;
 
 const options = readOptions(HELP, {
   quick: FLAG,

@@ -20,7 +20,7 @@ import { figureOf, type OwnFigure, tellFigures } from './tell.ts';
 const PER_SECOND = 200;
 const SECONDS = 5;
 
-const HELP = `npm run bench:wear [-- OPTIONS]
+const HELP = `npm run bench -- wear [OPTIONS]
 
 What wears an SD card out: what a disk writes for a gateway's buffer, and its syncs, at a steady rate of readings; as it is, and with
 \`buffer.wear: low\`. Whatever else is written to the disk meanwhile counts too.
@@ -32,8 +32,8 @@ What wears an SD card out: what a disk writes for a gateway's buffer, and its sy
   --help         this text
 
 Examples:
-  $ npm run bench:wear
-  $ npm run bench:wear -- --rate 20 --data /mnt/sd`;
+  $ npm run bench -- wear
+  $ npm run bench -- wear --rate 20 --data /mnt/sd`;
 
 const options = readOptions(HELP, { rate: TEXT, seconds: TEXT, data: { ...TEXT, default: tmpdir() } });
 const perSecond = wholeNumber('rate', options.rate, PER_SECOND);

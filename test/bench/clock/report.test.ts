@@ -18,7 +18,7 @@ function missed(result: Partial<PathResult>): string[] {
   return figures.filter(({ ok }) => !ok).map(({ name }) => name);
 }
 
-describe('the figures of bench:clock', () => {
+describe('the figures of the clock benchmark', () => {
   it('reach their goal at the goal itself, and miss it beyond', () => {
     expect(missed({ errors: errors(-0.06) })).toEqual([]);
     expect(missed({ errors: errors(-0.061) })).toEqual(['UDP: error p99']);

@@ -52,7 +52,7 @@ export function testFailover(site: { member(name: string): Member; lead(name: st
 
 /**
  * Asserts that a member agrees with the master within their stated uncertainty. The size of the error depends on the machine's
- * load, so it is left to test/simulation/clock and bench:clock.
+ * load, so it is left to test/simulation/clock and the clock benchmark.
  */
 function expectAgreement(member: Member, master: Member, fromMs: number): void {
   const ofMaster = new Map(master.samples.map(([atMs, , uncertaintyMs]) => [atMs, uncertaintyMs]));

@@ -11,7 +11,7 @@ import { boundsOfError, type ErrorBounds, tightest } from './bounds.ts';
 const HOUR_MS = 3_600_000;
 /** Debian's thread-safe libfaketime. The dynamic loader expands $LIB. */
 const LIBRARY = '/usr/$LIB/faketime/libfaketimeMT.so.1';
-/** Allowed offset between two processes on a busy machine. bench:clock has the targets for an idle one. */
+/** Allowed offset between two processes on a busy machine. The clock benchmark has the targets for an idle one. */
 const APART_MS_MAX = 1;
 /** Limit on the offset once drift is compensated: under half the steady lead of a clock with 200 ppm of uncompensated drift. */
 const CORRECTED_MS_MAX = 0.35;

@@ -53,7 +53,7 @@ const offsetMs = ({ t1Ms, t2Ms, t3Ms, t4Ms }: Exchange) => (t2Ms - t1Ms + (t3Ms 
 
 /**
  * All threads and processes of a machine share one clock, so the true offset is 0: it lies within half the round trip of every
- * exchange. bench:clock measures how close to 0 it gets.
+ * exchange. The clock benchmark measures how close to 0 it gets.
  */
 function expectNoOffset(exchanges: readonly Exchange[]): void {
   for (const exchange of exchanges) {
