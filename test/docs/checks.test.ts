@@ -23,6 +23,11 @@ it('finds missing paths', () => {
   expect(missingPaths('docs/a.md', repositoryWith(text))).toEqual(['src/z', 'src/w/*.ts']);
 });
 
+it('finds missing source files that are named without a top-level folder', () => {
+  const text = '`y.ts` `x/y.ts` `b.md` `*.test.ts` `settings.yaml` `z.ts` `w/y.ts` `x/{y,z}.ts` `c.md`';
+  expect(missingPaths('docs/a.md', repositoryWith(text))).toEqual(['z.ts', 'w/y.ts', 'x/z.ts', 'c.md']);
+});
+
 it('finds unknown commands, flags and extra arguments', () => {
   const text = [
     fenced('sh', 'lattice up --brokers 1 \\\n  --turbo'),

@@ -41,16 +41,25 @@ export function brokenLinks(file: string, repository: Repository): string[] {
   });
 }
 
-/** A code span is a repository path when it starts with a top-level folder. `{a,b}` expands; a glob counts up to its last fixed folder. */
+/** A source file or page, named with or without its folders. Declaration files are skipped, since releases record them as fixtures. */
+const SOURCE_FILE = /^\w[\w./{},-]*(?<!\.d)\.(tsx?|js|md)$/;
+
+/**
+ * A code span that starts with a top-level folder must be a repository path, and any other source file must be the end of one.
+ * `{a,b}` expands; a glob counts up to its last fixed folder.
+ */
 export function missingPaths(file: string, repository: Repository): string[] {
   const expand = (path: string): string[] => {
     const [braces, choices] = /\{([^}]*,[^}]*)\}/.exec(path) ?? [];
     return braces ? choices!.split(',').flatMap((choice) => expand(path.replace(braces, choice))) : [path];
   };
+  const isMissing = (path: string): boolean =>
+    /^\.?[\w-]+\/\S*$/.test(path) && exists(repository, path.split('/')[0]!)
+      ? !exists(repository, path.replace(/[^/]*[*{<].*/, ''))
+      : SOURCE_FILE.test(path) && ![...repository.keys()].some((known) => `/${known}`.endsWith(`/${path}`));
   return captures(proseOf(repository.get(file)!), SPAN)
-    .filter((span) => /^\.?[\w-]+\/\S*$/.test(span) && exists(repository, span.split('/')[0]!))
     .flatMap(expand)
-    .filter((path) => !exists(repository, path.replace(/[^/]*[*{<].*/, '')));
+    .filter(isMissing);
 }
 
 /** Checks the `lattice ...` commands in code blocks and code spans. */
