@@ -12,7 +12,7 @@ export const ERROR_CODES = {
   NESTING_TOO_DEEP: {
     what: 'A JSON value has too many levels of objects and arrays.',
     remedy: 'Flatten the value.',
-    page: 'design/limits.md',
+    page: 'reference/limits.md',
   },
   FILE_INVALID: {
     what: 'A data file is malformed, ambiguous or too large.',

@@ -1,4 +1,4 @@
-# Faults of radio sensors, for trying "No data" alerts. docs/simulator.md compares the burst loss with recordings.
+# Faults of radio sensors, for trying "No data" alerts. docs/reference/test-methods.md compares the burst loss with recordings.
 seed: radio
 
 fleets:

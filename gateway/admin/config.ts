@@ -25,7 +25,7 @@ export const adminConfigSchema = z
       .boolean()
       .default(false)
       .describe(
-        'Accept changes of accounts, keys, nodes and site settings, signing and backups only from this machine. docs/remote.md has the list.',
+        'Accept changes of accounts, keys, nodes and site settings, signing and backups only from this machine. docs/reference/access.md has the list.',
       ),
   })
   .refine(({ meshDir, brokers }) => meshDir !== undefined || brokers.length > 0, 'brokers must name a broker');

@@ -46,7 +46,7 @@ const HELP = `npm run bench -- scaling [OPTIONS]
 
 Measures what a site of one broker and one gateway costs while each device, on its own connection, publishes a reading every
 ${INTERVAL_MS / 1_000} s: CPU, memory (PSS) and disk writes. Then adds ${HISTORY_MINUTES} minutes of history, and measures its size and two dashboard queries.
-Prints the table of docs/scaling.md. Writes are those of the whole disk, so run it on a quiet machine. Linux only.
+Prints the table in docs/reference/test-methods.md. Writes are those of the whole disk, so run it on a quiet machine. Linux only.
 Takes about six minutes. Exits with 2 if it cannot run, or if a reading is not stored.
 
   embedded   the embedded store and the built-in Raft

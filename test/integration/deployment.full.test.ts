@@ -9,6 +9,7 @@ import { describeOnLan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 import { Machine } from './machine.ts';
 
 const GUIDE = readFileSync(new URL('../../docs/deployment.md', import.meta.url), 'utf8');
+const PORTS = readFileSync(new URL('../../docs/reference/access.md', import.meta.url), 'utf8');
 const SLOW = { timeout: TEST_TIMEOUT_MS };
 
 describeOnLan('a site built with the commands of docs/deployment.md', () => {
@@ -136,7 +137,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
     // unreachable.
     const sockets = [...(await c.namespace.run('ss', '-Hlntu')).matchAll(/^(\w+) .* 0\.0\.0\.0:(\d{4}) /gm)];
     const open = new Set([...sockets.map(([, protocol, port]) => `${port}/${protocol}`), '5353/udp']);
-    expect(open).toEqual(new Set(GUIDE.match(/\d{4}\/(tcp|udp)/g)));
+    expect(open).toEqual(new Set(PORTS.match(/\d{4}\/(tcp|udp)/g)));
   });
 
   it('stores readings on both sides of a partition', SLOW, async () => {

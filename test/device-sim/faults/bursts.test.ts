@@ -3,7 +3,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { bursts } from '../../../device-sim/episodes.ts';
 import { faultsSchema } from '../../../device-sim/faults/index.ts';
 
-// The recorded figures and their source are in docs/simulator.md.
+// The recorded figures and their source are in docs/reference/test-methods.md.
 it.each([
   ['lossy', {}, 0.41, { 1: 334, 2: 127, 4: 36, 10: 6.3, 24: 1.3, 144: 0.15 }],
   ['good', { chance: 0.0037 }, 0.0062, { 1: 3.7, 4: 0.22 }],
