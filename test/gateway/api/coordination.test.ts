@@ -114,7 +114,8 @@ describe('/v1/coordination', () => {
     for (const [path, asked, status, code] of codes) {
       const answer = await ask(path, asked);
       expect([path, answer.status, answer.json().code]).toEqual([path, status, code]);
-      expect(answer.json()).toMatchObject({ code, what: expect.any(String), detail: expect.any(String) });
+      const { facts: _optional, ...fields } = answer.json();
+      expect(fields).toEqual({ code, what: expect.any(String), detail: expect.any(String) });
     }
     const lines = (await ask(`watch?key=r&fromRevision=${revision - 1}`)).text
       .trim()
