@@ -7,7 +7,7 @@ import { clockStatus, memberStatus } from '../../../support/clocks.ts';
 const gateway = (id: string, status = {}, state = 'up') => ({ id, state, status });
 
 function lines(name: keyof typeof MECHANISMS, overview: object): string[] {
-  const { summary, rows } = MECHANISMS[name](overview as Overview);
+  const { summary, rows } = MECHANISMS[name]({ replicas: [], ...overview } as unknown as Overview);
   return [summary, ...rows.map(([id, text, , detail]) => [id, text, detail].filter(Boolean).join(' '))];
 }
 
@@ -20,6 +20,15 @@ it('names the leader of the latest term, and ignores the last status of a gatewa
     'b leader',
     'c no response',
   ]);
+});
+
+it('marks a gateway that is cut off, whichever role it still claims', () => {
+  const gateways = Object.entries({ a: 'leader', b: 'follower' }).map(([id, role]) =>
+    gateway(id, { agreement: { driver: 'raft', role, leader: 'a', term: 2 } }),
+  );
+  const cutOff = (id: string) => lines('election', { gateways, replicas: [{ id, state: 'cut off' }] });
+  expect(cutOff('b')).toEqual(['Leader a, term 2', 'a leader', 'b cut off cannot reach a majority']);
+  expect(cutOff('a')).toEqual(['Leader a (cut off), term 2', 'a cut off cannot reach a majority', 'b follower']);
 });
 
 it('shows only the offsets that the last round measured', () => {

@@ -2,6 +2,7 @@ import { deadNodes, machineName } from '../../../model/overview.ts';
 import type { GatewayRow, Overview, PartState } from '../../../model/types.ts';
 import { Badge, Card, Table } from '../../components/index.ts';
 import { count, duration, rate } from '../../format.ts';
+import { isCutOff } from '../overview/map-text.ts';
 
 type Consensus = NonNullable<NonNullable<GatewayRow['status']>['agreement']>;
 
@@ -81,7 +82,8 @@ function consensusOf(gateways: readonly GatewayRow[]): Consensus | undefined {
   return views.toSorted((a, b) => rank(b) - rank(a) || b.term - a.term)[0];
 }
 
-function rowsOf({ brokers, gateways, store }: Overview, consensus: Consensus | undefined): NodeRow[] {
+function rowsOf(overview: Overview, consensus: Consensus | undefined): NodeRow[] {
+  const { brokers, gateways, store } = overview;
   const texts = (...items: (string | false | null | undefined)[]): string[] =>
     items.filter((item) => typeof item === 'string');
   const roleOf = ({ id, state, status }: GatewayRow): string | undefined => {
@@ -117,6 +119,7 @@ function rowsOf({ brokers, gateways, store }: Overview, consensus: Consensus | u
         activity: status ? `${rate(status.storedPerS)} stored/s · ${count(status.bufferReadings)} buffered` : '',
         warnings: texts(
           ...(status?.problems ?? []),
+          isCutOff(overview, id) && 'Cut off from the other gateways',
           status?.brokerUp === false && 'No broker connection',
           status?.storeUp === false && 'Cannot write to the store',
           status?.agreement?.role === 'failed' && 'Not participating in consensus',

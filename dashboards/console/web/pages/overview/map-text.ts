@@ -55,6 +55,10 @@ export function brokerText({ id, state, address, health }: BrokerRow): NodeText 
   };
 }
 
+/** Whether a gateway responds, but cannot reach a majority of the gateways. */
+export const isCutOff = ({ replicas }: Overview, gateway: string): boolean =>
+  replicas.some(({ id, state }) => id === gateway && state === 'cut off');
+
 export function gatewayText({ id, state, address, status }: GatewayRow, isCutOff: boolean): NodeText {
   if (state !== 'up' || status === null) {
     const what = state === 'down' ? 'no response' : 'no metrics yet';

@@ -9,6 +9,7 @@ import {
   gatewayEdge,
   gatewayText,
   hintOf,
+  isCutOff,
   linksOf,
   type NodeText,
   storeText,
@@ -86,11 +87,7 @@ function Drawing({ overview, width }: { overview: Overview; width: number }) {
         <MapNode key={row.id} box={layout.brokers[index]!} text={brokerText(row)} />
       ))}
       {gateways.map((row, index) => (
-        <MapNode
-          key={row.id}
-          box={layout.gateways[index]!}
-          text={gatewayText(row, overview.replicas[index]?.state === 'cut off')}
-        />
+        <MapNode key={row.id} box={layout.gateways[index]!} text={gatewayText(row, isCutOff(overview, row.id))} />
       ))}
       <MapNode box={layout.store} text={storeText(overview)} />
     </svg>

@@ -1,6 +1,6 @@
 import type { GatewayRow, Overview } from '../../../model/types.ts';
 import { count, signedFine } from '../../format.ts';
-import { linksOf } from './map-text.ts';
+import { isCutOff, linksOf } from './map-text.ts';
 
 type Value = [text: string, tone?: 'ok' | 'warn' | 'bad' | undefined, detail?: string | false];
 
@@ -40,19 +40,22 @@ function federation({ brokers }: Overview): MechanismText {
   };
 }
 
-function election({ gateways }: Overview): MechanismText {
+function election(overview: Overview): MechanismText {
+  const { gateways } = overview;
   const views = gateways.flatMap(({ state, status }) => (state === 'up' && status?.agreement) || []);
   // A deposed leader may not know it yet, so only the latest term counts.
   const term = Math.max(...views.map((view) => view.term));
   const leader = views.find((view) => view.term === term && view.leader)?.leader;
   const isSilent = gateways.some(({ id, state }) => id === leader && state === 'down');
-  const who = leader ? `Leader ${leader}${isSilent ? ' (no response)' : ''}` : 'No leader';
+  const caveat = isSilent ? ' (no response)' : leader && isCutOff(overview, leader) ? ' (cut off)' : '';
+  const who = leader ? `Leader ${leader}${caveat}` : 'No leader';
   const driver = views[0]?.driver;
   return {
     title: driver === 'raft' ? 'Raft leader election' : 'Leader election',
     summary: driver ? `${who}, ${driver === 'raft' ? `term ${term}` : `on ${driver}`}` : 'Unknown',
     rows: gatewayRows(gateways, ({ agreement: own }, id) => {
       if (own === null) return ['not a member'];
+      if (driver === 'raft' && isCutOff(overview, id)) return ['cut off', 'bad', 'cannot reach a majority'];
       if (own.leader === undefined) return [own.role, 'warn', 'sees no leader'];
       return own.leader === leader
         ? [own.role, id === leader ? 'ok' : undefined]
