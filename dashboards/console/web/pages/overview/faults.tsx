@@ -1,4 +1,4 @@
-import { useLayoutEffect, useRef } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { FAULT_LABELS, FAULT_NAMES, FAULTS_PATH, type FaultName, type FaultRun } from '../../../model/faults.ts';
 import { api } from '../../api.ts';
 import { Badge, Card, ErrorMessage } from '../../components/index.ts';
@@ -15,8 +15,15 @@ export function Faults() {
   const action = useAction();
   const log = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => void log.current?.scrollTo(0, log.current.scrollHeight), [events.length]);
+  const [presses, setPresses] = useState(0);
+  // The outcome and the timeline have their full height from the press on, so one scroll keeps both in view.
+  useLayoutEffect(() => void (presses > 0 && log.current?.scrollIntoView({ block: 'nearest' })), [presses]);
   if (!isOffered) return null;
-  const start = (fault: FaultName): void => action.run(() => api(FAULTS_PATH, { body: { fault } }).then(reload));
+  const start = (fault: FaultName): void => {
+    setPresses(presses + 1);
+    action.run(() => api(FAULTS_PATH, { body: { fault } }).then(reload));
+  };
+  const isHidden = presses === 0 && !data?.fault;
   return (
     <Card title="Break it" id="faults" hint="Real faults, which end by themselves">
       <div class="card-body">
@@ -34,8 +41,11 @@ export function Faults() {
           ))}
         </div>
         <ErrorMessage error={action.error ?? error} />
+        <p class="fault-outcome" role="status" hidden={isHidden}>
+          {data?.fault && <Outcome result={result} />}
+        </p>
         {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it. */}
-        <div class="fault-log" role="log" aria-label="Timeline" tabIndex={0} ref={log}>
+        <div class="fault-log" role="log" aria-label="Timeline" tabIndex={0} ref={log} hidden={isHidden}>
           {events.map(({ atMs, node, text }) => (
             <p key={`${atMs} ${text}`}>
               <span class="hint">{((atMs - events[0]!.atMs) / 1_000).toFixed(1)} s</span>
@@ -43,11 +53,6 @@ export function Faults() {
             </p>
           ))}
         </div>
-        {data?.fault && (
-          <p role="status">
-            <Outcome result={result} />
-          </p>
-        )}
       </div>
     </Card>
   );
