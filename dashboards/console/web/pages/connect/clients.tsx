@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks';
 import { CLIENTS } from '../../../../../core/operations/clients.ts';
 import type { ListedClient } from '../../../../../core/protocol/mqtt/clients.ts';
 import { Card, type Column, Empty, Loaded, Table } from '../../components/index.ts';
@@ -32,24 +33,35 @@ export function Clients() {
   const { query, input } = useDeviceSearch('Search clients', 'Name or topic');
   const list = useGateway(CLIENTS.list, { query: { query } }, REFRESH_MS);
   const { clients = [], total = 0, unreachable = [], outdated = [] } = list.data ?? {};
+  const [showsOwn, setShowsOwn] = useState(false);
+  const rows = clients.filter(({ kind }) => kind !== 'internal' || showsOwn || query !== '');
+  const hidden = clients.length - rows.length;
   const hint = [
-    `${count(total)} ${query ? 'found' : 'connected'}.`,
-    total > clients.length ? `The first ${clients.length} are listed, longest queue first; search for the others.` : '',
+    `${count(total - hidden)} ${query ? 'found' : 'connected'}${hidden > 0 ? `, besides ${hidden} of Lattice's own` : ''}.`,
+    total > clients.length ? `The first ${rows.length} are listed, longest queue first; search for the others.` : '',
     useIsOperator() ? '' : "Only operators see users' connections.",
   ];
   const gaps = [
     ...unreachable.map((broker) => `${broker} did not respond`),
     ...outdated.map((broker) => `${broker}, or a broker on the way to it, runs Lattice 0.5.0 or older`),
   ];
+  const actions = (
+    <>
+      <button type="button" class="quiet" disabled={query !== ''} onClick={() => setShowsOwn(!showsOwn)}>
+        {showsOwn ? 'Hide' : 'Show'} Lattice's own clients
+      </button>
+      {input}
+    </>
+  );
   return (
-    <Card title="MQTT clients" id="clients" hint={list.data && hint.join(' ')} actions={input}>
+    <Card title="MQTT clients" id="clients" hint={list.data && hint.join(' ')} actions={actions}>
       {gaps.length > 0 && <p class="fault">This list is incomplete: {gaps.join('; ')}.</p>}
       <Loaded resource={list}>
         {() => (
           <Table
             label="MQTT clients"
             columns={COLUMNS}
-            rows={clients}
+            rows={rows}
             rowKey={(row) => clients.indexOf(row)}
             pageSize={10}
             empty={<Empty title="No clients found." />}
