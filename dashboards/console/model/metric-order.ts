@@ -16,6 +16,8 @@ export interface OrderedMetric {
   metric: string;
   kind: MetricKind;
   group: 'main' | 'other' | 'diagnostic';
+  /** Also true for the main metrics of a device that has only diagnostics. */
+  isDiagnostic: boolean;
 }
 
 /** All of a device's relays and lights count as one. */
@@ -72,6 +74,7 @@ export function orderMetrics(row: Metrics): OrderedMetric[] {
     metric,
     kind,
     group: index < mainCount && rank < mainRankEnd ? 'main' : rank >= DIAGNOSTIC_RANK ? 'diagnostic' : 'other',
+    isDiagnostic: rank >= DIAGNOSTIC_RANK,
   }));
 }
 

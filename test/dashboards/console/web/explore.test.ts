@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { rangeParams, viewOf } from '../../../../dashboards/console/web/pages/explore/view.ts';
+import { firstSeries, rangeParams, viewOf } from '../../../../dashboards/console/web/pages/explore/view.ts';
 
 describe('the view in the URL', () => {
   const view = (search: string) => viewOf(new URLSearchParams(search));
@@ -31,4 +31,19 @@ describe('the view in the URL', () => {
   it('stops zooming at ten seconds and at 1970', () => {
     expect(rangeParams(-5e12, 1)).toMatchObject({ from: '1970-01-01T00:00:00Z', to: '1970-01-01T00:00:10Z' });
   });
+});
+
+it('opens with a measurement of an online device, and with a diagnostic only as a last resort', () => {
+  const rows = [
+    { id: 'new', state: 'silent', values: {} },
+    { id: 'pi', state: 'online', values: { uptime: 5 } },
+    { id: 'attic', state: 'offline', values: { temperature: 9 } },
+    { id: 'cellar', state: 'online', values: { battery: 90, temperature: 4 } },
+  ] as unknown as Parameters<typeof firstSeries>[0];
+  expect([4, 3, 2, 1].map((count) => firstSeries(rows.slice(0, count)))).toEqual([
+    { device: 'cellar', metric: 'temperature' },
+    { device: 'attic', metric: 'temperature' },
+    { device: 'pi', metric: 'uptime' },
+    undefined,
+  ]);
 });

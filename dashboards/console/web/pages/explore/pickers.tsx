@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceList, DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
@@ -8,7 +8,7 @@ import { count, shown } from '../../format.ts';
 import { useApi, useDebounced } from '../../hooks.ts';
 import { setParams } from '../../router.ts';
 import { useSite } from '../../site.ts';
-import { DEVICES_MAX, METRICS_MAX, type View } from './view.ts';
+import { DEVICES_MAX, firstSeries, METRICS_MAX, type View } from './view.ts';
 
 const MATCHES_SHOWN = 50;
 const REFRESH_MS = 10_000;
@@ -28,9 +28,13 @@ export function DevicePicker({ view: { devices, metrics }, known }: PickerProps)
   const toggle = (id: string): void => {
     const row = rows.find((each) => each.id === id);
     if (row !== undefined) known.set(id, row);
-    const isFirst = devices.length === 0 && metrics.length === 0;
-    setParams({ device: toggled(devices, id), ...(isFirst && { metric: metricsOf(row).slice(0, 1) }) });
+    // A device on its own gets a metric that it has.
+    const own = metricsOf(row);
+    const needsMetric = row && devices.every((each) => each === id) && !metrics.some((each) => own.includes(each));
+    setParams({ device: toggled(devices, id), ...(needsMetric && { metric: own.slice(0, 1) }) });
   };
+  const first = devices.length + metrics.length === 0 && query === '' ? firstSeries(rows) : undefined;
+  useLayoutEffect(() => first && setParams(first, { replace: true }), [first?.device]);
   return (
     <Card title="Devices" hint={`${devices.length} of at most ${DEVICES_MAX}`}>
       <div class="card-body">

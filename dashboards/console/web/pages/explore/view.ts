@@ -1,3 +1,4 @@
+import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import type { TimeRange } from '../../chart/index.ts';
 
@@ -43,6 +44,19 @@ export function firstRange(
         nowMs - (row.lastSeenMs ?? row.importedUntilMs ?? nowMs) <= ageMsMax,
     );
   return rows.length === 0 ? DEFAULT_RANGE : (FIRST_RANGES.find(suits)?.[0] ?? '365d');
+}
+
+/** The series that Explore opens with: the main measurement of the first device that has one, preferably an online device. */
+export function firstSeries(rows: readonly DeviceRow[]): { device: string; metric: string } | undefined {
+  const all = rows.flatMap((row) =>
+    orderMetrics(row)
+      .slice(0, 1)
+      .map(({ metric, kind, isDiagnostic }) => ({
+        series: { device: row.id, metric },
+        rank: 4 * +isDiagnostic + 2 * +(row.state !== 'online') + +(kind !== 'gauge'),
+      })),
+  );
+  return all.sort((a, b) => a.rank - b.rank)[0]?.series;
 }
 
 export function viewOf(params: URLSearchParams, defaultRange = DEFAULT_RANGE): View {
