@@ -5,6 +5,7 @@ import { AUTOMATIONS } from '../../core/operations/automations.ts';
 import { eventually } from '../support/eventually.ts';
 import { ROOT, TestMesh } from '../support/mesh.ts';
 import { launchBrowser } from './support/browser.ts';
+import { openPage } from './support/menus.ts';
 import { loginLinkOf } from './support/session.ts';
 
 await using cleanup = new AsyncDisposableStack();
@@ -27,7 +28,7 @@ await page.locator('article', { hasText: 'Tomato bed' }).getByText('24 h').waitF
 await page.locator('article', { hasText: /Roof fan.*\d\s*kWh/s }).waitFor();
 await page.screenshot({ path: join(ROOT, 'dashboards/console/screenshot.png') });
 
-await page.getByRole('link', { name: 'System' }).click();
+await openPage(page, 'System');
 await page.getByRole('button', { name: 'Kill the leader' }).click();
 await page.locator('#faults').getByText('Shards:').waitFor();
 await page.getByText('2 of 3 gateways').waitFor();

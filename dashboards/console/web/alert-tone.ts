@@ -10,6 +10,10 @@ export function toneOf(
   return levels.includes('critical') ? 'bad' : levels.includes('warning') ? 'warn' : 'idle';
 }
 
+/** The color of a Pi input's status. Any text other than the two of INPUT_STATUS, whose module needs zod, describes a failure. */
+export const inputTone = (status: string): 'ok' | 'idle' | 'bad' =>
+  status === 'ok' ? 'ok' : status === 'Waiting for a reading.' ? 'idle' : 'bad';
+
 const TONES = ['bad', 'warn', 'idle'];
 
 /** Sorts the most severe first. */

@@ -42,7 +42,7 @@ export function useActiveAlerts(page: {
   const total = sumOf(countsOf(view).filter((each) => each.rule === (rule ?? each.rule)));
   const matches = known.filter((each) => each.rule === (rule ?? each.rule) && devices?.includes(each.device) !== false);
   const isKnown = sumOf(countsOf(view)) === known.length || devices?.length === 0 || matches.length >= offset + limit;
-  const query = { ...page, devices: devices?.toSorted().join(), units: devices ? undefined : unitSystem() };
+  const query = { ...page, devices: devices?.toSorted().join(), units: devices?.[1] ? undefined : unitSystem() };
   const { data, error, reload } = useGateway(ALERTS.active, isKnown ? undefined : { query });
   useEffect(() => void ((data ?? error) && reload()), [view]);
   return { total, error, active: data?.active ?? matches.slice(offset, offset + limit) };

@@ -1,11 +1,11 @@
 import * as icons from 'lucide';
 import type { ComponentChildren, FunctionComponent } from 'preact';
-import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { byTone, toneOf } from './alert-tone.ts';
 import { AlertsProvider, firingOf, sumOf, useAlerts } from './alerts.tsx';
 import { renewal, request } from './api.ts';
 import { withBase } from './base.ts';
-import { Card, Empty, ErrorMessage, Icon, Page } from './components/index.ts';
+import { Card, Empty, ErrorMessage, Icon, Menu, Page } from './components/index.ts';
 import { count } from './format.ts';
 import { startLive, stopLive, useIsDisconnected, useOverview } from './live.ts';
 import { AccountPage } from './pages/account/index.tsx';
@@ -45,6 +45,8 @@ const PAGES: { path: string; label: string; icon: icons.IconNode; View: Function
 
 /** The pages that cover the whole site, which a user with a scope cannot read. */
 const SITE_PAGES = ['/automations', '/cluster', '/settings'];
+/** The pages for occasional tasks, which share a menu. */
+const MANAGE_PAGES = ['/connect', '/settings', '/cluster', '/account'];
 /** The pages that can show a hub's connected site. */
 const CHOOSER_PAGES = ['/', '/devices', '/explore'];
 
@@ -102,13 +104,11 @@ export function App() {
   );
 }
 
-/** On a narrow screen it is a bar at the bottom, with the first four pages and a button for the others. */
+/** On a narrow screen it is a bar at the bottom, with the first four pages and one menu for all others. */
 function Navigation({ pages, current }: { pages: typeof PAGES; current: string | undefined }) {
-  const url = useUrl();
-  const [openAt, setOpenAt] = useState<URL>();
   const [site, hasSites] = [useChosenSite(), useHasSites()];
   const listed = pages.filter(({ path }) => hasSites || path !== '/sites');
-  const links = listed.map(({ path, label, icon }) => (
+  const link = ({ path, label, icon }: (typeof PAGES)[number]) => (
     <a
       key={path}
       href={CHOOSER_PAGES.includes(path) ? atSite(path, site) : path === '/cluster' ? OVERVIEW_URL : path}
@@ -117,15 +117,14 @@ function Navigation({ pages, current }: { pages: typeof PAGES; current: string |
       <Icon of={icon} />
       {label}
     </a>
-  ));
+  );
   return (
     <nav aria-label="Pages">
-      {links.slice(0, 4)}
-      <button type="button" aria-expanded={openAt === url} onClick={() => setOpenAt(openAt === url ? undefined : url)}>
-        <Icon of={icons.Menu} />
-        Menu
-      </button>
-      {links.slice(4)}
+      {listed.filter(({ path }) => !MANAGE_PAGES.includes(path)).map(link)}
+      <Menu label="Manage">{listed.filter(({ path }) => MANAGE_PAGES.includes(path)).map(link)}</Menu>
+      <Menu label="Menu" icon={icons.Menu}>
+        {listed.slice(4).map(link)}
+      </Menu>
     </nav>
   );
 }

@@ -4,6 +4,7 @@ import { fakePi } from '../../gateway/features/pi/fake-pi.ts';
 import { TestNode } from '../../support/in-process/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { launchBrowser } from '../support/browser.ts';
+import { choose } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 
 describeWithPeers("the console's form for a Pi", ['chromium', 'curl'], () => {
@@ -53,7 +54,7 @@ describeWithPeers("the console's form for a Pi", ['chromium', 'curl'], () => {
     await client.endAsync();
     await page.getByText('The first reading has arrived').waitFor();
     await page.getByRole('link', { name: 'Open Cellar' }).click();
-    await click('Install on a Pi');
+    await choose(page, 'Actions', 'Install on a Pi');
     await click('Get the line');
     expect(await pi.paste(await code('pinnedpubkey').innerText())).toContain('Installed');
   }, 180_000);

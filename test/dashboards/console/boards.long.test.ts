@@ -11,6 +11,7 @@ import { TestNode } from '../../support/in-process/index.ts';
 import { lattice } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { choose } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../support/session.ts';
 
@@ -69,14 +70,20 @@ describeWithPeers('a board and its link', ['chromium'], () => {
     await button('Pin fridge').click();
     await page.getByLabel('Board name').fill('Cold <b>room</b>');
     await page.keyboard.press('Enter');
-    await button('Pinned fridge').waitFor();
+    await page.locator('article[data-key=fridge]').getByText('Pinned').waitFor();
     route = `/api/gateway/boards/${(await api.send('GET', '/api/boards')).body.boards[0].id}`;
     await page.getByRole('link', { name: 'meter', exact: true }).click();
-    for (const name of ['chart of meter power', 'daily bars of meter energy']) {
-      await button(`Pin ${name}`).click();
+    for (const [label, name] of [
+      ['Power', 'chart of meter power'],
+      ['Energy', 'daily bars of meter energy'],
+    ]) {
+      await choose(page, `Actions for ${label}`, `Pin ${name}`);
       await page.getByLabel('Board', { exact: true }).waitFor();
       await button('Pin').click();
-      await button(`Pinned ${name}`).waitFor();
+      await page
+        .locator('.chart', { has: button(`Actions for ${label}`) })
+        .getByText('Pinned')
+        .waitFor();
     }
     expect((await api.send('POST', `${route}/pin`, { item: { kind: 'tile', device: 'bedroom' } })).status).toBe(200);
 

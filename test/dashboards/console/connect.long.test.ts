@@ -13,6 +13,7 @@ import { ROOT, run, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { startInfluxd } from '../support/influxd.ts';
+import { openPage } from '../support/menus.ts';
 import { logIn } from '../support/session.ts';
 
 type Login = { username: string; password: string };
@@ -65,7 +66,7 @@ describeWithPeers('the Connect page', PEERS, () => {
   async function open({ endpoints }: TestMesh, user?: Login): Promise<void> {
     await page.goto(user ? new URL('/login', endpoints.console).href : endpoints.console);
     if (user) await fill(user).then(() => page.keyboard.press('Enter'));
-    await page.getByRole('navigation').getByRole('link', { name: 'Connect' }).click();
+    await openPage(page, 'Connect');
     await page.locator('#grafana').waitFor();
   }
 

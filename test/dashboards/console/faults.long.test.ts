@@ -7,6 +7,7 @@ import { isRunning, run, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { firstOf } from '../../support/tier.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { openPage } from '../support/menus.ts';
 import { auditPage, saveScreenshot } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../support/session.ts';
 
@@ -17,7 +18,8 @@ const SIGNS: Record<string, string> = {
   'Kill the leader': '#map .node[data-state=down]:has-text("gateway-")',
   'Kill a broker': '#map .node[data-state=down]:has-text("broker-2")',
   'Stop the store': '#map .node[data-state=down]:has-text("Store")',
-  'Cut a gateway off': '#map:has(.node[data-tag="cut off"]) g:has(> .edge:not(.link)):not(:has([data-state=up]))',
+  'Cut a gateway off':
+    'main:has(#election:has-text("cut off")) #map:has(.node[data-tag="cut off"]) g:has(> .edge:not(.link)):not(:has([data-state=up]))',
   'Skew a clock': '#berkeley:has-text("ms, outlier")',
 };
 
@@ -30,13 +32,22 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
   const card = () => page.locator('#faults').innerText();
   const untilStatusPasses = () => eventually(() => mesh.cli('status'), 60_000, 1_000);
 
+  async function expectInView(): Promise<void> {
+    const bar = (await page.getByRole('navigation', { name: 'Pages' }).boundingBox())!;
+    for (const role of ['status', 'log'] as const) {
+      const { y, height } = (await page.locator('#faults').getByRole(role).boundingBox())!;
+      expect(y, role).toBeGreaterThan(60);
+      expect(y + height, role).toBeLessThanOrEqual(bar.y > 400 ? bar.y : 800);
+    }
+  }
+
   beforeAll(async () => {
     mesh = await TestMesh.start('--devices', '3');
     link = await logIn(mesh);
     browser = await launchBrowser();
     page = await browser.context.newPage();
     await page.goto(loginLinkOf(mesh));
-    await page.getByRole('link', { name: 'System' }).click();
+    await openPage(page, 'System');
     await untilStatusPasses();
   }, TIMEOUT_MS);
 
@@ -100,6 +111,9 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
     '%s: shows, heals, and loses no acknowledged reading',
     async (name, shown, healed) => {
       const button = page.getByRole('button', { name });
+      // The first fault is pressed on a phone, with the button at the bottom of the screen.
+      await page.setViewportSize({ width: name === 'Kill the leader' ? 360 : 1280, height: 800 });
+      await button.evaluate((each) => each.scrollIntoView(false));
       await button.click();
       await expect.poll(() => page.locator('#faults [role=status]').innerText(), POLL).toMatch(/watching/);
       expect(await button.isDisabled()).toBe(true);
@@ -111,6 +125,7 @@ describeWithPeers("the demo's fault buttons", ['chromium'], () => {
       await expect.poll(signs, POLL).toBe(0);
       expect(await card()).toMatch(healed);
       expect(await card()).toMatch(/\n0 lost\s+of [1-9][\d,]* acknowledged/);
+      await expectInView();
       await untilStatusPasses();
     },
     TIMEOUT_MS,

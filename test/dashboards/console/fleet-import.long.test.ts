@@ -126,7 +126,7 @@ describeWithPeers('a fleet from a file', ['chromium'], () => {
     await audit('bulk change');
     await click('Save');
     await page.locator('dialog').waitFor({ state: 'detached' });
-    await page.goto(`${url}/devices/d-${SHOP}`);
+    await page.goto(`${url}/devices/d-${SHOP}/settings`);
     await shows('Attributes: type=freezer, max=-15, region=north');
     await click('Edit attributes');
     await page.getByLabel('Attributes', { exact: true }).fill('type=freezer\nmax=-18');

@@ -3,6 +3,7 @@ import { addDevices } from '../../gateway/features/uses/site.ts';
 import { startSite } from '../../support/in-process/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { launchBrowser } from '../support/browser.ts';
+import { choose } from '../support/menus.ts';
 import { consoleUrlOf, loginLinkOf } from '../support/session.ts';
 
 describeWithPeers('locations in the console', ['chromium'], () => {
@@ -17,12 +18,12 @@ describeWithPeers('locations in the console', ['chromium'], () => {
     const click = (name: string) => page.getByRole('button', { name, exact: true }).click();
     const shows = (text: string) => page.getByText(text).waitFor();
     await page.goto(loginLinkOf(node));
-    await page.goto(`${consoleUrlOf(node)}/devices/fridge`);
+    await page.goto(`${consoleUrlOf(node)}/devices/fridge/settings`);
     await shows('Used by user ada.');
-    await click('Remove');
+    await choose(page, 'Actions', 'Remove');
     await shows('Left with nothing by this change: user ada.');
     await click('Cancel');
-    await click('Label and location');
+    await choose(page, 'Actions', 'Label and location');
     await page.getByLabel('Location', { exact: true }).fill('Barn');
     await shows('Left with nothing by this change: user ada.');
 

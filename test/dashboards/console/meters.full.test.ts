@@ -11,6 +11,7 @@ import { lattice } from '../../support/mesh.ts';
 import { patiently } from '../../support/patiently.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { choose, openTab } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { loginLinkOf } from '../support/session.ts';
 
@@ -96,12 +97,13 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
     await run('store', 'import', file, '--device', 'utility');
     await run('metric', 'clear', 'utility', 'energy');
     await eventually(async () => {
-      await visit('utility');
+      await visit('utility/settings');
       await page.getByRole('button', { name: 'Adjust energy' }).click({ timeout: 5_000 });
     });
     await page.getByLabel('Kind of number').selectOption('amount');
     await auditPage(page, 'kind');
     await page.getByRole('button', { name: 'Save' }).click();
+    await openTab(page, 'Readings');
     await chart('energy').getByText('total 24 kWh').waitFor();
     expect(await table('utility')).toMatch(/Total +24\n/);
   });
@@ -122,18 +124,19 @@ describeWithPeers('kinds of meter, on the command line and in the console', ['ch
     writeFileSync(file, `Time,Depth\n${new Date(startMs).toISOString()},7 cm`);
     await run('store', 'import', file);
     const press = (name: string | RegExp) => page.getByRole('button', { name }).last().click();
-    await visit('pond');
+    await visit('pond/settings');
     await press('Adjust Depth');
     await page.getByRole('dialog').getByLabel('Label').fill('Water level');
     await press('Save');
-    await press(/^Pin chart/);
+    await openTab(page, 'Readings');
+    await choose(page, 'Actions for Water level', /^Pin chart/);
     await page.getByRole('dialog').getByRole('textbox').fill('Garden');
     await press(/^Pin$/);
     await page.getByText('Pinned').waitFor();
     await visit('');
     await page.getByRole('row', { name: /pond.*7.*cm/ }).waitFor();
     await visit('pond');
-    await press(/^Remove/);
+    await choose(page, 'Actions', 'Remove');
     await page
       .getByRole('dialog')
       .getByRole('button', { name: /^Remove/ })

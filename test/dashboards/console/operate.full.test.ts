@@ -12,6 +12,7 @@ import { run, TestMesh } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { press, tabTo } from '../support/keyboard.ts';
+import { choose, openPage, openTab } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
 
@@ -87,13 +88,20 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
   }, 120_000);
 
   it('labels the device, edits its shadow and shows how its topic is decoded', async () => {
-    await press(named('button', 'Label and location'));
+    await choose(page, 'Actions', 'Label and location', press);
     await type('Label', '<b>Freezer</b> 2');
     await type('Location', 'Cellar');
     await page.keyboard.press('Enter');
     await page.getByRole('heading', { name: '<b>Freezer</b> 2' }).waitFor();
     // A device that only publishes readings has no use for a shadow or a call.
-    expect(await page.locator('#shadow, #call').count()).toBe(0);
+    for (const [tab, loaded] of [
+      ['Diagnostics', '#rejections'],
+      ['Settings', '#metrics tbody'],
+    ] as const) {
+      await openTab(page, tab, press);
+      await page.locator(loaded).waitFor();
+      expect(await page.locator('#shadow, #call').count()).toBe(0);
+    }
     const availability = [...login.map((word) => word.replace(/\/state$/, '/availability')), '-r'];
     expect(await publish('offline', availability)).toBe(0);
     const entry = `/api/gateway/devices/${mesh.endpoints.site}/freezer`;
@@ -105,12 +113,14 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await page.getByText('Matches 1 now: freezer').waitFor();
     await press(named('button', 'Save'));
     await page.locator('#shadow tr', { hasText: 'target-18Not applied yet' }).waitFor();
+    await audit('device settings');
+    await openTab(page, 'Diagnostics', press);
     await press(named('button', 'Call'));
     await page.locator('#call [role=alert][title^=DEVICE_OFFLINE]').waitFor();
     expect(await publish('online', availability)).toBe(0);
     await audit('device');
 
-    await press(named('link', 'System'));
+    await openPage(page, 'System', press);
     await press(named('link', 'Topics'));
     const stored = page.locator('#topic-tree button:not([aria-expanded])', { hasText: /state\s*Stored/ });
     await expect.poll(async () => [await publish('{"temperature":-20}'), await stored.count()], POLL).toEqual([0, 1]);
@@ -156,13 +166,13 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
   it('rotates the password and removes the device', async () => {
     await press(named('link', 'Devices'));
     await press(named('link', '<b>Freezer</b> 2'));
-    await press(named('button', 'Rotate password'));
+    await choose(page, 'Actions', 'Rotate password', press);
     await press(named('button', 'Rotate'));
     const rotated = await shownLogin();
     expect(await publish('{"temperature":-20}')).not.toBe(0);
     expect(await publish('{"temperature":-20}', rotated)).toBe(0);
     await press(named('button', 'Done'));
-    await press(named('button', 'Remove'));
+    await choose(page, 'Actions', 'Remove', press);
     await press(named('button', 'Remove device'));
     await page.getByText('No devices yet.').waitFor();
     expect(pageErrors).toEqual([]);

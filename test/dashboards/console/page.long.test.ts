@@ -17,6 +17,7 @@ import {
   type TestConsole,
 } from '../support/fleet.ts';
 import { type Influxd, startInfluxd } from '../support/influxd.ts';
+import { openPage } from '../support/menus.ts';
 import { brokerHealth, SITE, startBroker, startGateway, type TestBroker, type TestGateway } from '../support/mesh.ts';
 import { saveScreenshot } from '../support/page-audit.ts';
 
@@ -180,7 +181,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await leader.waitFor();
     expect(await leader.textContent()).toContain('gateway-2');
     expect(await leader.getAttribute('aria-label')).toContain('up, leader');
-    await open('System');
+    await openPage(page, 'System');
     await page.locator('#election').getByText('Leader gateway-2, term 7').waitFor();
     expect(await page.locator('main h2').first().textContent()).toBe('Mesh');
     await open('Components');
@@ -209,7 +210,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     const synchronize = (): void => {
       for (const { id, time } of meshClocks()) gateways.find((each) => each.id === id)!.time = time;
     };
-    await open('System');
+    await openPage(page, 'System');
     await open('Components');
     await page.locator('#nodes').waitFor();
     expect(await page.locator('#time').count()).toBe(0);
@@ -275,7 +276,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     serve('GET /rollouts', () => [rollout]);
     serve('POST /rollouts/shim-7/halt', () => Object.assign(rollout, { phase: 'halted' }));
     serve('POST /rollouts/shim-7/resume', () => Object.assign(rollout, { phase: 'done' }));
-    await open('System');
+    await openPage(page, 'System');
     await open('Rollouts');
     await page.getByText('Wave 2 of 2: 8 of 20 updated, 2 failed').waitFor();
     for (const [action, state] of [
@@ -298,8 +299,11 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await eventually(async () => expect(await page.locator('tbody tr').count()).toBe(DEVICES));
   });
 
-  it('compares devices, refetches when zoomed, and keeps the view in the URL', async () => {
+  it('opens with a chart, compares devices, refetches when zoomed, and keeps the view in the URL', async () => {
     await open('Explore');
+    await page.locator('[data-metric=temperature] canvas').waitFor();
+    await page.getByRole('list', { name: 'Chosen devices' }).getByRole('button').click();
+    await page.getByText('Choose devices to compare').waitFor();
     await page.getByRole('checkbox', { name: 'Kitchen 1' }).click();
     await page.getByRole('checkbox', { name: 'Cellar 1' }).click();
     await page.getByRole('checkbox', { name: 'Relative humidity' }).click();

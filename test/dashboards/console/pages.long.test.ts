@@ -15,6 +15,7 @@ import { describeWithPeers } from '../../support/peers.ts';
 import { sweep } from '../../support/tier.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { hasFocus, press, tabTo } from '../support/keyboard.ts';
+import { choose, openPage, openTab } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { loginLinkOf } from '../support/session.ts';
 
@@ -28,6 +29,7 @@ const PAGES = [
   ['/cluster/overview', '#attention >> text=Temperature is -12.5 °C'],
   ['/devices', 'tbody >> text=°C'],
   ['/devices/freezer', 'canvas'],
+  ['/devices/freezer/settings', '#metrics tbody tr'],
   [EXPLORE, 'canvas'],
   ['/topics', 'main >> text=/\\bmesh\\b/'],
   ['/connect', 'main:has(#grafana) #clients tbody tr'],
@@ -114,13 +116,12 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
 
   it('navigates by keyboard, with a title, the focus on the heading, and a back button', async () => {
     for (const name of ['Devices', 'Home', 'Explore', 'Alerts', 'System']) {
-      const link = page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name });
-      await press(link, { isWholeWay: true });
+      await openPage(page, name, (target) => press(target, { isWholeWay: true }));
       await expect.poll(() => page.title()).toBe(`${name} · home · Lattice`);
       const heading = page.getByRole('heading', { level: 1, name });
       await heading.waitFor();
       expect(await hasFocus(heading)).toBe(true);
-      expect(await link.getAttribute('aria-current')).toBe('page');
+      expect(await page.locator('header nav [aria-current=page]').first().textContent()).toBe(name);
     }
     await page.goBack();
     await expect.poll(() => page.title()).toBe('Alerts · home · Lattice');
@@ -175,6 +176,45 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.locator(loaded).first().waitFor();
     await audit(path);
     expect(await page.locator('main img, main b b').count()).toBe(0);
+  });
+
+  it("keeps a device's diagnostics and rare actions off its first screen, and reaches them by keyboard", async () => {
+    await publish('freezer', 'state', '{"temperature":-12.5,"uptime":60}');
+    await show('/devices/freezer/diagnostics?range=6h');
+    await expect
+      .poll(() => page.locator('.chart').evaluateAll((all) => all.map((one) => one.dataset['metric'])))
+      .toEqual(['uptime']);
+    await openTab(page, 'Readings', press);
+    await page.locator('#problems', { hasText: 'Temperature is -12.5 °C' }).waitFor();
+    await expect.poll(() => page.locator('.chart h3').allTextContents()).toEqual(['Temperature']);
+    expect(page.url()).toMatch(/\/devices\/freezer\?range=6h$/);
+    expect(await page.locator('main .quiet:visible').count()).toBeLessThanOrEqual(6);
+
+    const menu = button('Actions');
+    await choose(page, 'Actions', 'Put away', press);
+    await page.getByRole('dialog').waitFor();
+    await page.keyboard.press('Escape');
+    await expect.poll(() => hasFocus(menu)).toBe(true);
+    for (const keys of [['Tab', 'Escape'], ['Shift+Tab']]) {
+      await press(menu);
+      await button('Remove').waitFor();
+      if (keys[1]) await auditPage(page, 'device menu');
+      for (const key of keys) await page.keyboard.press(key);
+      await button('Remove').waitFor({ state: 'hidden' });
+      expect(await hasFocus(menu)).toBe(keys[1] === 'Escape');
+    }
+  });
+
+  it("lists Lattice's own clients only on request", async () => {
+    await show('/connect');
+    const own = page.locator('#clients tbody tr', { hasText: '(Lattice)' });
+    await page
+      .locator('#clients')
+      .getByText(/besides \d+ of Lattice's own/)
+      .waitFor();
+    expect(await own.count()).toBe(0);
+    await button("Show Lattice's own clients").click();
+    await own.first().waitFor();
   });
 
   it("downloads CSV in which a device's name is text and a negative value a number", async () => {

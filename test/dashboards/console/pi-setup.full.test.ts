@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { RELEASES } from '../../compatibility/releases.ts';
 import { BOOT_CONFIG, sitePi } from '../../firmware-shim/setup/site-pi.ts';
@@ -7,6 +7,7 @@ import { TestNode } from '../../support/in-process/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { releasedShim } from '../../support/released-shim.ts';
 import { launchBrowser } from '../support/browser.ts';
+import { openTab } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 
 describeWithPeers("the console's card for a Pi's sensors and inputs", ['chromium'], () => {
@@ -29,7 +30,7 @@ describeWithPeers("the console's card for a Pi's sensors and inputs", ['chromium
       await click('Add', dialog);
     };
     await page.goto(node.endpoints.console);
-    await page.goto(new URL('/devices/shed', page.url()).href);
+    await page.goto(new URL('/devices/shed/settings', page.url()).href);
     await add('command', { Name: 'tank', 'Command line': 'echo 42', Columns: 'level', 'Read every': '5 seconds' });
     await add('sensor', { Sensors: 'dht22@17' });
     await card.getByText('needs a reboot').waitFor();
@@ -47,6 +48,45 @@ describeWithPeers("the console's card for a Pi's sensors and inputs", ['chromium
     await card.getByText('echo …').waitFor({ state: 'detached' });
   });
 
+  it('shows a failed input on the first screen, and a refused setting with its reason', async () => {
+    const node = await TestNode.start();
+    onTestFinished(() => node.destroy());
+    const pi = await sitePi(node, 'shed');
+    onTestFinished(pi.destroy);
+    const browser = await launchBrowser();
+    onTestFinished(() => browser.close());
+    const page = await browser.context.newPage();
+    const script = `${pi.root}/tank.sh`;
+    writeFileSync(script, 'echo level=42');
+    await page.goto(node.endpoints.console);
+    await page.goto(new URL('/devices/shed/settings', page.url()).href);
+    await page.getByRole('button', { name: 'Add a sensor or input' }).click();
+    await page.getByLabel('Kind').selectOption('command');
+    for (const [name, text] of Object.entries({ Name: 'tank', 'Command line': `sh ${script}`, 'Read every': '1 s' }))
+      await page.getByRole('textbox', { name, exact: true }).fill(text);
+    await page.keyboard.press('Enter');
+    await page.locator('#setup .badge[data-tone=ok]').waitFor();
+    await page.locator('#setup').getByText('is being tested').waitFor({ state: 'detached' });
+    writeFileSync(script, 'exit 3');
+    await page.locator('#setup .badge[data-tone=bad]', { hasText: 'Failed' }).waitFor();
+
+    await page.getByRole('button', { name: 'Edit shadow' }).click();
+    const desired = page.getByLabel('Desired state');
+    await desired.fill(JSON.stringify({ ...JSON.parse(await desired.inputValue()), intervalMs: 'soon' }));
+    await page.getByRole('button', { name: 'Save' }).click();
+    await page.locator('#shadow tr', { hasText: /^intervalMs.*soon.*Refused \S/ }).waitFor();
+    expect(await page.locator('#shadow').innerText()).not.toMatch(/Not applied yet|[{}]/);
+    await auditPage(page, 'pi settings', 'page');
+
+    await openTab(page, 'Readings');
+    await page.locator('#problems', { hasText: /Failed Input tank: / }).waitFor();
+    await expect.poll(() => page.locator('.chart h3').allTextContents()).toEqual(['Level']);
+    await auditPage(page, 'pi readings', 'page');
+    await openTab(page, 'Diagnostics');
+    await page.locator('.chart[data-metric=tank_status] canvas').waitFor();
+    await auditPage(page, 'pi diagnostics', 'page');
+  });
+
   it('makes no failing request for a shim without updates, one of 0.6.0, or one that is offline', async () => {
     const node = await TestNode.start();
     onTestFinished(() => node.destroy());
@@ -60,12 +100,15 @@ describeWithPeers("the console's card for a Pi's sensors and inputs", ['chromium
     await page.goto(node.endpoints.console);
     const failed: string[] = [];
     page.on('response', (each) => /\/(setup|logs)\b/.test(each.url()) && !each.ok() && failed.push(each.url()));
-    await open('old');
+    await open('old/settings');
     await page.locator('#setup').getByText('update it with').waitFor();
+    await openTab(page, 'Diagnostics');
     await page.getByRole('log').getByText('connected').waitFor();
-    await open('fixed');
-    await page.getByRole('log').getByText('connected').waitFor();
+    await open('fixed/settings');
+    await page.locator('#shadow').waitFor();
     expect(await page.locator('#setup').count()).toBe(0);
+    await openTab(page, 'Diagnostics');
+    await page.getByRole('log').getByText('connected').waitFor();
     await pis[0].stop();
     await page.locator('#log').getByText('The Pi is offline').waitFor();
     expect([failed, await page.getByRole('log').textContent()]).toEqual([[], expect.stringContaining('connected')]);

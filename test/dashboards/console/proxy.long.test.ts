@@ -8,6 +8,7 @@ import { TestCommand, TestNode } from '../../support/in-process/index.ts';
 import { ROOT } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { openPage } from '../support/menus.ts';
 import { startNginx } from '../support/nginx.ts';
 import { CLIENT, startProvider } from '../support/oidc-provider.ts';
 import { auditPage } from '../support/page-audit.ts';
@@ -118,9 +119,10 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
   it("keeps every page's links and requests under the path", async () => {
     page.on('pageerror', ({ message }) => faults.push(message));
     page.on('response', (response) => response.status() === 418 && faults.push(response.url()));
-    for (const link of await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').all()) {
-      await link.click();
-      await expect.poll(() => link.getAttribute('aria-current'), POLL).toBe('page');
+    const links = page.getByRole('navigation', { name: 'Pages' }).locator('a');
+    for (const name of new Set(await links.allTextContents())) {
+      await openPage(page, name);
+      await expect.poll(() => links.getByText(name).first().getAttribute('aria-current'), POLL).toBe('page');
       expect(await page.content()).not.toMatch(/ (href|src)="\/(?!lattice\/(?!lattice))/);
     }
     const { manifest } = await (await browser.context.newCDPSession(page)).send('Page.getAppManifest');
@@ -200,7 +202,7 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
   });
 
   it("shows the operator the provider's error and the groups received", async () => {
-    await click('link', 'Settings');
+    await openPage(page, 'Settings');
     await shows(/Last error.*ECONNREFUSED.*stranger.*Groups received: visitors/s);
     await page.locator('#sign-on').scrollIntoViewIfNeeded();
     await auditPage(page, 'settings-sign-on', 'page');

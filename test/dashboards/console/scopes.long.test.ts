@@ -11,6 +11,7 @@ import { describeWithPeers } from '../../support/peers.ts';
 import { SITE_WIDE } from '../../support/site-wide-routes.ts';
 import { TasmotaPlug } from '../../support/tasmota-plug.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { openPage, openTab } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
 
@@ -180,20 +181,13 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
     await auditPage(page, 'staff home');
     await page.getByRole('link', { name: 'bench', exact: true }).click();
     await page.locator('.chart[data-metric=twice] canvas').waitFor();
-    const links = page.getByRole('navigation', { name: 'Pages' }).getByRole('link');
-    expect(await links.allInnerTexts()).toEqual([
-      'Home',
-      'Boards',
-      'Devices',
-      'Alerts',
-      'Explore',
-      'Energy',
-      'Connect',
-      'Account',
-    ]);
-    for (const link of (await links.all()).reverse()) {
-      await link.click();
-      const hasText = (await link.innerText()) === 'Energy' ? 'No meter has a role yet.' : /bench|grower/;
+    for (const tab of ['Settings', 'Diagnostics'] as const) await openTab(page, tab);
+    const links = page.getByRole('navigation', { name: 'Pages' }).locator('a');
+    const names = [...new Set(await links.allTextContents())];
+    expect(names).toEqual(['Home', 'Boards', 'Devices', 'Alerts', 'Explore', 'Energy', 'Connect', 'Account']);
+    for (const name of names.reverse()) {
+      await openPage(page, name);
+      const hasText = name === 'Energy' ? 'No meter has a role yet.' : /bench|grower/;
       await page.locator('main', { hasText }).waitFor();
     }
     expect(faults).toEqual([]);

@@ -4,6 +4,7 @@ import { TestNode } from '../../support/in-process/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { TasmotaPlug } from '../../support/tasmota-plug.ts';
 import { launchBrowser } from '../support/browser.ts';
+import { openTab } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { consoleUrlOf, logIn } from '../support/session.ts';
 
@@ -29,7 +30,7 @@ describeWithPeers("a device's silence limit on a phone", ['chromium'], () => {
     const shows = (text: string, selector = 'dialog') =>
       expect.poll(() => page.locator(selector).innerText()).toContain(text);
 
-    await page.goto(`${url}/devices/cold`);
+    await page.goto(`${url}/devices/cold/settings`);
     await shows('No alarm tells you of its silence.', 'main');
     await click('Change silence limit');
     await page.getByLabel('Silent after').fill('2 s');
@@ -45,6 +46,8 @@ describeWithPeers("a device's silence limit on a phone", ['chromium'], () => {
     await shows('you hear after 35 minutes of silence (your setting).', 'main');
     await auditPage(page, 'silence device', 'page');
 
+    await openTab(page, 'Readings');
+    await click('Actions for Temperature');
     await click('New alarm');
     await shows('you hear after 35 minutes of silence');
     await choose('Is', 'not reporting');

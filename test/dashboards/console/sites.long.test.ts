@@ -7,6 +7,7 @@ import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
+import { choose, openPage } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
 
@@ -90,7 +91,7 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
           .join(),
       ),
     ).not.toContain('/hub');
-    await follow('Settings');
+    await openPage(page, 'Settings');
     await follow('Invite other sites');
     await click('Invite a site');
     await page.getByLabel('Name').fill('shop');
@@ -148,18 +149,19 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
     await follow(LABEL);
     await shows(/Milk\s+12.crates/);
     await shows(/2\.5.kWh/, '.chart[data-metric=energy]');
-    await click('Pin chart of cold-room temperature at shop');
+    await choose(page, 'Actions for Temperature', 'Pin chart of cold-room temperature at shop');
     await submit('Pin');
     expect(await text()).not.toMatch(HUB_TRACES);
-    expect(await text()).not.toMatch(/Delete|Rename|Edit|Remove|note|prices/);
+    // The text content includes the items of closed menus.
+    expect(await page.textContent('main')).not.toMatch(/Delete|Rename|Edit|Remove|Settings|note|prices/);
     await auditPage(page, 'sites device', 'page');
-    await click('Monthly record');
+    await choose(page, 'Options', 'Monthly record');
     await page.getByLabel('Month', { exact: true }).selectOption({ index: 0 });
     await click('Open record');
     await page.waitForURL(/record/);
     await shows(LABEL, 'body');
     await follow('Back');
-    await follow('Open in Explore');
+    await choose(page, 'Options', 'Open in Explore');
     const [download] = await Promise.all([page.waitForEvent('download'), click('Download CSV')]);
     expect(readFileSync(await download.path(), 'utf8')).toMatch(/9\.5.*Dairy/);
     await page.getByLabel('Site', { exact: true }).selectOption('');
@@ -191,7 +193,7 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
   });
 
   it("limits users to a site, or to the hub's device", async () => {
-    await follow('Settings');
+    await openPage(page, 'Settings');
     await click('Add user');
     await page.getByLabel('Username').fill('clerk');
     await page.getByLabel('Sees').selectOption('some');

@@ -48,6 +48,7 @@ async function useConsole(launch: Launch): Promise<void> {
       '/topics',
       '/cluster/audit-log',
       '/devices/walk-in-freezer',
+      '/devices/walk-in-freezer/diagnostics',
       '/devices/-/new',
     ]),
   );

@@ -2,6 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { MetricAlerts } from '../../../../core/operations/alerts.ts';
 import { api, queryString } from '../api.ts';
+import { Menu } from '../components/menu.tsx';
 import { dateAndTime, duration, withUnit } from '../format.ts';
 import { useAction } from '../hooks.ts';
 import { useSite } from '../site.ts';
@@ -22,6 +23,7 @@ export interface BandsProps extends PlotProps {
   latest?: Point | undefined;
   /** Adds a button that selects a spike for deletion. */
   onSpike?: ((deletion: SpikeDeletion) => void) | undefined;
+  /** The items of the chart's menu. */
   actions?: ComponentChildren;
 }
 
@@ -68,6 +70,11 @@ export function Bands({ devices, metric, range, latest, onSpike, ...props }: Ban
     onSpike?.(deletionOf(found, fine.histories[0]!, around));
     setPicked(undefined);
   };
+  const deleteButton = (text: string) => (
+    <button type="button" class="quiet" aria-disabled={action.isBusy} onClick={() => action.run(remove)}>
+      {text}
+    </button>
+  );
   return (
     <>
       <Problems error={action.error ?? error} results={histories} />
@@ -105,12 +112,13 @@ export function Bands({ devices, metric, range, latest, onSpike, ...props }: Ban
         )}
       />
       <div class="actions chart-actions">
-        {onSpike && (
-          <button type="button" class="quiet" aria-disabled={action.isBusy} onClick={() => action.run(remove)}>
-            {selection && found ? `Delete ${format(found.value)} of ${dateAndTime(found.timeMs)}…` : 'Delete a spike…'}
-          </button>
+        {selection && found && deleteButton(`Delete ${format(found.value)} of ${dateAndTime(found.timeMs)}…`)}
+        {props.actions && (
+          <Menu label={`Actions for ${props.label}`} isCompact>
+            {props.actions}
+            {onSpike && deleteButton('Delete a spike…')}
+          </Menu>
         )}
-        {props.actions}
       </div>
     </>
   );

@@ -111,7 +111,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
       {bars.some(({ notes }) => /unknown-kind|doubtful/.test(notes)) && (
         <p class="fault" role="alert">
           <b>These readings do not rise like a meter's.</b> On the device's page, choose their kind of number under
-          Metrics, Adjust.
+          Settings, Metrics, Adjust.
         </p>
       )}
       <BarPlot

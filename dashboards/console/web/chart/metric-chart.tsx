@@ -1,4 +1,6 @@
+import type { ComponentChildren } from 'preact';
 import type { MetricKind } from '../../model/metric-order.ts';
+import { Menu } from '../components/menu.tsx';
 import { metricLabel, withUnit } from '../format.ts';
 import { Bands, type BandsProps } from './bands.tsx';
 import { Bars } from './bars.tsx';
@@ -13,10 +15,12 @@ interface MetricChartProps extends Omit<BandsProps, 'devices' | 'label' | 'lates
   value?: number | boolean | string | null | undefined;
   /** The newest value's timestamp. */
   atMs?: number | undefined;
+  /** The alarm limits to show below a chart that cannot draw them. */
+  limits?: ComponentChildren;
 }
 
 /** The chart that suits a metric's kind. Without `actions`, `onZoom` and `onSpike`, it only shows. */
-export function MetricChart({ kind: ownKind, value, atMs, ...given }: MetricChartProps) {
+export function MetricChart({ kind: ownKind, value, atMs, limits, ...given }: MetricChartProps) {
   const { device, metric, unit, states, actions, label = metricLabel(metric) } = given;
   const kind = states && ownKind === 'gauge' ? 'state' : ownKind;
   const props = { ...given, label };
@@ -30,7 +34,14 @@ export function MetricChart({ kind: ownKind, value, atMs, ...given }: MetricChar
       {kind === 'gauge' && <Bands {...props} devices={[{ id: device, label }]} latest={latest} />}
       {kind === 'counter' && <Bars {...props} />}
       {(kind === 'state' || kind === 'text') && <Timeline {...props} isText={kind === 'text'} />}
-      {kind !== 'gauge' && actions && <div class="actions chart-actions">{actions}</div>}
+      {kind !== 'gauge' && actions && (
+        <div class="actions chart-actions">
+          {limits}
+          <Menu label={`Actions for ${label}`} isCompact>
+            {actions}
+          </Menu>
+        </div>
+      )}
     </section>
   );
 }

@@ -45,7 +45,7 @@ export function plotOptions({ width, height, styles, latest, onCursor }: PlotSet
     grid: { show: false },
     size: 76,
     splits: () => lanes().map((_, at) => lanes().length - at - 0.5),
-    values: () => lanes().map((lane) => (lane.length > 11 ? `${lane.slice(0, 10)}…` : lane)),
+    values: () => lanes().map((lane) => (lane.length > 9 ? `${lane.slice(0, 8)}…` : lane)),
   };
   const hasLanes = styles.length === 0;
   return {

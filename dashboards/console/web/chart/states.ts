@@ -1,4 +1,5 @@
 import type { History } from '../../model/history.ts';
+import { inputTone } from '../alert-tone.ts';
 import { GAP_INTERVALS } from './gaps.ts';
 
 /** `state` is undefined while it is unknown. */
@@ -6,6 +7,15 @@ export interface StateSpan {
   state: string | undefined;
   fromMs: number;
   toMs: number;
+}
+
+/**
+ * The color of one of a metric's `states`, as a CSS variable. A status never gets the first series' green unless it is `ok`, since other
+ * texts may describe failures.
+ */
+export function stateColor(metric: string, state: string, states: readonly string[], lane: number): string {
+  if (!metric.endsWith('_status')) return `--series-${lane}`;
+  return states.some((each) => inputTone(each) !== 'bad') ? `--${inputTone(state)}` : `--series-${lane + 1}`;
 }
 
 /**

@@ -3,7 +3,7 @@ import { dateAndTime } from '../format.ts';
 import { Chart } from './chart.tsx';
 import { type PlotProps, useHistories } from './history.ts';
 import { COLORS } from './options.ts';
-import { stateSpans } from './states.ts';
+import { stateColor, stateSpans } from './states.ts';
 import { Problems } from './warnings.tsx';
 
 const LANE_PX = 24;
@@ -28,7 +28,11 @@ export function Timeline(props: PlotProps & { device: string; isText: boolean; s
     const laneOf = (state?: string): number =>
       state === undefined ? lanes.length - 1 : Math.min(states.indexOf(state), named.length);
     const colorOf = (state?: string): string =>
-      state === undefined ? '--line' : idle.includes(state) ? '--idle' : `--series-${laneOf(state)}`;
+      state === undefined
+        ? '--line'
+        : idle.includes(state)
+          ? '--idle'
+          : stateColor(metric, state, states, laneOf(state));
     const at = (timeMs: number): string =>
       spans
         .flatMap((span) => (span.fromMs <= timeMs && timeMs < span.toMs ? (span.state ?? 'unknown') : []))

@@ -40,6 +40,19 @@ function DocumentTitle({ title }: { title: string }) {
   return null;
 }
 
+/** Links to the parts of a page, each of which has its own URL. */
+export function Tabs(props: { label: string; tabs: readonly { path: string; label: string }[]; current: string }) {
+  return (
+    <nav class="tabs" aria-label={props.label}>
+      {props.tabs.map(({ path, label }) => (
+        <a key={label} href={path} aria-current={label === props.current ? 'page' : undefined}>
+          {label}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
 /** Tables reach the card's edges; wrap other content in `<div class="card-body">`. */
 export function Card({ title, hint, actions, children, id }: SectionProps & { title?: string; id?: string }) {
   const titleId = useId();

@@ -9,6 +9,7 @@ import { METRIC_SETTINGS } from '../../../../core/operations/metrics.ts';
 import { MODBUS_PEERS, startModbusServer } from '../../../support/modbus.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import type { Farm } from '../../support/farm.ts';
+import { choose, openTab } from '../../support/menus.ts';
 
 const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
 const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
@@ -40,10 +41,11 @@ export default (farm: Farm): void => {
   ): Promise<void> {
     expect(await listed()).not.toContain(device);
     await press(page, 'Add device');
+    await openTab(page, 'Settings');
     await page.getByText(`Read every 2 s from ${source}`).waitFor();
     expect(await listed()).toContain(device);
     await whileAdded?.();
-    await press(page, 'Remove');
+    await choose(page, 'Actions', 'Remove');
     await press(page, 'Remove device');
     await vi.waitFor(async () => expect(await listed()).not.toContain(device), 30_000);
   }
@@ -87,7 +89,7 @@ export default (farm: Farm): void => {
       await farm.report('lufter-sud', { power: 1 });
       await page.getByRole('link', { name: 'Open Lüfter Süd' }).waitFor();
       const old = await farm.open('/devices/fan', { width: 360 });
-      await press(old, 'Rename or replace');
+      await choose(old, 'Actions', 'Rename or replace');
       await field(old, 'Change').selectOption('new');
       expect(await errorAt(old, 'Replaced by')).toBe('Choose the new device.');
       await field(old, 'Replaced by').selectOption({ label: 'Lüfter Süd' });

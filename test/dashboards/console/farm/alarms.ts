@@ -4,6 +4,7 @@ import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import type { Farm } from '../../support/farm.ts';
+import { choose } from '../../support/menus.ts';
 import { auditPage } from '../../support/page-audit.ts';
 import { logIn } from '../../support/session.ts';
 
@@ -42,7 +43,7 @@ export default (farm: Farm): void => {
 
       await page.getByRole('link', { name: 'Cold room', exact: true }).click();
       const chart = page.locator('.chart[data-metric=temperature]');
-      await chart.getByRole('button', { name: 'New alarm' }).click();
+      await choose(chart, 'Actions for Temperature', 'New alarm');
       await field(page, 'Limit').fill('90');
       await page.getByText('it would not have fired').waitFor();
       await submit(page);

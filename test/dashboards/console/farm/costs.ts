@@ -3,6 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { PRICES } from '../../../../core/operations/prices.ts';
 import { SETTINGS } from '../../../../core/operations/settings.ts';
 import { type Farm, WIDTHS } from '../../support/farm.ts';
+import { choose } from '../../support/menus.ts';
 import { logIn } from '../../support/session.ts';
 
 const HOUR_MS = 3_600_000;
@@ -93,9 +94,12 @@ export default (farm: Farm): void => {
         .waitFor();
 
       const meter = await farm.open('/devices/meter', { width: WIDTHS[0] });
-      const [download] = await Promise.all([meter.waitForEvent('download'), press('Download with costs', meter)]);
+      const [download] = await Promise.all([
+        meter.waitForEvent('download'),
+        choose(meter, 'Actions for Energy', 'Download with costs'),
+      ]);
       expect(readFileSync(await download.path(), 'utf8')).toMatch(/consumption.*cost.*,24,kWh,.*\d,EUR,electricity/s);
-      await press('Monthly record', meter);
+      await choose(meter, 'Options', 'Monthly record');
       await press('Open record', meter);
       await meter.getByText(/Consumption \(kWh\): \d+\. Standing charge: €12\.50\. Total cost: €/).waitFor();
       await farm.check(meter, 'meter-record');

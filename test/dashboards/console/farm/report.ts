@@ -16,6 +16,7 @@ import { USERS } from '../../../../core/operations/users.ts';
 import { addMonths, monthName } from '../../../../core/report/calendar.ts';
 import { patiently } from '../../../support/patiently.ts';
 import type { Farm } from '../../support/farm.ts';
+import { choose } from '../../support/menus.ts';
 import { logIn } from '../../support/session.ts';
 
 const POLL = { timeout: 30_000, interval: 100 };
@@ -52,7 +53,7 @@ export default (farm: Farm): void => {
         .poll(async () => (await session.send('GET', '/record?device=gh-air')).body.message)
         .toBe('No readings of gh-air are stored.');
       const page = await farm.open(`/devices/${device}`, { width, user });
-      await page.getByRole('button', { name: 'Monthly record' }).click();
+      await choose(page, 'Options', 'Monthly record');
       await page.getByLabel('Lower limit').fill('-0,7');
       await page.getByLabel('Upper limit').fill(String(Number.parseFloat(limit)));
       await page.getByRole('button', { name: 'Open record' }).click();
@@ -144,7 +145,8 @@ export default (farm: Farm): void => {
         await new Promise((resolve) => server.close(resolve));
       });
       const page = await farm.open(`/devices/${device}`, { width: 360 });
-      for (const name of ['Monthly record', 'E-mail monthly']) await page.getByRole('button', { name }).click();
+      for (const name of ['Options', 'Monthly record', 'E-mail monthly'])
+        await page.getByRole('button', { name }).click();
       await page.getByLabel('Send to').selectOption('office');
       await page.getByRole('button', { name: 'Start e-mails' }).click();
       await page.getByText('Not delivered').waitFor();

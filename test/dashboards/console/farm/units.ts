@@ -7,6 +7,7 @@ import { NOTES } from '../../../../core/operations/notes.ts';
 import { SETTINGS } from '../../../../core/operations/settings.ts';
 import { USERS } from '../../../../core/operations/users.ts';
 import { type Farm, WIDTHS } from '../../support/farm.ts';
+import { choose, openTab } from '../../support/menus.ts';
 import { logIn } from '../../support/session.ts';
 
 const POLL = { timeout: 20_000 };
@@ -60,6 +61,7 @@ export default (farm: Farm): void => {
       await shows(settings, 'main', /Units\s+US/);
       const page = await farm.open('/devices/cold-room?range=90d');
       await shows(page, '.chart[data-metric=lift] header', /36\.0 °F/);
+      await openTab(page, 'Settings');
       await press(page, 'Adjust probe');
       expect(await page.getByLabel('Minimum (°F)').inputValue()).toBe('9.78');
       await page.getByLabel('Minimum (°F)').fill('9,78');
@@ -75,7 +77,9 @@ export default (farm: Farm): void => {
       const saved = views.find(({ metric }) => metric === 'probe')?.settings;
       expect(saved).toMatchObject({ offset: -0.5, min: -12.3456789, max: 50 });
 
-      await page.locator(CHART).getByRole('button', { name: 'Delete a spike…' }).click();
+      await openTab(page, 'Readings');
+      await shows(page, CHART, /max 49\.1 °F/);
+      await choose(page, 'Actions for Temperature', 'Delete a spike…');
       await page.getByLabel('Or above (°F)').fill('49.1');
       await press(page, 'Preview');
       await shows(page, 'dialog', /Nothing matches/);
@@ -87,7 +91,7 @@ export default (farm: Farm): void => {
     it('marks a guessed unit, until the owner says what the device sends', async () => {
       const cleared = { metric: 'temperature', unit: null, scale: null, offset: null };
       undo(() => farm.call(METRIC_SETTINGS.set, { params, body: cleared }));
-      const page = await farm.open('/devices/cold-room');
+      const page = await farm.open('/devices/cold-room/settings');
       await shows(page, '#metrics', /°C is guessed from the name/);
       await press(page, 'Adjust temperature');
       await page.getByLabel('The device sends').fill('°C');

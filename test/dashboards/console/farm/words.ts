@@ -4,6 +4,7 @@ import { METRIC_SETTINGS } from '../../../../core/operations/metrics.ts';
 import { SETTINGS } from '../../../../core/operations/settings.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { type Farm, WIDTHS } from '../../support/farm.ts';
+import { openTab } from '../../support/menus.ts';
 
 const exact = { exact: true };
 
@@ -17,14 +18,13 @@ export default (farm: Farm): void => {
       await page.getByRole('heading', { name: 'Topic tree' }).waitFor();
       const nav = page.getByRole('navigation', { name: 'Pages' });
       expect((await page.locator('header.top').boundingBox())?.height).toBeLessThan(60);
-      if (width < 1_000) {
-        expect((await nav.boundingBox())?.y).toBeGreaterThan(730);
-        await nav.getByRole('button', { name: 'Menu' }).click();
-        await farm.check(page, 'system');
-      }
-      expect(await nav.locator('[aria-current]').innerText()).toBe('System');
+      if (width < 1_000) expect((await nav.boundingBox())?.y).toBeGreaterThan(730);
+      await nav.getByRole('button', { name: width < 1_000 ? 'Menu' : 'Manage' }).click();
+      await expect.poll(() => nav.getByRole('link').count()).toBe(11);
+      if (width < 1_000) await farm.check(page, 'system');
+      expect(await nav.locator('[aria-current]:visible').innerText()).toBe('System');
       await nav.getByRole('link', { name: 'Account' }).click();
-      await expect.poll(() => nav.getByRole('link').count()).toBe(width < 1_000 ? 4 : 11);
+      await expect.poll(() => nav.getByRole('link').count()).toBe(width < 1_000 ? 4 : 7);
       const { errors, manifest } = await (await page.context().newCDPSession(page)).send('Page.getAppManifest');
       expect([errors, manifest.startUrl]).toEqual([[], new URL('/', page.url()).href]);
       expect(
@@ -61,9 +61,12 @@ export default (farm: Farm): void => {
       await legend.getByText('dry').waitFor();
       const call = { params: { site: 'home', device: 'leak' }, body: { metric: 'water_leak', states: null } };
       onTestFinished(async () => void (await farm.call(METRIC_SETTINGS.set, call)));
+      await openTab(page, 'Settings');
       await page.getByRole('button', { name: /Adjust water.leak/i }).click();
       await page.getByLabel('Words for on and off').fill('flooded/fine');
       await page.keyboard.press('Enter');
+      await page.getByRole('dialog').waitFor({ state: 'detached' });
+      await openTab(page, 'Readings');
       await legend.getByText('fine').waitFor();
     });
 

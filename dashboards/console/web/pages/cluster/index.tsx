@@ -1,6 +1,6 @@
 import type { FunctionComponent } from 'preact';
 import type { Overview } from '../../../model/types.ts';
-import { Empty, Page } from '../../components/index.ts';
+import { Empty, Page, Tabs } from '../../components/index.ts';
 import { useOverview } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { Backups } from '../backups/index.tsx';
@@ -34,13 +34,7 @@ export function SystemPage() {
   const tab = TABS.find(({ path }) => path === pathname.replace(/\/$/, '')) ?? TABS[2]!;
   return (
     <Page title="System">
-      <nav class="tabs" aria-label="System">
-        {TABS.map(({ path, label }) => (
-          <a key={path} href={path} aria-current={path === tab.path ? 'page' : undefined}>
-            {label}
-          </a>
-        ))}
-      </nav>
+      <Tabs label="System" tabs={TABS} current={tab.label} />
       {overview === undefined ? (
         <Empty title="Loading…" />
       ) : (

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
-import { Dialog, FormDialog, UsedBy } from '../../components/index.ts';
+import { Dialog, FormDialog, Menu, UsedBy } from '../../components/index.ts';
 import { navigate } from '../../router.ts';
 import { AwayButton } from '../alerts/away.tsx';
 import { DeleteDataDialog, MoveDialog } from '../explore/edit-history.tsx';
@@ -26,31 +26,22 @@ export function DeviceActions(props: ActionProps & { hasLogin: boolean; isPolled
     await gateway(DEVICES.remove, { params });
     navigate('/devices');
   };
+  const item = (label: string, opens: typeof open) => (
+    <button type="button" class="quiet" onClick={() => setOpen(opens)}>
+      {label}
+    </button>
+  );
   return (
     <>
-      <button type="button" class="quiet" onClick={() => setOpen('label')}>
-        Label and location
-      </button>
-      <button type="button" class="quiet" onClick={() => setOpen('move')}>
-        Rename or replace
-      </button>
-      <button type="button" class="quiet" onClick={() => setOpen('delete')}>
-        Delete data
-      </button>
-      <AwayButton params={params} name={props.row?.name ?? name} />
-      {hasLogin && props.mayBePi && (
-        <button type="button" class="quiet" onClick={() => setOpen('install')}>
-          Install on a Pi
-        </button>
-      )}
-      {hasLogin && (
-        <button type="button" class="quiet" onClick={() => setOpen('rotate')}>
-          Rotate password
-        </button>
-      )}
-      <button type="button" class="quiet" onClick={() => setOpen('remove')}>
-        Remove
-      </button>
+      <Menu label="Actions">
+        {item('Label and location', 'label')}
+        {item('Rename or replace', 'move')}
+        <AwayButton params={params} name={props.row?.name ?? name} />
+        {hasLogin && props.mayBePi && item('Install on a Pi', 'install')}
+        {hasLogin && item('Rotate password', 'rotate')}
+        {item('Delete data', 'delete')}
+        {item('Remove', 'remove')}
+      </Menu>
       {open === 'label' && <LabelDialog site={params.site} rows={[props.row ?? { id: name }]} onClose={close} />}
       {open === 'move' && <MoveDialog {...props} onClose={close} />}
       {open === 'delete' && <DeleteDataDialog {...props} onClose={close} />}

@@ -1,10 +1,10 @@
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import type { NumberKind } from '../../../../../core/protocol/index.ts';
 import { chartRolesOf } from '../../../model/metric-order.ts';
-import { Ago, Card, Empty, ErrorMessage, Facts, Page, UsedBy } from '../../components/index.ts';
+import { Card, Empty, Facts, Page, UsedBy } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
-import { useDevices, useOverview } from '../../live.ts';
+import { useDevices } from '../../live.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
 import { SwitchCard } from '../automations/switch.tsx';
 import { UnfinishedEdits } from '../explore/edit-history.tsx';
@@ -16,23 +16,15 @@ import { kindOf } from './credentials.tsx';
 import { HistoryCard } from './history.tsx';
 import { LogCard } from './logs.tsx';
 import { MetricsCard, useMetricViews } from './metrics.tsx';
+import { Problems } from './problems.tsx';
 import { Rejections } from './rejections.tsx';
-import { StateBadge, Values } from './row-parts.tsx';
+import { Summary } from './row-parts.tsx';
 import { SetupCard } from './setup.tsx';
 import { ShadowCard } from './shadow.tsx';
 import { SilenceSetting } from './silence.tsx';
+import { DeviceTabs, tabOf } from './tabs.tsx';
 
-function LostReadings({ deviceKey }: { deviceKey: string }) {
-  if (!useOverview()?.delivery?.lostBy.includes(deviceKey)) return null;
-  return (
-    <p class="fault" role="alert">
-      This device lost readings that it had not yet delivered, as in a power cut.{' '}
-      <a href="/cluster/dead-letters">Review the loss</a>
-    </p>
-  );
-}
-
-export function DevicePage({ site, name }: { site: string; name: string }) {
+export function DevicePage({ site, name, tab: part }: { site: string; name: string; tab: string | undefined }) {
   const params = { site, device: name };
   const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
   const isPolled = row?.model === 'modbus' || row?.model === 'http';
@@ -80,16 +72,27 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
   const isShim = entry?.meta?.manufacturer === 'lattice-shim';
   const poll = entry?.meta?.poll;
   const hasLogin = isNative || row?.hasAccount === true;
+  const statuses = entry?.meta?.inputs?.flatMap((metric) =>
+    metric.endsWith('_status') ? [[metric, 'diagnostic']] : [],
+  );
+  const roles = {
+    ...gauges,
+    ...entry?.roles,
+    ...chartRolesOf(kinds, entry?.roles),
+    ...Object.fromEntries(statuses ?? []),
+  };
+  const tab = tabOf(part);
+  const history = (
+    <HistoryCard
+      {...{ name, row, values, roles, kinds, units, labels, states }}
+      isDiagnostics={tab === 'Diagnostics'}
+    />
+  );
+  const rejections = seesAll && <Rejections params={params} refreshMs={10_000} />;
   return (
     <Page
       title={row?.name ?? name}
-      hint={
-        row && (
-          <>
-            <StateBadge row={{ ...row, lastSeenMs }} /> {row.area}
-          </>
-        )
-      }
+      hint={row && <Summary row={{ ...row, lastSeenMs }} />}
       actions={
         isOperator && (
           <DeviceActions
@@ -103,55 +106,54 @@ export function DevicePage({ site, name }: { site: string; name: string }) {
         )
       }
     >
+      <DeviceTabs name={name} current={tab} />
+      <Problems site={site} name={name} entry={entry} />
       {seesAll && <UnfinishedEdits />}
-      {poll && poll.state !== 'ok' && <ErrorMessage error={new Error(poll.error)} />}
-      <LostReadings deviceKey={`${site}/${name}`} />
-      <SwitchCard params={params} rows={row ? [row] : []} />
-      {seesAll && <Inputs account={ownName} />}
-      <HistoryCard
-        name={name}
-        row={row}
-        values={values}
-        roles={{ ...gauges, ...entry?.roles, ...chartRolesOf(kinds, entry?.roles) }}
-        kinds={kinds}
-        units={units}
-        labels={labels}
-        states={states}
-      />
-      <Card title="Details">
-        <div class="card-body device-facts">
-          <Facts
-            items={[
-              ['Name', name],
-              ['Location', row?.area ?? '–'],
-              ['Model', row?.model ?? entry?.input ?? '–'],
-              ['Last reading', <Ago key="ago" atMs={lastSeenMs ?? row?.importedUntilMs ?? null} />],
-            ]}
+      {tab === 'Readings' && (
+        <>
+          <SwitchCard params={params} rows={row ? [row] : []} />
+          {history}
+          {seesAll && <Inputs account={ownName} />}
+          {Object.keys(values).length === 0 && rejections}
+        </>
+      )}
+      {tab === 'Settings' && (
+        <>
+          <Card title="Details">
+            <div class="card-body device-facts">
+              <Facts
+                items={[
+                  ['Name', name],
+                  ['Location', row?.area ?? '–'],
+                  ['Model', row?.model ?? entry?.input ?? '–'],
+                ]}
+              />
+              <DeviceAttributes params={params} />
+              {entry && <SilenceSetting entry={entry} onSaved={reload} />}
+              {isOperator && <UsedBy key={row?.area} devices={name} />}
+              {poll && <p>{`Read every ${exactDuration(poll.everyMs)} from ${poll.source}`}</p>}
+            </div>
+          </Card>
+          {seesAll && isShim && entry.meta?.updates !== false && <SetupCard params={params} />}
+          <MetricsCard
+            params={params}
+            name={name}
+            metrics={views}
+            states={states}
+            imported={row?.importedUntilMs === undefined ? undefined : row.values}
+            onSaved={reload}
           />
-          <DeviceAttributes params={params} />
-          {entry && <SilenceSetting entry={entry} onSaved={reload} />}
-          {isOperator && <UsedBy key={row?.area} devices={name} />}
-          {poll && <p>{`Read every ${exactDuration(poll.everyMs)} from ${poll.source}`}</p>}
-          {Object.keys(values).length > 0 && (
-            <Values {...row} values={values} units={units} labels={labels} states={states} />
-          )}
-        </div>
-      </Card>
-      {seesAll && isShim && entry.meta?.updates !== false && <SetupCard params={params} />}
-      <MetricsCard
-        params={params}
-        name={name}
-        metrics={views}
-        states={states}
-        imported={row?.importedUntilMs === undefined ? undefined : row.values}
-        onSaved={reload}
-      />
-      {seesAll && <Rejections params={params} refreshMs={10_000} />}
-      <div class="columns">
-        {seesAll && <ShadowCard params={params} isSupported={takesCalls} />}
-        {isOperator && takesCalls && <CallCard params={params} />}
-      </div>
-      {isOperator && isShim && <LogCard key={name} params={params} isOnline={entry.availability === 'online'} />}
+          {seesAll && <ShadowCard params={params} isSupported={takesCalls} />}
+        </>
+      )}
+      {tab === 'Diagnostics' && (
+        <>
+          {history}
+          {rejections}
+          {isOperator && isShim && <LogCard params={params} isOnline={entry.availability === 'online'} />}
+          {isOperator && takesCalls && <CallCard params={params} />}
+        </>
+      )}
     </Page>
   );
 }

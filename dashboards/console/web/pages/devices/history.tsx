@@ -15,18 +15,21 @@ import { PinButton } from '../explore/pin-button.tsx';
 import { RangeBar } from '../explore/range-picker.tsx';
 import { firstRange, rangeParams, viewOf } from '../explore/view.ts';
 import { RecordButton } from '../records/record.tsx';
-import { unitOf } from './row-parts.tsx';
+import { RowValue, unitOf } from './row-parts.tsx';
 
 const CHARTS_AT_FIRST = 8;
 const COUNTER_DAYS = { spanMs: 14 * 86_400_000 };
 
-type Props = { name: string; row: DeviceRow | undefined; kinds: Record<string, string> } & Parameters<
-  typeof orderMetrics
->[0] &
-  Pick<DeviceRow, 'units' | 'labels' | 'states'>;
+interface Props extends Pick<DeviceRow, 'values' | 'roles' | 'units' | 'labels' | 'states'> {
+  name: string;
+  row: DeviceRow | undefined;
+  kinds: Record<string, string>;
+  isDiagnostics: boolean;
+}
 
-/** A chart for each of a device's metrics. The range is in the URL, as in Explore. */
-export function HistoryCard({ name, row, values, roles, kinds, units, labels, states }: Props) {
+/** The value and a chart of each of a device's readings, or else of its diagnostics. The range is in the URL, as in Explore. */
+export function HistoryCard({ name, row, kinds, isDiagnostics, ...current }: Props) {
+  const { values, units, labels, states } = current;
   const { searchParams } = useUrl();
   const [isAll, setIsAll] = useState(false);
   const [spike, setSpike] = useState<SpikeDeletion>();
@@ -41,14 +44,21 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels, st
     endMs !== undefined && 'spanMs' in range ? { fromMs: Math.max(0, endMs - range.spanMs), toMs: endMs + 1 } : range;
   // Until a range is chosen, a counter shows days, whatever suits the other metrics.
   const rangeOf = (kind: string) => ending(kind === 'counter' && !view.isChosen ? COUNTER_DAYS : view.range);
-  const metrics = orderMetrics({ values, roles });
-  const first = metrics.filter(
-    ({ kind, group }, at) => at < CHARTS_AT_FIRST || (kind === 'counter' && group !== 'diagnostic'),
-  );
+  const all = orderMetrics(current);
+  const metrics = all.filter(({ isDiagnostic }) => isDiagnostic === isDiagnostics);
+  const first = metrics.filter(({ kind }, at) => at < CHARTS_AT_FIRST || kind === 'counter');
   if (metrics.length === 0)
     return (
-      <Card title="History">
-        <Empty title="No readings yet." />
+      <Card>
+        <Empty
+          title={
+            all.length === 0
+              ? 'No readings yet.'
+              : isDiagnostics
+                ? 'This device reports no diagnostics.'
+                : 'This device reports only diagnostics.'
+          }
+        />
       </Card>
     );
   const timeOf = (metric: string): number | undefined =>
@@ -59,19 +69,19 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels, st
   const shownRange = 'spanMs' in range ? { range: view.preset } : rangeParams(range.fromMs, range.toMs + 1_000);
   const explore = `/explore${queryString({ site, device: name, metric: metrics[0]?.metric, ...shownRange })}`;
   return (
-    <Card
-      title="History"
-      id="history"
-      actions={
-        <>
-          {row && <RecordButton row={row} />}
-          <a class="quiet" href={explore}>
-            Open in Explore
-          </a>
-        </>
-      }
-    >
-      <RangeBar view={{ ...view, range }} />
+    <Card id="history">
+      <h2 class="visually-hidden">Values and charts</h2>
+      <div class="values">
+        {(isAll ? metrics : first).map(({ metric }) => (
+          <RowValue key={metric} row={current} metric={metric} />
+        ))}
+      </div>
+      <RangeBar view={{ ...view, range }}>
+        {row && <RecordButton row={row} />}
+        <a class="quiet" href={explore}>
+          Open in Explore
+        </a>
+      </RangeBar>
       <div class="card-body">
         <WithNotes devices={[[name, name]]} range={range}>
           <div class="columns">
@@ -86,13 +96,13 @@ export function HistoryCard({ name, row, values, roles, kinds, units, labels, st
                 unit={unitOf(units, metric)}
                 label={unitOf(labels, metric)}
                 states={unitOf(states, metric)}
-                value={values[metric] as DeviceRow['values'][string]}
+                value={values[metric]}
                 atMs={timeOf(metric)}
                 onZoom={(fromMs, toMs) => setParams(rangeParams(fromMs, toMs))}
                 onSpike={isOperator ? setSpike : undefined}
+                limits={row && kind !== 'gauge' && <AlarmLimits row={row} metric={metric} isOnly />}
                 actions={
                   <>
-                    {row && kind !== 'gauge' && <AlarmLimits row={row} metric={metric} isOnly />}
                     {kind !== 'counter' && <AlarmButton device={name} metric={metric} />}
                     <PinButton item={{ kind: kind === 'counter' ? 'bars' : 'chart', device: name, metric }} />
                     <DownloadButton

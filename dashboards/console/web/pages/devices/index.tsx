@@ -14,14 +14,14 @@ export function DevicesPage() {
   const { pathname } = useUrl();
   const site = useOverview()?.site;
   const connected = useSite();
-  const name = pathname.slice('/devices/'.length);
+  const [name = '', tab] = pathname.split('/').slice(2);
   if (name === '') return <DeviceList />;
-  if (connected) return <SiteDevicePage key={name} site={connected} name={name} />;
+  if (connected) return <SiteDevicePage key={name} site={connected} name={name} tab={tab} />;
   if (pathname === HEALTH_URL) return <DeviceHealth />;
   if (pathname === IMPORT_URL) return <ImportDevices />;
   if (site === undefined) return <Empty title="Loading…" />;
   if (pathname === ADD_DEVICE_URL) return <AddDevice site={site} />;
-  if (/^[\w.-]{1,64}$/.test(name)) return <DevicePage key={name} site={site} name={name} />;
+  if (/^[\w.-]{1,64}$/.test(name)) return <DevicePage key={name} site={site} name={name} tab={tab} />;
   return (
     <Page title="Device not found">
       <Card>

@@ -128,10 +128,10 @@ export function MetricsCard({ params, name, metrics, states, imported, onSaved }
                   valueText(view, unitOf(states, view.metric)) + (view.problem ? ` (${view.problem})` : ''),
               },
               { label: 'Raw value', cell: rawText },
-              { label: 'Settings', class: 'wide', cell: (view) => settingsText(view) || '–' },
+              { label: 'Settings', class: 'wide', cell: settingsText },
               {
                 label: 'Since',
-                cell: (view) => (settingsText(view) && view.sinceMs ? <Time atMs={view.sinceMs} /> : '–'),
+                cell: (view) => (settingsText(view) && view.sinceMs ? <Time atMs={view.sinceMs} /> : null),
               },
               { label: 'Out of range', class: 'num', cell: ({ outOfRange }) => count(outOfRange) },
               isOperator && {

@@ -34,8 +34,8 @@ export function PasteLine({ line, isLoopback }: InstallLine) {
       <p class="hint">It needs 64-bit Raspberry Pi OS, and works once, within an hour.</p>
       {isLoopback && (
         <p class="hint warning">
-          The Pi cannot reach Lattice yet. Restart Lattice with <code>--listen 0.0.0.0</code>, then choose Install on a
-          Pi on this device's page.
+          The Pi cannot reach Lattice yet. Restart Lattice with <code>--listen 0.0.0.0</code>, then choose Actions,
+          Install on a Pi on this device's page.
         </p>
       )}
     </>

@@ -1,6 +1,6 @@
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
-import { Badge, Value } from '../../components/index.ts';
+import { Ago, Badge, Value } from '../../components/index.ts';
 import { unitIn } from '../../units.ts';
 
 const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
@@ -14,6 +14,17 @@ export function StateBadge({ row }: { row: DeviceRow }) {
     <>
       <Badge tone={tone}>{text}</Badge>
       {isSimulated && <span class="hint"> simulated</span>}
+    </>
+  );
+}
+
+/** The line beside the title of a device's page. */
+export function Summary({ row }: { row: DeviceRow }) {
+  const atMs = row.lastSeenMs ?? row.importedUntilMs ?? null;
+  return (
+    <>
+      <StateBadge row={row} /> {row.isSimulated && '· '}
+      {row.area && `${row.area} · `}Last reading: <Ago atMs={atMs} />
     </>
   );
 }

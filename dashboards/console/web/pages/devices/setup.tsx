@@ -3,8 +3,9 @@ import { isFailure, outcomeText, type SetupItem } from '../../../../../core/devi
 import { SHIPPED_MAPS } from '../../../../../core/modbus/shipped-maps.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { PI, type SetupOptions } from '../../../../../core/operations/pi.ts';
+import { inputTone } from '../../alert-tone.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
-import { Card, Empty, FormDialog, SelectField, Table, TextField } from '../../components/index.ts';
+import { Badge, Card, Empty, FormDialog, SelectField, Table, TextField } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { durationMsOf } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
@@ -49,7 +50,10 @@ export function SetupCard({ params }: { params: DeviceParams }) {
         {!setup && <p class="hint">{unavailable ?? error?.message ?? 'Loading…'}</p>}
         {notices.map((each) => (
           <p key={each.version} class={isFailure(each) ? 'fault' : undefined}>
-            {outcomeText(each, setup?.isOnline === true).replace(/`lattice device add.*`/, 'choose Install on a Pi')}
+            {outcomeText(each, setup?.isOnline === true).replace(
+              /`lattice device add.*`/,
+              'choose Actions, Install on a Pi',
+            )}
           </p>
         ))}
         {setup?.needsReboot && <p>The Pi needs a reboot for its sensors. {button('Reboot', 'reboot')}</p>}
@@ -64,7 +68,7 @@ export function SetupCard({ params }: { params: DeviceParams }) {
             { label: 'Name', cell: ({ name }) => name },
             { label: 'Kind', cell: ({ kind }) => (kind === 'bus' ? 'Bus' : KINDS[kind]?.label) },
             { label: 'Details', cell: ({ detail }) => detail },
-            { label: 'Status', cell: ({ status }) => status ?? '–' },
+            { label: 'Status', cell: ({ status }) => (status === undefined ? '–' : <Status text={status} />) },
             isOperator && {
               label: 'Actions',
               class: 'row-actions',
@@ -97,6 +101,15 @@ export function SetupCard({ params }: { params: DeviceParams }) {
         </FormDialog>
       )}
     </Card>
+  );
+}
+
+function Status({ text }: { text: string }) {
+  const tone = inputTone(text);
+  return (
+    <>
+      <Badge tone={tone}>{{ ok: 'OK', idle: 'Waiting', bad: 'Failed' }[tone]}</Badge> {tone === 'bad' && text}
+    </>
   );
 }
 

@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks';
 import { SETUP_REPORT, SETUP_SETTING } from '../../../../../core/device/setup/report.ts';
 import { SHADOWS } from '../../../../../core/operations/desired-state.ts';
-import type { ShadowDocument } from '../../../../../core/protocol/shadow/document.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
 import { useResource } from '../../hooks.ts';
@@ -9,8 +8,7 @@ import { FieldError } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
 import { termsOf, WhereField } from '../alerts/where-field.tsx';
 import { jsonObjectOf, patchBetween } from './json-object.ts';
-
-type Shadow = Pick<ShadowDocument, 'state' | 'version' | 'waiting' | 'conflicts' | 'warning'>;
+import { refusalsOf, type Shadow, valueLines } from './shadow-text.ts';
 
 const REFRESH_MS = 5_000;
 const OTHERS = 'Make the same change on devices with';
@@ -46,14 +44,22 @@ export function ShadowCard({ params, isSupported }: { params: DeviceParams; isSu
   );
 }
 
-function Settings({ shadow: { state, waiting = [], conflicts = {} } }: { shadow: Shadow }) {
+function Settings({ shadow }: { shadow: Shadow }) {
+  const { state, waiting = [], conflicts = {} } = shadow;
+  const refusals = refusalsOf(shadow);
   const { desired = {}, reported = {}, delta = {} } = state;
   // A Pi's own card shows these.
   const hidden = SETUP_REPORT in reported && !(SETUP_SETTING in conflicts) ? [SETUP_SETTING, SETUP_REPORT] : [];
   const valueIn = (settings: Record<string, unknown>) => (name: string) =>
-    Object.hasOwn(settings, name) && <code>{JSON.stringify(settings[name])}</code>;
+    Object.hasOwn(settings, name) && valueLines(settings[name]).map((line) => <p key={line}>{line}</p>);
   const status = (name: string) => {
     if (Object.hasOwn(conflicts, name)) return <Badge tone="bad">Conflict</Badge>;
+    if (refusals.has(name))
+      return (
+        <>
+          <Badge tone="bad">Refused</Badge> <p class="hint">{refusals.get(name)}</p>
+        </>
+      );
     if (waiting.includes(name)) return <Badge tone="warn">Provisional</Badge>;
     if (Object.hasOwn(delta, name)) return <Badge tone="warn">Not applied yet</Badge>;
     return Object.hasOwn(desired, name) && <Badge tone="ok">Applied</Badge>;
@@ -61,8 +67,8 @@ function Settings({ shadow: { state, waiting = [], conflicts = {} } }: { shadow:
   return (
     <Table
       label="Shadow"
-      rows={Object.keys({ ...desired, ...reported, ...conflicts })
-        .filter((name) => !hidden.includes(name))
+      rows={Object.keys({ ...desired, ...reported, ...conflicts, ...Object.fromEntries(refusals) })
+        .filter((name) => !hidden.includes(name) && !(name === 'refused' && Array.isArray(reported[name])))
         .sort()}
       rowKey={(name) => name}
       empty={<Empty title="No settings are desired or reported." />}

@@ -1,11 +1,12 @@
-import { Ago, Card, Empty, Page } from '../../components/index.ts';
+import { Card, Empty, Page } from '../../components/index.ts';
 import { useDevices } from '../../live.ts';
 import { atSite } from '../../site.ts';
 import { HistoryCard } from './history.tsx';
-import { StateBadge } from './row-parts.tsx';
+import { Summary } from './row-parts.tsx';
+import { DeviceTabs, tabOf } from './tabs.tsx';
 
 /** A device of a connected site. The hub has its readings, and none of its controls. */
-export function SiteDevicePage({ site, name }: { site: string; name: string }) {
+export function SiteDevicePage({ site, name, tab }: { site: string; name: string; tab: string | undefined }) {
   const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
   if (row === undefined)
     return (
@@ -17,14 +18,12 @@ export function SiteDevicePage({ site, name }: { site: string; name: string }) {
         </Card>
       </Page>
     );
-  const hint = (
-    <>
-      <StateBadge row={row} /> {row.area && `${row.area} · `}Last reading: <Ago atMs={row.lastSeenMs} />
-    </>
-  );
+  const isDiagnostics = tabOf(tab) === 'Diagnostics';
+  const units = { ...row.units, ...row.markedUnits };
   return (
-    <Page title={row.name} hint={hint}>
-      <HistoryCard {...row} name={name} row={row} kinds={{}} units={{ ...row.units, ...row.markedUnits }} />
+    <Page title={row.name} hint={<Summary row={row} />}>
+      <DeviceTabs name={name} current={isDiagnostics ? 'Diagnostics' : 'Readings'} without="Settings" />
+      <HistoryCard {...row} {...{ name, row, units, isDiagnostics }} kinds={{}} />
     </Page>
   );
 }

@@ -39,8 +39,8 @@ export function ExplorePage() {
     ),
   );
   const isReady = devices.length > 0 && metrics.length > 0;
-  // On a phone, the chart comes first if the URL already selects one. This is decided once, so that the pickers do not move while in use.
-  const [isChartFirst] = useState(isReady);
+  // On a phone, the chart comes first unless the URL selects only half of one. This is decided once, so that the pickers do not move while in use.
+  const [isChartFirst] = useState(isReady || devices.length + metrics.length === 0);
   // The kind of chart depends on the rows.
   const hasRows = data !== undefined || error !== undefined || devices.some((id) => known.has(id));
   return (
@@ -100,7 +100,7 @@ function MetricCard({ metric, view, known }: { metric: string; view: View; known
             devices={devices}
             height={view.metrics.length === 1 ? 340 : 220}
             onSpike={onSpike}
-            actions={<AlarmButton device={view.devices.join(', ')} metric={metric} />}
+            actions={onSpike && <AlarmButton device={view.devices.join(', ')} metric={metric} />}
           />
         ) : (
           devices.map(({ id, label }) => (

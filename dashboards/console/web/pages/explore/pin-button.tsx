@@ -25,10 +25,10 @@ export function PinButton(props: { item: BoardItem }) {
   if (useSession()?.role !== 'operator') return null;
   return (
     <>
-      <button type="button" class="quiet pin" onClick={() => setOpen(true)}>
-        <span aria-live="polite">{isPinned ? 'Pinned' : 'Pin'}</span>
-        <span class="visually-hidden"> {describeItem(item)}</span>
+      <button type="button" class="quiet" onClick={() => setOpen(true)}>
+        Pin<span class="visually-hidden"> {describeItem(item)}</span>
       </button>
+      <span role="status">{isPinned && 'Pinned'}</span>
       {isOpen && <PinDialog item={item} onPinned={() => setPinned(true)} onClose={() => setOpen(false)} />}
     </>
   );

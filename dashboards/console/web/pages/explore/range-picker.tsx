@@ -1,6 +1,8 @@
+import { ChevronLeft, ChevronRight } from 'lucide';
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { boundsOf } from '../../chart/index.ts';
-import { Field, FormDialog, Segmented } from '../../components/index.ts';
+import { Field, FormDialog, Icon, Menu, Segmented } from '../../components/index.ts';
 import { dateAndTime } from '../../format.ts';
 import { setParams } from '../../router.ts';
 import { isValidRange, rangeParams, type View } from './view.ts';
@@ -15,20 +17,25 @@ const PRESETS = [
   ['365d', '1 year'],
 ] as const;
 
-/** How far each end of the range moves, as a fraction of its length. */
-const MOVES = [
-  ['Earlier', -0.5, -0.5],
-  ['Later', 0.5, 0.5],
-  ['Zoom in', 0.25, -0.25],
-  ['Zoom out', -0.5, 0.5],
-] as const;
-
-export function RangeBar({ view: { range, preset, isCompared } }: { view: View }) {
+/** `children` are further items for its menu. */
+export function RangeBar({
+  view: { range, preset, isCompared },
+  children,
+}: {
+  view: View;
+  children?: ComponentChildren;
+}) {
   const [isEditing, setEditing] = useState(false);
+  /** Moves each end of the range by a fraction of its length. */
   const move = (fromSpans: number, toSpans: number): void => {
     const { fromMs, toMs } = boundsOf(range);
     setParams(rangeParams(fromMs + fromSpans * (toMs - fromMs), toMs + toSpans * (toMs - fromMs)));
   };
+  const item = (label: string, onClick: () => void) => (
+    <button type="button" class="quiet" onClick={onClick}>
+      {label}
+    </button>
+  );
   return (
     <>
       <div class="range-bar">
@@ -39,22 +46,21 @@ export function RangeBar({ view: { range, preset, isCompared } }: { view: View }
           onChange={(value) => setParams({ range: value, from: undefined, to: undefined })}
         />
         <div class="actions">
-          <button
-            type="button"
-            class="quiet"
-            aria-pressed={isCompared}
-            onClick={() => setParams({ compare: isCompared ? undefined : 'previous' })}
-          >
-            Compare with previous
+          <button type="button" class="quiet" aria-label="Earlier" onClick={() => move(-0.5, -0.5)}>
+            <Icon of={ChevronLeft} />
           </button>
-          <button type="button" class="quiet" onClick={() => setEditing(true)}>
-            Custom…
+          <button type="button" class="quiet" aria-label="Later" onClick={() => move(0.5, 0.5)}>
+            <Icon of={ChevronRight} />
           </button>
-          {MOVES.map(([label, fromSpans, toSpans]) => (
-            <button key={label} type="button" class="quiet" onClick={() => move(fromSpans, toSpans)}>
-              {label}
-            </button>
-          ))}
+          <Menu label="Options">
+            {item('Zoom in', () => move(0.25, -0.25))}
+            {item('Zoom out', () => move(-0.5, 0.5))}
+            {item('Custom range…', () => setEditing(true))}
+            {item(isCompared ? 'Stop comparing' : 'Compare with previous', () =>
+              setParams({ compare: isCompared ? undefined : 'previous' }),
+            )}
+            {children}
+          </Menu>
         </div>
         <p class="hint" aria-live="polite">
           {'fromMs' in range && `${dateAndTime(range.fromMs)} to ${dateAndTime(range.toMs)}`}
