@@ -108,7 +108,7 @@ describeWithPeers('a board and its link', ['chromium'], () => {
   });
 
   it('shows the board at its link, without a login', async () => {
-    await button('Links').click();
+    await choose(page, 'Actions', 'Links');
     await page.getByLabel('Name of a new link').fill('Hall');
     await page.keyboard.press('Enter');
     const url = await page.locator('dialog pre').innerText();

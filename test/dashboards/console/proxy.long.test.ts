@@ -8,7 +8,7 @@ import { TestCommand, TestNode } from '../../support/in-process/index.ts';
 import { ROOT } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
-import { openPage } from '../support/menus.ts';
+import { choose, openPage } from '../support/menus.ts';
 import { startNginx } from '../support/nginx.ts';
 import { CLIENT, startProvider } from '../support/oidc-provider.ts';
 import { auditPage } from '../support/page-audit.ts';
@@ -134,7 +134,7 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
     const board = { name: 'Cold room', item: { kind: 'tile', device: 'fridge' } };
     expect((await (await logIn(mesh)).send('POST', '/api/gateway/boards', board)).status).toBe(200);
     await click('link', 'Boards');
-    await click('button', 'Links');
+    await choose(page, 'Actions', 'Links');
     await page.getByLabel('Name of a new link').fill('Hall');
     await page.keyboard.press('Enter');
     wallLink = await page.locator('dialog pre').innerText();

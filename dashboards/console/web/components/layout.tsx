@@ -41,12 +41,16 @@ function DocumentTitle({ title }: { title: string }) {
 }
 
 /** Links to the parts of a page, each of which has its own URL. */
-export function Tabs(props: { label: string; tabs: readonly { path: string; label: string }[]; current: string }) {
+export function Tabs<Tab extends { path: string; label: string }>(props: {
+  label: string;
+  tabs: readonly Tab[];
+  isCurrent: (tab: Tab) => boolean;
+}) {
   return (
     <nav class="tabs" aria-label={props.label}>
-      {props.tabs.map(({ path, label }) => (
-        <a key={label} href={path} aria-current={label === props.current ? 'page' : undefined}>
-          {label}
+      {props.tabs.map((tab) => (
+        <a key={tab.path} href={tab.path} aria-current={props.isCurrent(tab) ? 'page' : undefined}>
+          {tab.label}
         </a>
       ))}
     </nav>

@@ -110,7 +110,7 @@ export default (farm: Farm): void => {
       const wall = await farm.open(`/wall#${secret}`);
       await shows(wall, CHART, /mean [\d.]+ °F/);
       const page = await farm.open(`/boards/${board.id}`, { width: WIDTHS[0] });
-      await press(page, 'Units');
+      await choose(page, 'Actions', 'Units');
       await page.getByLabel('Units', { exact: true }).selectOption('metric');
       await press(page, 'Save');
       for (const each of [page, wall]) await shows(each, CHART, /mean [\d.]+ °C/);

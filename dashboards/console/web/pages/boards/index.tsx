@@ -3,7 +3,18 @@ import { BOARDS } from '../../../../../core/operations/boards.ts';
 import type { Board } from '../../../../../core/protocol/boards.ts';
 import type { BoardView, PinView } from '../../../model/boards.ts';
 import { api, gateway, queryString } from '../../api.ts';
-import { Card, Empty, ErrorMessage, FormDialog, Loaded, Page, TextField, UnitsField } from '../../components/index.ts';
+import {
+  Card,
+  Empty,
+  ErrorMessage,
+  FormDialog,
+  Loaded,
+  Menu,
+  Page,
+  Tabs,
+  TextField,
+  UnitsField,
+} from '../../components/index.ts';
 import { useAction, useApi } from '../../hooks.ts';
 import { navigate, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
@@ -84,27 +95,24 @@ export function BoardsPage() {
       <button type="button" class="quiet" aria-pressed={isArranging} onClick={() => setArranging(!isArranging)}>
         Arrange
       </button>
-      {['Links', 'Units', 'Rename', 'Delete'].map((label) => (
-        <button key={label} type="button" class="quiet" onClick={() => open(label)}>
-          {label}
-        </button>
-      ))}
+      <Menu label="Actions">
+        {['Links', 'Units', 'Rename', 'Delete'].map((label) => (
+          <button key={label} type="button" class="quiet" onClick={() => open(label)}>
+            {label}
+          </button>
+        ))}
+      </Menu>
     </>
   );
   const loadDays = async () => (await api<Boards>(`/api/boards${queryString({ id, days: true })}`)).view;
   const remove = () => gateway(BOARDS.remove, { params }).then(() => navigate('/boards'));
   const empty = board ? 'Nothing is pinned to this board.' : id ? 'This board does not exist.' : 'No boards yet.';
   const hint = board?.links.length ? 'Shared by link: whatever is pinned here needs no login' : undefined;
+  const tabs = boards.map((each) => ({ path: `/boards/${each.id}`, label: each.name }));
   return (
     <Page title={board?.name ?? 'Boards'} hint={hint} actions={actions}>
       {boards.some((each) => each !== board) && (
-        <nav class="tabs" aria-label="Boards">
-          {boards.map((each) => (
-            <a key={each.id} href={`/boards/${each.id}`} aria-current={each === board ? 'page' : undefined}>
-              {each.name}
-            </a>
-          ))}
-        </nav>
+        <Tabs label="Boards" tabs={tabs} isCurrent={({ path }) => path === `/boards/${id}`} />
       )}
       <ErrorMessage error={action.error} />
       <Loaded resource={resource}>

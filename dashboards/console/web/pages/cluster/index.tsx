@@ -34,7 +34,7 @@ export function SystemPage() {
   const tab = TABS.find(({ path }) => path === pathname.replace(/\/$/, '')) ?? TABS[2]!;
   return (
     <Page title="System">
-      <Tabs label="System" tabs={TABS} current={tab.label} />
+      <Tabs label="System" tabs={TABS} isCurrent={(each) => each === tab} />
       {overview === undefined ? (
         <Empty title="Loading…" />
       ) : (

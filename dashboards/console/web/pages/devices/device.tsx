@@ -16,7 +16,7 @@ import { kindOf } from './credentials.tsx';
 import { HistoryCard } from './history.tsx';
 import { LogCard } from './logs.tsx';
 import { MetricsCard, useMetricViews } from './metrics.tsx';
-import { Problems } from './problems.tsx';
+import { DeviceProblems } from './problems.tsx';
 import { Rejections } from './rejections.tsx';
 import { Summary } from './row-parts.tsx';
 import { SetupCard } from './setup.tsx';
@@ -107,7 +107,7 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
       }
     >
       <DeviceTabs name={name} current={tab} />
-      <Problems site={site} name={name} entry={entry} />
+      <DeviceProblems site={site} name={name} entry={entry} />
       {seesAll && <UnfinishedEdits />}
       {tab === 'Readings' && (
         <>

@@ -7,7 +7,15 @@ import { Card, ErrorMessage } from '../../components/index.ts';
 import { useOverview } from '../../live.ts';
 
 /** A device's firing alerts, failed inputs and lost readings; nothing if it has none. */
-export function Problems({ site, name, entry }: { site: string; name: string; entry: DeviceSnapshot | undefined }) {
+export function DeviceProblems({
+  site,
+  name,
+  entry,
+}: {
+  site: string;
+  name: string;
+  entry: DeviceSnapshot | undefined;
+}) {
   const items = useActiveAlerts({ devices: [name], limit: PAGE_ALERTS })
     .active.filter(({ state, isSite }) => state === 'firing' && !isSite)
     .map(alertItem);

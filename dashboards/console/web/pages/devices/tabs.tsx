@@ -12,5 +12,5 @@ export function DeviceTabs({ name, current, without }: { name: string; current: 
   const tabs = Object.entries(TABS).flatMap(([part, label]) =>
     label === without ? [] : { label, path: `/devices/${name}${part && `/${part}`}${search}` },
   );
-  return <Tabs label="Device" tabs={tabs} current={current} />;
+  return <Tabs label="Device" tabs={tabs} isCurrent={({ label }) => label === current} />;
 }
