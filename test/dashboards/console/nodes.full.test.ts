@@ -95,6 +95,6 @@ describeWithPeers('nodes in the browser', ['chromium'], () => {
     await dialog.getByText('Removed.').waitFor();
     expect((await second.json('node list')).nodes).toMatchObject([{ name: 'node-2' }]);
     await page.goto(`${consoleUrlOf(second)}/cluster/audit-log`);
-    await page.getByText('replace: node-1').waitFor();
+    await page.getByRole('row', { name: /token\.create.*replace: node-1/ }).waitFor();
   });
 });
