@@ -290,34 +290,38 @@ export class BrokerFederationPort implements FederationPort {
 
   /**
    * Gives clean sessions a small batch of QoS 1 readings without waiting for its sync here, since the origin has synced it. A resent batch
-   * waits, so a failing disk repeats it only once. Returns the hook that keeps the record from being delivered again when it is applied.
+   * waits, so a failing disk repeats it only once. The result is set once the batch is delivered.
    */
-  #deliverEarly({ messages, link }: LinkRecord, intake: Intake): BeforeRouting | undefined {
-    if (messages.length > EARLY_MESSAGES_MAX || !messages.every(isPlainReading)) return undefined;
-    let isDelivered = false;
+  #deliverEarly({ messages, link }: LinkRecord, intake: Intake): { isDelivered: boolean } {
+    const early = { isDelivered: false };
+    if (messages.length > EARLY_MESSAGES_MAX || !messages.every(isPlainReading)) return early;
     this.#store.queue.after(() => {
-      const isNext = link.previous < this.acceptedUntil(link.peer, link.incarnation);
-      isDelivered = isNext && link.previous >= intake.earlyPosition && this.#store.isWritable;
-      if (!isDelivered) return;
+      const isNext = link.previous < Math.max(intake.earlyPosition + 1, this.acceptedUntil(link.peer, link.incarnation));
+      early.isDelivered = isNext && link.previous >= intake.earlyPosition && this.#store.isWritable;
+      if (!early.isDelivered) return;
       intake.earlyPosition = link.position;
       for (const { topic, payload, qos } of messages) {
         const message = volatileMessage(topic, payload, { marks: { origin: link.peer } });
         this.#messageRouter.routeToClean({ ...message, qos, isView: true });
       }
     });
-    return (_, applied) => {
-      if (isDelivered) applied.messages = [];
-    };
+    return early;
   }
 
   async #commit(record: LinkRecord, intake: Intake, origin: string): Promise<void> {
     const { attempt } = intake;
     let committed: Committed | undefined;
     let failure: unknown;
-    const skipDelivered = this.#deliverEarly(record, intake);
+    const early = this.#deliverEarly(record, intake);
+    const skipDelivered: BeforeRouting = (_, applied) => {
+      if (early.isDelivered) applied.messages = [];
+    };
+    // Unless a persistent session needs the record, nobody here waits for its sync, which would delay the gateway's readings stream.
+    const { index } = this.#store.state;
+    const mayWait = early.isDelivered && record.messages.every(({ topic }) => index.match(topic).length === 0);
     try {
       // If this fails, nothing is lost: the batch stays in the origin broker's journal.
-      committed = await this.#store.commit(record, skipDelivered);
+      committed = await this.#store.commit(record, skipDelivered, mayWait);
     } catch (error) {
       failure = error;
     }

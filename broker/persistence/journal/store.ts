@@ -168,18 +168,19 @@ export class BrokerStore {
   }
 
   /** Syncs a change, then applies it. On a journal error it rejects and nothing changes. */
-  commit(record: BrokerRecord, beforeRouting?: BeforeRouting): Promise<Committed> {
+  commit(record: BrokerRecord, beforeRouting?: BeforeRouting, mayWait?: boolean): Promise<Committed> {
     return new Promise((resolve, reject) => {
-      this.commitWith(record, (position, applied) => resolve({ position, applied }), reject, beforeRouting);
+      this.commitWith(record, (position, applied) => resolve({ position, applied }), reject, beforeRouting, mayWait);
     });
   }
 
-  /** Like commit(). The callbacks run in journal order, synchronously after the change is applied. */
+  /** Like commit(). The callbacks run in journal order, synchronously after the change is applied. With `mayWait`, it waits briefly for another write. */
   commitWith(
     record: BrokerRecord,
     onCommitted: (position: number, applied: Applied) => void,
     onFailed: (error: unknown) => void,
     beforeRouting?: BeforeRouting,
+    mayWait = false,
   ): void {
     this.beforeAppend();
     const isHealthReport =
@@ -187,7 +188,7 @@ export class BrokerStore {
         ? record.link !== undefined && record.messages.every(isHealth)
         : record.kind === 'publish' && isHealth(record);
     const write = this.#writeOf(record, onCommitted, onFailed, beforeRouting);
-    if (isHealthReport && this.queue.isIdle && this.#deferred.size < HEALTH.reportsMax)
+    if ((mayWait || isHealthReport) && this.queue.isIdle && this.#deferred.size < HEALTH.reportsMax)
       this.#deferred.add(write, HEALTH.delayMs);
     else write();
   }

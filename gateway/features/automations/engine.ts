@@ -18,8 +18,7 @@ import { type Output, revised, type Snapshot, Table, withRecentFacts } from './c
 import type { Outages } from './outages.ts';
 
 const CHANNEL = 'automations';
-/** Inputs that arrive within `input` are evaluated together. */
-const TICK_MS = { regular: 500, soon: 20, input: 1 };
+const TICK_MS = { regular: 500, soon: 20 };
 /** A peer's last heartbeat may arrive this long after its death. */
 const TRANSIT_MS = 100;
 /** Inputs and running timers are saved at least this often. */
@@ -269,9 +268,11 @@ export class Engine {
     await waitAtMost(this.#options.clock, SAVE_WAIT_MS, this.#save());
   }
 
-  note(samples: Sample[]): void {
+  /** With `isLive`, the rules are evaluated before it returns, so pass all samples of a batch together. */
+  note(samples: Sample[], isLive = false): void {
     this.#share({ nowMs: this.nowMs(), samples });
-    this.#wakeForInputs();
+    if (isLive) this.#evaluateNow();
+    else this.#wake();
   }
 
   onStep({ cause, byMs }: ClockStep): void {
@@ -296,7 +297,7 @@ export class Engine {
     if (this.table.merge(frame, nowMs - Math.max(0, transitMs))) {
       void this.#save();
       this.#changed();
-    } else if (frame.samples !== undefined) this.#wakeForInputs();
+    } else if (frame.samples !== undefined) this.#evaluateNow();
     if (!frame.isAwake || frame.outputs !== undefined || frame.samples !== undefined) return;
     if (!frame.isReady || frame.digest !== this.table.digest) this.#send(this.table.snapshot(nowMs), [peer]);
     else if (this.#tickedMs === undefined) this.#send({ nowMs }, [peer]);
@@ -328,9 +329,15 @@ export class Engine {
     this.#wake();
   }
 
-  #wakeForInputs(): void {
-    this.#wake(this.#hasNewInputs ? TICK_MS.soon : Math.max(TICK_MS.input, this.#inputTicks.take(1, this.nowMs())));
+  #evaluateNow(): void {
+    const isDue = this.election.isActing && this.#timer !== undefined && !this.#hasNewInputs;
+    const waitMs = isDue ? this.#inputTicks.take(1, this.nowMs()) : TICK_MS.soon;
     this.#hasNewInputs = true;
+    if (waitMs > 0) this.#wake(waitMs);
+    else {
+      this.#timer?.cancel();
+      this.#tick();
+    }
   }
 
   #wake(delayMs = TICK_MS.soon): void {

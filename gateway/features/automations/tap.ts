@@ -24,6 +24,7 @@ import type { Engine } from './engine.ts';
 /** Automations ignore a reading that is older than this on arrival, whether it was delayed in the device or at a broker. */
 export const AGE_MS_MAX = 30_000;
 const POLICY: Policy = { lateMs: 3_000, holdMs: 1_000, gainMs: 200, caughtUpMs: 3_000, lagMsMax: AGE_MS_MAX };
+const BATCH_MS = 1;
 /** The cache of devices is cleared at this age, since locations change. */
 const CACHE_MS_MAX = 10_000;
 /** The age of a value whose receive time is not known: more than any rule accepts. */
@@ -258,17 +259,15 @@ export class Tap {
     }
   }
 
-  /** Even a live reading waits for the rest of its batch, so that only the newest is sent to the peers. */
+  /** Even a live reading waits for the rest of its batch, so that the rules and the peers see only the newest values, together. */
   #samplesOf(device: string): Map<string, Sample> {
-    const known = this.#batch.get(device);
-    if (known !== undefined) return known;
-    const samples = new Map<string, Sample>();
-    this.#batch.set(device, samples);
-    this.#options.clock.setTimer(0, () => {
-      this.#batch.delete(device);
-      this.#options.engine.note([...samples.values()]);
-    });
-    return samples;
+    if (this.#batch.size === 0)
+      this.#options.clock.setTimer(BATCH_MS, () => {
+        const samples = [...this.#batch.values()].flatMap((each) => [...each.values()]);
+        this.#batch.clear();
+        this.#options.engine.note(samples, true);
+      });
+    return getOrCreate(this.#batch, device, () => new Map());
   }
 
   /** Returns the value, or null if it is a failed probe's, so that the rules that read it go to their safe state. */

@@ -210,7 +210,7 @@ test('switches without a delay, on the inputs of one batch together', async () =
   await site.pass(5_000);
   const toggles = async (levels) => {
     for (const [device, level] of Object.entries(levels)) site.send(device, { level });
-    await site.pass(2);
+    await site.pass(1);
     return [...site.toggles];
   };
   expect(await toggles({ a: 80, b: 0 })).toEqual([true]);
