@@ -9,7 +9,7 @@ import type { Clock } from '../../core/time/index.ts';
 import { type LinkLimits, linkLimits } from './limits.ts';
 import { Link, type LinkPeer } from './link.ts';
 import { FederationNode, type Hop } from './node.ts';
-import type { Federation, FederationPort } from './port.ts';
+import type { Federation, FederationPort, PreviewMessage } from './port.ts';
 import type { Prefetch } from './retained-sync.ts';
 import {
   type Connection,
@@ -51,6 +51,8 @@ export interface LinkFederation extends Federation {
   hopTo?(node: string): Hop | undefined;
   /** Like `isWanted`, for any topic of the readings stream. */
   wantsStream?(): boolean;
+  /** See `Previews.send`. */
+  preview?(messages: readonly PreviewMessage[]): void;
   /** Whether a reachable broker has `wear: low`. */
   hasLowWearPeer?(): boolean;
   /** The reachable brokers' filters for the readings stream. */
@@ -259,6 +261,10 @@ class LinkedFederation implements LinkFederation {
 
   isAwaited(topic: string): boolean {
     return this.#node.isAwaited(topic);
+  }
+
+  preview(messages: readonly PreviewMessage[]): void {
+    this.#node.previews.send(messages);
   }
 
   hasLowWearPeer(): boolean {

@@ -13,6 +13,7 @@ import type { Neighbour, NeighbourEvents } from './neighbour.ts';
 import { OwnIncarnation } from './own-incarnation.ts';
 import type { FederationPort } from './port.ts';
 import { type Prefetch, RetainedSync } from './retained-sync.ts';
+import { PREVIEW, Previews } from './stream/index.ts';
 import { Streams } from './streams.ts';
 import { LinkStateDatabase, type Routes } from './topology/index.ts';
 import { DATAGRAM_BYTES_MAX } from './wire/index.ts';
@@ -66,6 +67,7 @@ export class FederationNode {
   readonly #gossip: Gossip;
   readonly #datagramHandlers = new Map<string, (from: string, body: Buffer) => void>();
   readonly #reachableCallbacks = new Set<ReachableCallback>();
+  readonly previews: Previews;
   readonly events: NeighbourEvents;
   #reachable: readonly string[] = [];
   #timers: Timer[] = [];
@@ -124,6 +126,14 @@ export class FederationNode {
       onAdvanced: (node) => this.#catchUp.onAdvanced(node),
       onDatagram: ({ kind, from, body }) => this.#datagramHandlers.get(kind)?.(from, Buffer.from(body)),
     });
+    this.previews = new Previews({
+      port,
+      interest: this.#interest,
+      outflow: this.#streams.outflow,
+      isOpenNeighbour: (node) => routes().nextHop(node) === node && this.#neighbours.get(node)?.filters.isOpen === true,
+      send: (to, body) => void this.send(to, PREVIEW, body),
+    });
+    this.onDatagram(PREVIEW, (from, body) => this.previews.receive(from, body));
     this.#announcer = new InterestAnnouncer({
       port,
       boot,

@@ -38,6 +38,11 @@ export interface RetainedEntry {
   stampBroker: string;
 }
 
+export interface PreviewMessage {
+  topic: string;
+  payload: Buffer;
+}
+
 /** Where a batch came from. After accepting it, this broker has the origin's journal up to position `until`, exclusive. */
 export interface BatchSource {
   origin: string;
@@ -102,6 +107,11 @@ export interface FederationPort {
    */
   accept(messages: readonly FederatedMessage[], source: BatchSource): Promise<void>;
   acceptVolatile(messages: readonly FederatedMessage[], origin: string): void;
+  /** Takes `$readings` messages that the peer is still syncing. They follow its batch at position `previous`. */
+  acceptPreview?(
+    messages: readonly PreviewMessage[],
+    source: { peer: string; incarnation: string; previous: number },
+  ): void;
   /** The position up to which this origin's journal was accepted; 0 at first. Durable. */
   acceptedUntil(origin: string, incarnation: string): number;
 

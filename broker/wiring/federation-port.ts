@@ -1,11 +1,16 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { isStreamTopic } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
-import type { BatchSource, FederatedMessage, FederationPort, RetainedEntry } from '../federation/port.ts';
+import type {
+  BatchSource,
+  FederatedMessage,
+  FederationPort,
+  PreviewMessage,
+  RetainedEntry,
+} from '../federation/port.ts';
 import type { LinkPacer, MessageRouter } from '../mqtt/server/index.ts';
 import type { ShareRouter } from '../mqtt/shared-subscriptions/index.ts';
-import type { BeforeRouting, BrokerStore, Committed } from '../persistence/journal/index.ts';
+import type { BrokerStore, Committed } from '../persistence/journal/index.ts';
 import {
   BATCH_MESSAGES_MAX,
   type BatchMessage,
@@ -19,10 +24,9 @@ import {
   volatileMessage,
 } from '../persistence/state/index.ts';
 import type { WithReceiveTime } from '../properties/index.ts';
+import { EarlyInflow } from './early-inflow.ts';
 
 const RECORD_BYTES_MAX = 4 * 1_024 * 1_024;
-/** A larger batch is a backlog or a busy stream, which `LinkPacer` paces by its syncs. */
-const EARLY_MESSAGES_MAX = 16;
 
 type LinkRecord = BatchRecord & { link: LinkOrigin };
 
@@ -49,8 +53,7 @@ interface Intake {
   position: number;
   /** Incremented on failure, so that a late failure does not reset a newer attempt. */
   attempt: number;
-  /** The position of the last batch that was delivered before its sync. */
-  earlyPosition: number;
+  early: EarlyInflow;
 }
 
 export class BrokerFederationPort implements FederationPort {
@@ -184,6 +187,14 @@ export class BrokerFederationPort implements FederationPort {
     await (this.#pacer?.admit(origin, batch, commit) ?? commit());
   }
 
+  acceptPreview(
+    messages: readonly PreviewMessage[],
+    { peer, incarnation, previous }: Omit<LinkOrigin, 'position'>,
+  ): void {
+    const known = this.#intakes.get(peer);
+    if (known?.incarnation === incarnation && known.position === previous) known.early.preview(messages, previous);
+  }
+
   acceptVolatile(messages: readonly FederatedMessage[], origin: string): void {
     for (const { topic, payload, properties, shares = [], isForShareOnly } of messages) {
       const message = volatileMessage(topic, Buffer.from(payload), { properties, marks: { origin } });
@@ -288,40 +299,14 @@ export class BrokerFederationPort implements FederationPort {
     }
   }
 
-  /**
-   * Gives clean sessions a small batch of QoS 1 readings without waiting for its sync here, since the origin has synced it. A resent batch
-   * waits, so a failing disk repeats it only once. The result is set once the batch is delivered.
-   */
-  #deliverEarly({ messages, link }: LinkRecord, intake: Intake): { isDelivered: boolean } {
-    const early = { isDelivered: false };
-    if (messages.length > EARLY_MESSAGES_MAX || !messages.every(isPlainReading)) return early;
-    this.#store.queue.after(() => {
-      const isNext = link.previous < Math.max(intake.earlyPosition + 1, this.acceptedUntil(link.peer, link.incarnation));
-      early.isDelivered = isNext && link.previous >= intake.earlyPosition && this.#store.isWritable;
-      if (!early.isDelivered) return;
-      intake.earlyPosition = link.position;
-      for (const { topic, payload, qos } of messages) {
-        const message = volatileMessage(topic, payload, { marks: { origin: link.peer } });
-        this.#messageRouter.routeToClean({ ...message, qos, isView: true });
-      }
-    });
-    return early;
-  }
-
   async #commit(record: LinkRecord, intake: Intake, origin: string): Promise<void> {
     const { attempt } = intake;
     let committed: Committed | undefined;
     let failure: unknown;
-    const early = this.#deliverEarly(record, intake);
-    const skipDelivered: BeforeRouting = (_, applied) => {
-      if (early.isDelivered) applied.messages = [];
-    };
-    // Unless a persistent session needs the record, nobody here waits for its sync, which would delay the gateway's readings stream.
-    const { index } = this.#store.state;
-    const mayWait = early.isDelivered && record.messages.every(({ topic }) => index.match(topic).length === 0);
+    const { beforeRouting, mayWait } = intake.early.batch(record.messages, record.link);
     try {
       // If this fails, nothing is lost: the batch stays in the origin broker's journal.
-      committed = await this.#store.commit(record, skipDelivered, mayWait);
+      committed = await this.#store.commit(record, beforeRouting, mayWait);
     } catch (error) {
       failure = error;
     }
@@ -336,16 +321,13 @@ export class BrokerFederationPort implements FederationPort {
   #intakeOf(origin: string, incarnation: string): Intake {
     let intake = this.#intakes.get(origin);
     if (intake?.incarnation !== incarnation) {
-      intake = { incarnation, position: this.acceptedUntil(origin, incarnation) - 1, attempt: 0, earlyPosition: -1 };
+      const acceptedUntil = (): number => this.acceptedUntil(origin, incarnation);
+      const early = new EarlyInflow({ origin, store: this.#store, messageRouter: this.#messageRouter, acceptedUntil });
+      intake = { incarnation, position: acceptedUntil() - 1, attempt: 0, early };
       this.#intakes.set(origin, intake);
     }
     return intake;
   }
-}
-
-function isPlainReading({ topic, qos, retain, properties, shares, isFed, isForShareOnly }: BatchMessage): boolean {
-  const isPlain = qos === 1 && !retain && properties === undefined && shares === undefined && !isForShareOnly;
-  return isPlain && (isFed === true || isStreamTopic(topic));
 }
 
 function partsOf(messages: BatchMessage[]): BatchMessage[][] {

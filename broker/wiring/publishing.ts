@@ -38,6 +38,7 @@ export function createPublishPaths(
     ...forwarding,
     delaysMs: WRITE_DELAYS_MS[config.wear],
     promptSync,
+    onStream: (messages) => federation.preview?.(messages),
     isAwaitedElsewhere: (topic) => federation.isAwaited?.(topic) === true,
     commandTopic: meshTopic(site, brokerId, 'cmd'),
     onWanted: (position) => port.noteWanted(position),

@@ -249,6 +249,14 @@ export class Outflow {
     return destination?.isLive === true && destination.acked >= position;
   }
 
+  /** The end of the last batch sent to a destination; undefined if a record that it may want is still unsent. */
+  sentUntilIfCaughtUp(node: string): number | undefined {
+    const destination = this.#destinations.get(node);
+    return destination?.isLive && destination.next >= this.#options.port.unwanted().from
+      ? destination.sentUntil
+      : undefined;
+  }
+
   wake(): void {
     this.#pump.wake();
   }

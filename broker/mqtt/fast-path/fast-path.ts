@@ -59,6 +59,8 @@ export interface FastPathOptions {
   promptSync: PromptSync;
   /** Whether a reachable broker has a subscriber, which gets a message only after its sync here. */
   isAwaitedElsewhere: (topic: string) => boolean;
+  /** Called with a small batch's `$readings` messages just before its write, if all earlier records have taken effect. */
+  onStream: (messages: { topic: string; payload: Buffer }[]) => void;
 }
 
 /** Reading pauses at this many unsynced bytes and resumes at half. */
@@ -310,11 +312,23 @@ export class FastPath {
   #write(batch: PacketBatch): void {
     this.#syncing += 1;
     const { store, clock } = this.#options;
+    const record = batch.seal(Math.floor(clock.wallMs()));
+    if (batch.count <= STREAM_BACKLOG && store.queue.isIdle && store.isWritable) this.#announceStream(batch);
     store.commitPackets(
-      batch.seal(Math.floor(clock.wallMs())),
+      record,
       (position) => this.#committed(batch, position),
       (error) => this.#failed(batch, error),
     );
+  }
+
+  #announceStream(batch: PacketBatch): void {
+    const messages = [];
+    for (let index = 0; index < batch.count; index++) {
+      const { isStream, topic } = batch.routes[index] as Route;
+      if (isStream) messages.push({ topic, ...batch.contentOf(index) });
+    }
+    if (messages.length > 0 && messages.every(({ properties }) => properties === undefined))
+      this.#options.onStream(messages);
   }
 
   #committed(batch: PacketBatch, position: number): void {

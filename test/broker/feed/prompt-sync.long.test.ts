@@ -14,6 +14,8 @@ import { Consumer, stateTopic } from './consumer.ts';
 const [HALL, ROOM] = [stateTopic(0), stateTopic(1)];
 const SHARD = shardOf('home', 'd0');
 const STREAM = '$readings/home/d0';
+const LOGIN = credentials('gateway', 'g1');
+const GATEWAY = { ...LOGIN, password: Buffer.from(LOGIN.password) };
 
 /** A broker whose waits for a shared sync end only when the test advances `clock`. `disk` holds or fails its journal's writes. */
 async function node(parts = {}) {
@@ -42,6 +44,11 @@ async function node(parts = {}) {
       },
     },
   );
+  // Closing a link can wait for a timer.
+  cleanup(() => {
+    const ticking = setInterval(() => clock.advance(100), 5);
+    return broker.stop().finally(() => clearInterval(ticking));
+  });
   const open = (more = {}) => PacketClient.open(broker.port, more);
   /** A sensor whose next reading would wait for the whole interval. */
   const pacedSensor = async () => {
@@ -60,9 +67,12 @@ async function node(parts = {}) {
   return { ...broker, clock, disk, open, pacedSensor, hold };
 }
 
-async function pair(farParts = {}) {
-  const links = (id: string, port: number) => ({ listen: { port: 0 }, peers: [{ id, host: '127.0.0.1', port }] });
-  const far = await node({ id: 'b2', links: links('b1', 1), ...farParts });
+async function pair(farParts = {}, farLink = {}) {
+  const links = (id: string, port: number, more = {}) => ({
+    listen: { port: 0 },
+    peers: [{ id, host: '127.0.0.1', port, ...more }],
+  });
+  const far = await node({ id: 'b2', links: links('b1', 1, farLink), ...farParts });
   const near = await node({ id: 'b1', links: links('b2', far.broker.addresses.linkPort as number) });
   await eventually(() => expect([near.broker.reachable(), far.broker.reachable()]).toEqual([['b2'], ['b1']]));
   // Writes the health reports that wait for another write.
@@ -192,8 +202,7 @@ it('syncs at once for a bridge, but not while it is down', async () => {
 describe('the readings stream', () => {
   async function streaming() {
     const site = await node();
-    const { password, ...login } = credentials('gateway', 'g1');
-    const gateway = await site.open({ ...login, password: Buffer.from(password) });
+    const gateway = await site.open(GATEWAY);
     const reader = await (await site.open()).subscribe(STREAM);
     site.clock.advance(400);
     const send = (...ids: number[]) =>
@@ -292,6 +301,62 @@ describe('a subscriber on another broker', () => {
     const payloads = [];
     void (async () => payloads.push((await reader.message()).payload, (await reader.message()).payload))();
     await retry(() => expect(payloads).toEqual(['motion', 'last']));
+  });
+
+  it('gets the stream before either sync, and a persistent session after both, once', async () => {
+    const { near, far } = await pair();
+    const kept = await (await far.open({ clientId: 'c', clean: false, protocolVersion: 4 })).subscribe(STREAM);
+    const [reader, gateway] = [await (await far.open()).subscribe(STREAM), await near.open(GATEWAY)];
+    const held = [near.hold(), far.hold()];
+    gateway.send(publishPacket(STREAM, 'motion'));
+    expect(await reader.message()).toMatchObject({ payload: 'motion', qos: 1 });
+    await kept.expectIdle();
+    for (const each of held) each.resolve();
+    expect((await kept.message()).payload).toBe('motion');
+    await reader.expectIdle();
+  });
+
+  it('gets no preview of the stream over a link with filters', async () => {
+    const { near, far } = await pair({}, { imports: ['linked', ROOM] });
+    const [reader, gateway] = [await (await far.open()).subscribe(STREAM), await near.open(GATEWAY)];
+    await reader.subscribe(ROOM);
+    await gateway.publish(STREAM, 'filtered');
+    await (await near.open()).publish(ROOM, 'allowed');
+    expect((await reader.message()).payload).toBe('allowed');
+  });
+
+  it.each([1, 2, 3])('gets each message once and in order, however the syncs interleave (seed %i)', async (seed) => {
+    const [{ near, far }, random] = [await pair(), seededRandom(seed)];
+    const reader = await (await (await far.open()).subscribe(STREAM)).subscribe(HALL);
+    const publishers = { [STREAM]: await near.open(GATEWAY), [HALL]: await near.open() };
+    const sent: Record<string, string[]> = { [STREAM]: [], [HALL]: [] };
+    const held = new Map<typeof near, PromiseWithResolvers<void>>();
+    for (let messageId = 1; messageId <= 200; messageId++) {
+      const site = random.below(2) === 0 ? near : far;
+      if (random.below(3) === 0) {
+        held.get(site)?.resolve();
+        if (!held.delete(site) && random.below(2) === 0) held.set(site, site.hold());
+      }
+      const topic = random.below(4) === 0 ? HALL : STREAM;
+      const retain = topic === HALL && random.below(3) === 0 && !held.has(near);
+      sent[topic].push(`${messageId}`);
+      publishers[topic].send(publishPacket(topic, `${messageId}`, { messageId, retain }));
+      for (const { clock } of [near, far]) clock.advance(random.below(30));
+      for (let trips = random.below(6); trips >= 0; trips--) await setImmediate();
+    }
+    for (const each of held.values()) each.resolve();
+    const got: typeof sent = { [STREAM]: [], [HALL]: [] };
+    void (async () => {
+      for (;;) {
+        const { topic, payload, messageId } = await reader.message();
+        got[topic].push(payload);
+        reader.send({ cmd: 'puback', messageId });
+      }
+    })().catch(() => {});
+    await eventually(() => {
+      for (const { clock } of [near, far]) clock.advance(50);
+      expect(got).toEqual(sent);
+    }, 10_000);
   });
 
   it('makes no reading urgent if its broker has low wear', async () => {
