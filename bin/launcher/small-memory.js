@@ -16,6 +16,8 @@ const LATE_JIT = IS_KNOWN_V8
       '--invocation-count-for-turbofan=12000',
     ]
   : [];
+/** V8 otherwise waits 30 s before it releases the garbage of the start-up. */
+const EARLY_RELEASE = IS_KNOWN_V8 ? ['--gc-memory-reducer-start-delay-ms=8000'] : [];
 /**
  * glibc otherwise keeps an arena for each thread, and holds on to large buffers that were freed (mallopt(3)). The threshold lies
  * below the store's decoded columns (up to 64 KiB), which fragment the heap with each compaction, and above OpenSSL's buffers (17 KiB).
@@ -40,6 +42,7 @@ export function execWithSmallMemory() {
     ...young,
     ...NO_PRETENURING,
     ...LATE_JIT,
+    ...EARLY_RELEASE,
     ...FEW_THREADS,
     '--disable-warning=ExperimentalWarning',
   ];
