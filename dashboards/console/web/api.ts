@@ -21,12 +21,14 @@ export interface Session {
 export class ApiError extends Error {
   readonly code: string;
   readonly remedy: string;
+  readonly facts: ApiFault['facts'];
   readonly status: number;
 
-  constructor({ code, message, remedy }: ApiFault, status = 0) {
+  constructor({ code, message, remedy, facts }: ApiFault, status = 0) {
     super(message);
     this.code = code;
     this.remedy = remedy;
+    this.facts = facts;
     this.status = status;
   }
 }
@@ -107,7 +109,7 @@ export async function request(path: string, { method, body, signal }: RequestOpt
   // The session has ended. The server now shows the login form at this URL, and returns here afterwards.
   if (response.status === 401 && !isWall && !renewal.isPending) location.reload();
   const { code = 'INTERNAL', message = `The request failed with HTTP ${response.status}.`, remedy = '' } = fault;
-  throw new ApiError({ code, message, remedy }, response.status);
+  throw new ApiError({ code, message, remedy, facts: fault.facts }, response.status);
 }
 
 /** `?a=1&b=2`, without the undefined and empty values. */

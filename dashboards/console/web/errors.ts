@@ -52,16 +52,15 @@ export function explain(
   const keyed = first(...keys);
   if (keyed && values?.['fault']) return { field: keyed, text: faultText(keyed.label, values) };
   const ofCode = first(code, code?.endsWith('_EXISTS') ? 'name' : '') ?? keyed;
-  // A caller may have replaced the message.
-  if (parts && textOf(parts) === message) {
-    const options = parts.map((part) => (typeof part === 'object' && 'option' in part ? part.option : ''));
-    const text = textOf(parts, (option) => first(option)?.label.replace(/.+/, '“$&”') ?? option);
-    return { field: first(...options) ?? ofCode, text };
-  }
+  const nameOf = (option: string) => `“${first(option)?.label ?? option}”`;
+  const options = parts?.flatMap((part) => (typeof part === 'object' && 'option' in part ? part.option : [])) ?? [];
+  // A caller may have replaced the message. A clause about an option that the form lacks is left to `plainText`, which drops it.
+  if (parts && textOf(parts) === message && options.every((option) => first(option)))
+    return { field: first(...options) ?? ofCode, text: textOf(parts, nameOf) };
   // An error that names no field goes to the one whose flag it mentions, or whose label is its subject.
   const flags = [...message.matchAll(FLAG)].map(([, flag]) => flag);
   const subject = message.toLowerCase().replace(/^(cannot use )?the /, '');
   const named = fields.find((each) => subject.startsWith(`${each.label.toLowerCase()} `));
   const field = first(label, ...flags) ?? ofCode ?? named;
-  return { field, text: plainText(message, fields) || message.replace(FLAG, '$1') };
+  return { field, text: plainText(message, fields) || message.replace(FLAG, (_flag, option) => nameOf(option)) };
 }

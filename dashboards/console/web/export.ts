@@ -10,7 +10,7 @@ export async function runExport(
   signal?: AbortSignal,
 ): Promise<string[]> {
   for await (const event of readEvents(await request(gatewayUrl(EXPORT.readings), { body, signal }))) {
-    if (event.type === 'error') throw new ApiError({ code: event.code, message: event.detail, remedy: '' });
+    if (event.type === 'error') throw new ApiError({ ...event, message: event.detail, remedy: '' });
     if (event.type === 'end') return event.warnings;
     onEvent(event);
   }

@@ -40,6 +40,14 @@ it('words options as labels, omits advice for the command line, and leaves value
   expect(explain(error, FIELDS).text).toBe('Fan 1 is taken.');
 });
 
+it.each([
+  [phrase`The role needs a unit. Add --unit.`, 'The role needs a unit.'],
+  [phrase`--until is too late; use a longer --every.`, '“Stay on until” is too late.'],
+  [phrase`Give --until or --cron.`, 'Give “Stay on until” or “cron”.'],
+])('drops the clause of an option without a field, unless nothing is left (%#)', (parts, text) => {
+  expect(explain(new LatticeError('USAGE', parts), FIELDS).text).toBe(text);
+});
+
 it('shows no remedy with a flag or a command', () => {
   for (const { remedy } of Object.values(ERROR_CODES))
     expect(plainText(remedy)).not.toMatch(/--[a-z]|`lattice |see docs\//);

@@ -11,7 +11,7 @@ import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, MetricField, Picker, Segmented, TextField } from '../../components/index.ts';
-import { plainText } from '../../errors.ts';
+import { explain } from '../../errors.ts';
 import { withUnit } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { FieldError, nameFor } from '../../input.ts';
@@ -76,7 +76,7 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
   const save = async (): Promise<void> =>
     gateway(AUTOMATIONS.add, { body: request() }).then(onSaved, (error) => {
       if (error.code !== 'AUTOMATION_CONFLICT') throw error;
-      const [name, text] = [form.switch, plainText(error.message)];
+      const [name, text] = [form.switch, explain(error).text];
       error.message = name?.includes(':') ? text.replace(name, () => switchText(name, rows)) : text;
       throw error;
     });
