@@ -185,7 +185,6 @@ function parseTimeZone(cursor: Cursor): string | undefined {
   const token = cursor.next();
   if (token.type !== 'string') return cursor.failWith('expected string argument in tz()');
   cursor.expectSymbol(')');
-  if (token.value === '') return undefined;
   try {
     zoneOffsetNs(token.value, 0n);
   } catch {

@@ -56,7 +56,7 @@ export function daily(dialect: Dialect): Dashboard {
       })
         .interval('1d')
         .maxDataPoints(DAYS_MAX)
-        .overrideByFieldType('time', [{ id: 'unit', value: `time:YYYY-MM-DD${dialect.hasSiteDays ? ' HH:mm' : ''}` }]),
+        .overrideByFieldType('time', [{ id: 'unit', value: 'time:YYYY-MM-DD' }]),
       extreme('Lowest', 'min'),
       extreme('Highest', 'max'),
     ],

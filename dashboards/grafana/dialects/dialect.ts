@@ -50,8 +50,6 @@ export interface Dialect {
   caveat: string;
   /** Whether the store knows each sensor's unit. If not, only built-in metrics have a unit, since they are stored in a fixed one. */
   hasUnits?: true;
-  /** Whether days are in the site's time zone, so that they need not start at the dashboard's midnight. */
-  hasSiteDays?: boolean;
   /** How many days before the dashboard's time range the `last` and `states` queries search for a sensor's most recent value. */
   heldDays: number;
   /** One value per interval, and none for an interval without data. `rate` is a counter's increase per second. */

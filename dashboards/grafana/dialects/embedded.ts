@@ -41,7 +41,6 @@ export const embedded: Dialect = {
   ...influxdb,
   caveat: 'Where raw readings have expired, the figures come from whole minutes or hours.',
   hasUnits: true,
-  hasSiteDays: false,
   only: undefined,
   heldDays: DAYS,
   series: (aggregate, selection) => [ql.target({ ...lines(aggregate, selection, 'number'), ...ql.PER_INTERVAL })],

@@ -34,14 +34,6 @@ const POLICY: Picker = {
   query: 'SHOW RETENTION POLICIES',
   regex: '/^1h$/',
 };
-/** Days are the site's, since Grafana's own time zone may be `utc`, a spelling that InfluxDB refuses and no variable format corrects. */
-const ZONE: Picker = {
-  name: 'zone',
-  label: 'Days in',
-  description: "The site's time zone. If empty, UTC.",
-  query: `SELECT last("list_zone") FROM "${MEASUREMENTS.sensors}"${ql.where(ql.matching(['site']), ql.recent(`${DAYS}d`))}`,
-};
-const PER_DAY = { ...ql.PER_DAY, tz: '${zone:raw}' };
 const STATE: Picker = {
   name: 'state',
   query: `SELECT distinct("list_metric") FROM "${MEASUREMENTS.sensors}"${ql.where([...ql.matching(['site']), ['list_held', '!=', '0']], ql.recent(`${DAYS}d`))}`,
@@ -106,7 +98,7 @@ function atResolution(select: ql.Select, range?: string): Target[] {
 }
 
 const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters']): ql.Select => ({
-  ...PER_DAY,
+  ...ql.PER_DAY,
   policy: '$policy',
   measurement: MEASUREMENTS.consumption,
   field,
@@ -120,7 +112,6 @@ const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters
 export const influxdb: Dialect = {
   language: 'influxql',
   caveat: CAVEAT,
-  hasSiteDays: true,
   heldDays: DAYS,
   series(aggregate, selection) {
     const select = { ...lines(aggregate, selection), ...ql.PER_INTERVAL };
@@ -131,7 +122,7 @@ export const influxdb: Dialect = {
     return [ql.target({ ...select, filters: [] }, { columns: 'mean("rate")', from })];
   },
   total: (aggregate, selection) => atResolution(lines(aggregate, selection)),
-  daily: (aggregate, selection) => atResolution({ ...lines(aggregate, selection), ...PER_DAY }),
+  daily: (aggregate, selection) => atResolution({ ...lines(aggregate, selection), ...ql.PER_DAY }),
   consumption(field, isEnergy) {
     const suffix = `${isEnergy ? '' : ' ($tag_unit)'}${field === 'exported' ? ', exported' : ''}`;
     return ql.target(dailySums(field, suffix, ['unit', isEnergy ? '=' : '!=', 'kWh']));
@@ -188,13 +179,7 @@ export const influxdb: Dialect = {
     if (measurement !== READING) return tags;
     const regex = '/^(?!(?:seq|boot|tq|.*_text|.*~raw)$).*/';
     const metric = { name: 'metric', query: `SHOW FIELD KEYS FROM "${READING}"`, regex, usual: 'temperature' };
-    return [
-      ...tags,
-      metric,
-      ...(isDaily ? [POLICY, ZONE] : [STATE]),
-      RESOLUTION,
-      scope.includes('device') ? SINCE : CHANGED,
-    ];
+    return [...tags, metric, isDaily ? POLICY : STATE, RESOLUTION, scope.includes('device') ? SINCE : CHANGED];
   },
   alerts: (state, scope) => ql.alertsFrom(`"${ALERT_MEASUREMENT}"`, state, scope),
 };

@@ -19,7 +19,6 @@ export function sensorPoints(
   since: number,
   output: OutputDescriptor,
   tariff?: Tariff,
-  timeZone = tariff?.timeZone ?? 'UTC',
 ): Point[] {
   const hasStrings = output.language !== 'metricsql';
   // How many days dashboards look back for the last value of an on/off state. InfluxDB 3 Core refuses queries of more than three days.
@@ -64,11 +63,7 @@ export function sensorPoints(
           };
     },
   );
-  // InfluxDB accepts a time zone only in its standard case. `Intl` corrects that, but also replaces some names with obsolete ones.
-  const standard = new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone;
-  const zone = standard.toLowerCase() === timeZone.toLowerCase() ? standard : timeZone;
-  const summary = hasStrings && { ...clausesOf(site, sensors, heldDays), zone };
-  const end = { tags: { site }, fields: { version: since, ...summary } };
+  const end = { tags: { site }, fields: { version: since, ...(hasStrings && clausesOf(site, sensors, heldDays)) } };
   return [...rows, end].map((point, at) => ({
     tags: point.tags,
     fields: hasStrings ? prefixed(point.fields) : point.fields,

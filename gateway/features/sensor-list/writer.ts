@@ -97,15 +97,14 @@ export class SensorListWriter {
         }
       }
       count += devices.length;
-      const own = this.#options.tariff?.();
-      const tariff = stored && own;
+      const tariff = stored && this.#options.tariff?.();
       const [digest, atMs] = [hash('sha1', JSON.stringify([sensors, tariff])), clock.wallMs()];
       const writes = outputs.map(async ({ store, descriptor }, index) => {
         const last = this.#written.get(`${index} ${site}`);
         // Uses wall time, since dashboards and retention find the list by its timestamp, also after a clock step.
         const isCurrent = last?.digest === digest && atMs >= last.atMs && atMs < last.atMs + INTERVAL_MS.rewrite;
         if (isCurrent || (last === undefined && sensors.length === 0)) return;
-        const points = sensorPoints(site, sensors, Math.floor(atMs / 1_000), descriptor, tariff, own?.timeZone);
+        const points = sensorPoints(site, sensors, Math.floor(atMs / 1_000), descriptor, tariff);
         for (let at = 0; at < points.length; at += BATCH_POINTS) {
           const [rejected] = (await store.write(points.slice(at, at + BATCH_POINTS), signal)).rejected;
           if (rejected) log.warn({ reason: rejected.reason }, 'the store rejected a part of the sensor list');

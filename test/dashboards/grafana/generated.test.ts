@@ -55,11 +55,7 @@ describe('the generated files of Grafana', () => {
     const uid: unknown = provisioned.datasources[0].uid;
     for (const dashboard of [...DASHBOARDS, ...INFLUXDB_DASHBOARDS]) {
       const values = { site: 'home', device: 'sim-001', metric: 'temperature', state: 'contact', policy: '1h' };
-      const queries = queriesOf(
-        dashboard,
-        { ...values, changed: '', since: '', zone: 'UTC' },
-        { nowMs: 1_800_000_000_000 },
-      );
+      const queries = queriesOf(dashboard, { ...values, changed: '', since: '' }, { nowMs: 1_800_000_000_000 });
       expect(queries.length).toBeGreaterThan(0);
       for (const { statement } of queries) expect(statement).not.toMatch(/\$(?!\/)/);
       expect(dashboard.templating?.list?.[0]).toMatchObject({ name: 'datasource', current: { value: uid } });
@@ -78,7 +74,6 @@ describe('the generated files of Grafana', () => {
         resolution: 'reading',
         changed: '',
         since: '',
-        zone: 'UTC',
       },
       { nowMs: 1e12 },
     );
@@ -95,8 +90,10 @@ describe('the generated files of Grafana', () => {
     expect(ALL.flatMap(({ templating }) => templating?.list ?? []).filter(({ hide }) => hide)).toEqual([]);
   });
 
-  it("sends InfluxDB no time zone of Grafana's, which may be `utc`", () => {
-    expect(JSON.stringify(INFLUXDB_DASHBOARDS)).not.toContain('__timezone');
+  it("groups InfluxDB's days in Grafana's time zone, which needs no stored data", () => {
+    const daily = INFLUXDB_DASHBOARDS.find(({ uid }) => uid === 'lattice-daily')!;
+    for (const { query } of (daily.panels as Panel[]).flatMap(({ targets }) => targets as { query: string }[]))
+      expect(query).toMatch(/ tz\('\$\{__timezone:raw\}'\)$/);
   });
 
   it('has no interval between slashes, where Grafana 11.3 to 11.5 would escape it', () => {

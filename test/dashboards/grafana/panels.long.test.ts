@@ -365,20 +365,6 @@ function suite(site: SeededSite): void {
       );
     });
 
-    it.each([
-      ['home', NEPAL.name],
-      ['zoo', ''],
-    ])("draws the days of %s in InfluxDB's dashboards with Grafana set to UTC", async (name, zone) => {
-      const daily = INFLUXDB_DASHBOARDS.find(({ uid }) => uid === 'lattice-daily')!;
-      const utc = { name: 'utc', offsetMs: 0 };
-      const view = await DashboardView.open(daily, site.reader, last(5 * DAY), { site: name }, utc);
-      expect(view.value('zone')).toBe(zone);
-      const times = (await Promise.all(view.panels.map((panel) => view.load(panel))))
-        .flat(2)
-        .flatMap(({ times }) => times);
-      expect(new Set(times.map((ms) => ms % DAY))).toEqual(new Set([zone ? DAY - NEPAL.offsetMs : 0]));
-    });
-
     it('offers the devices and fields of a site without a sensor list', async () => {
       const view = await open('device', last(HOUR), { site: 'zoo' });
       expect(view.texts['device']).toEqual([FAST]);

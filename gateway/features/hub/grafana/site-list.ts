@@ -34,8 +34,8 @@ export class SiteList implements SiteTask {
     // Writes at most one version of the list a second, since versions are distinguished by their time in seconds.
     if (Math.floor(atMs / 1_000) === Math.floor(last.atMs / 1_000)) return;
     const sensors = siteSensors(this.#site, descriptions()).slice(0, seriesMax);
-    const tariff = sensors.length > 0 ? site.tariff?.() : undefined;
-    const prices = tariff && descriptor.isEmbedded ? tariff.prices.map((price) => [price, tariff.timeZone]) : [];
+    const tariff = descriptor.isEmbedded && sensors.length > 0 ? site.tariff?.() : undefined;
+    const prices = tariff?.prices.map((price) => [price, tariff.timeZone]) ?? [];
     const rows = [...sensors, ...prices].map((row) => hash('sha1', JSON.stringify(row), 'buffer').readUIntBE(0, 6));
     const known = new Set(last.rows);
     const changed = rows.filter((row) => !known.has(row)).length;
