@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { LatticeError, phrase } from '../../core/errors/index.ts';
+import { EXPORT } from '../../core/operations/export.ts';
+import { history } from '../../library/history.ts';
+import { servePages } from '../support/page-server.ts';
+
+const { code, message, facts } = new LatticeError('USAGE', phrase`--from must be before --to.`);
+
+it.each([
+  ['with facts', facts],
+  ['of a 0.6.0 gateway', undefined],
+])('names the options without dashes in an error %s', async (_, facts) => {
+  const event = { type: 'error', code, detail: message, facts };
+  const apiUrl = await servePages({ [EXPORT.readings.path]: `${JSON.stringify(event)}\n` });
+  await expect(history({ apiUrl, username: 'reader', password: 'secret' })).rejects.toMatchObject({
+    code,
+    message: 'from must be before to.',
+  });
+});
