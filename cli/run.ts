@@ -19,12 +19,11 @@ export function runCli(argv: readonly string[], io: CommandIo): Promise<number> 
       return Number(io.exitCode ?? EXIT.ok);
     } catch (error) {
       if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-      // With --progress, a parent process reads standard error, and words the failure for its own user.
-      if (argv.includes('--progress')) {
+      // Set by a gateway that runs this command, and words the failure for its own user.
+      if (process.env['LATTICE_ERROR_JSON'] === '1') {
         const { code, message, remedy } = reportedAs(error);
         io.stderr.write(`${JSON.stringify({ error: { code, message, remedy } })}\n`);
-      }
-      io.stderr.write(`${pasteableText(errorLine(error))}\n`);
+      } else io.stderr.write(`${pasteableText(errorLine(error))}\n`);
       return exitCodeOf(error);
     }
   });

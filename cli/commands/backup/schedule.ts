@@ -58,7 +58,7 @@ export async function backups(
   const view = isChange
     ? await callGateways(endpoints, BACKUPS.set, { body, ...(at && { at }) })
     : await callGateways(endpoints, BACKUPS.get);
-  printResult(options.json, view, textOf);
+  printResult(options.json, view, backupsText);
   return view.problem === undefined || isChange ? EXIT.ok : EXIT.failed;
 }
 
@@ -74,7 +74,7 @@ ${steps.map((step, at) => `${at + 1}. ${step}`).join('\n')}
 Print this, and keep it safe in another building. It gives full access to the site, and no restore works without it.`;
 }
 
-function textOf({ backups, problem, progress, ...view }: BackupsView): string {
+export function backupsText({ backups, problem, progress, ...view }: BackupsView): string {
   if (backups === undefined)
     return problem ?? 'No backups are scheduled. Start with: lattice backups --schedule daily --folder DIR';
   const { schedule, timeZone, folder, gateway, host, keep, last, dueMs } = backups;
@@ -86,6 +86,9 @@ function textOf({ backups, problem, progress, ...view }: BackupsView): string {
     `Last      ${last === undefined ? 'none yet' : `${time(last.atMs)}  ${last.file} (${bytes(last.bytes)})`}`,
     ...(schedule === 'off' || view.isPaused ? [] : [`Next      ${dueMs <= Date.now() ? 'now' : time(dueMs)}`]),
     ...(problem === undefined ? [] : [`Problem   ${oneLine(problem, 600)}`]),
+    ...(backups.error && problem?.includes(backups.error) === false
+      ? [`Details   ${oneLine(backups.error, 600)}`]
+      : []),
     progress &&
       `Running   ${Math.round(100 * (progress.share ?? 0))}%${progress.leftMs ? `, about ${duration(progress.leftMs)} left` : ''}`,
     ...(last?.warnings ?? []).map((warning) => `Warning   ${oneLine(warning, 600)}`),

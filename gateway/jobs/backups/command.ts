@@ -9,7 +9,7 @@ import type { BackupsView } from '../../../core/operations/backups.ts';
 
 const TIMEOUT_MS = 12 * 3_600_000;
 const progressSchema = z.object({ progress: z.object({ percent: z.number(), leftMs: z.number().optional() }) });
-const failureSchema = z.object({ error: z.object({ message: z.string(), remedy: z.string() }) });
+const failureSchema = z.object({ error: z.object({ code: z.string(), message: z.string(), remedy: z.string() }) });
 
 export interface Run {
   signal: AbortSignal;
@@ -38,23 +38,28 @@ export async function commandResult(args: string[], run: Run, input?: string) {
   return JSON.parse((await Promise.all([text(output), ended]))[0]);
 }
 
-/** A process of its own keeps a command's memory and CPU time away from ingestion. `ended` resolves with its warnings. */
+/**
+ * A process of its own keeps a command's memory and CPU time away from ingestion. `ended` resolves with its warnings, or rejects with its
+ * message. The error's fact `output` then also has the warnings and the command's error code.
+ */
 export function spawnCommand(args: string[], { signal, onProgress }: Run, input?: string) {
   const all = [process.argv[1] as string, ...args, '--json', '--progress'];
-  const child = spawn(process.execPath, all, { signal, timeout: TIMEOUT_MS });
+  const env = { ...process.env, LATTICE_ERROR_JSON: '1' };
+  const child = spawn(process.execPath, all, { env, signal, timeout: TIMEOUT_MS });
   child.stdin.on('error', () => {}).end(input);
   let errors = '';
-  let failure: z.output<typeof failureSchema>['error'] | undefined;
+  let failure: string | undefined;
   createInterface(child.stderr).on('line', (line) => {
-    failure ??= tryParseJson(line, failureSchema)?.error;
+    const error = tryParseJson(line, failureSchema)?.error;
     const progress = tryParseJson(line, progressSchema)?.progress;
-    if (!progress) errors = `${errors} ${line}`.slice(0, 2_000).trim();
+    if (error) failure = `${error.message} ${error.remedy}`.slice(0, 2_000).trim();
+    if (!progress) errors = `${errors} ${error ? `${error.code}: ${failure}` : line}`.slice(0, 2_000).trim();
     else if (!signal.aborted) onProgress({ share: progress.percent / 100, leftMs: progress.leftMs });
   });
   const ended = once(child, 'close').then(([code, killedBy]) => {
     if (code === 0) return errors;
-    if (failure) errors = `${failure.message} ${failure.remedy}`.slice(0, 2_000).trim();
-    throw new LatticeError('BACKUP_FAILED', errors || `The ${args[0]} ended with ${killedBy ?? `exit code ${code}`}.`);
+    const output = errors || `The ${args[0]} ended with ${killedBy ?? `exit code ${code}`}.`;
+    throw new LatticeError('BACKUP_FAILED', failure ?? output, { facts: { values: { output } } });
   });
   return { output: child.stdout, ended };
 }

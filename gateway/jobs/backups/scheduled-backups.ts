@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { factsOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import type {
   Backups,
@@ -263,8 +263,10 @@ export class ScheduledBackups {
     if (this.#isPaused(setting)) return RESTORED;
     if ((withError || setting.snapshots.isRestored) && this.#predatesRotation(setting)) return ROTATED;
     // A failure and the delay that other gateways see are one problem, so the aspect is not part of the subject.
-    if (error !== undefined && withError)
-      return findingOf('BACKUP_FAILED', {}, { aspect: 'backup-failed', cause: error });
+    if (error !== undefined && withError) {
+      const { cause = error } = setting.snapshots;
+      return findingOf('BACKUP_FAILED', {}, { aspect: 'backup-failed', cause: error.includes(cause) ? cause : error });
+    }
     // A backup that is making progress is not overdue, since a first upload can take hours.
     if (this.#progress && this.#options.clock.monotonicMs() - this.#progress.atMs < OVERDUE_MS) return undefined;
     const lateMs = this.#options.clock.wallMs() - dueMs;
@@ -308,7 +310,10 @@ export class ScheduledBackups {
         last: { atMs, durationMs: Math.round(clock.monotonicMs() - beganMs), ...file },
         error: undefined,
       }),
-      (error: unknown) => ({ error: messageOf(error).slice(0, 500) }),
+      (error: unknown) => ({
+        error: String(factsOf(error).facts?.values?.['output'] ?? messageOf(error)).slice(0, 500),
+        cause: messageOf(error).slice(0, 500),
+      }),
     );
     this.#progress = undefined;
     if (signal.aborted) return;
@@ -316,7 +321,10 @@ export class ScheduledBackups {
     // The setting may have changed during the run.
     const ended = (now = backups): Setting => {
       if (!isSameTarget(now, backups)) return now;
-      if (outcome.error !== undefined) return { ...now, ...outcome, failures: now.failures + 1 };
+      if (outcome.error !== undefined) {
+        const { error, cause } = outcome;
+        return { ...now, error, snapshots: { ...now.snapshots, cause }, failures: now.failures + 1 };
+      }
       const snapshots = { ...now.snapshots, isRestored: undefined, adoptsKeep: undefined };
       if (snapshots.needsSheet) snapshots.sheetDueMs ??= clock.wallMs() + DAY_MS;
       const keep = Math.min(1_000, (now.snapshots.adoptsKeep && outcome.keep) || now.keep);

@@ -22,6 +22,8 @@ const snapshotsSchema = z.looseObject({
   /** The destination was chosen without `keep`, so its first run takes the folder's own if that is higher. */
   adoptsKeep: z.boolean().optional(),
   isRestored: z.boolean().optional(),
+  /** The part of `error` that an owner reads. Release 0.6.0 replaces `error` without it, so it counts only while `error` contains it. */
+  cause: z.string().optional(),
 });
 export type Setting = Backups & { snapshots: z.output<typeof snapshotsSchema> };
 

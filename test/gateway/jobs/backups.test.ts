@@ -3,7 +3,9 @@ import { mkdirSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } 
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { backupsText } from '../../../cli/commands/backup/schedule.ts';
 import { encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { repeat, type Timer, VirtualClock } from '../../../core/time/index.ts';
@@ -27,6 +29,7 @@ async function bench() {
     onWrite() {},
     args: [] as string[],
     writers: [] as string[],
+    logged: [] as string[],
     expressions: [] as string[],
   };
   const start = (gateway: string, keys: SiteKeyRing = KEYS): ScheduledBackups => {
@@ -39,7 +42,7 @@ async function bench() {
       group,
       clock,
       random: seededRandom(1),
-      log: pino({ level: 'silent' }),
+      log: pino({ level: 'error' }, { write: (line) => disk.logged.push(line) }),
       keys,
       needsCopy: async () => true,
       async write(args) {
@@ -116,6 +119,25 @@ it('backs up on the chosen gateway, and rotates only its own files after a succe
   expect(files()).toEqual([two[0], two[2], '20260101T020030Z.backup', 'notes.backup']);
   await until(() => expect(own.problems).toEqual([]));
   expect(new Set(disk.writers)).toEqual(new Set(['g1']));
+});
+
+it("keeps a failed command's code and warnings in the log and `lattice backups`, not in the problem", async () => {
+  const { group, folder, disk, start, run } = await bench();
+  const [own, output] = [start('g1'), 'A warning. DISK_FULL: No space.'];
+  disk.onWrite = () => {
+    throw new LatticeError('BACKUP_FAILED', 'No space.', { facts: { values: { output } } });
+  };
+  await own.change({ folder, kind: 'files' });
+  await run(own, 0);
+  const view = await own.view();
+  expect([view.problem, view.backups?.error]).toEqual([expect.stringMatching(/^[^_]*No space\.$/), output]);
+  expect(backupsText(view)).toContain(`Details   ${output}`);
+  expect(disk.logged.map((line) => JSON.parse(line))).toMatchObject([{ msg: 'backup failed', reason: output }]);
+
+  // Release 0.6.0 records another failure.
+  const value = JSON.stringify({ ...view.backups, error: 'No drive.' });
+  await group.transaction({ compare: [], success: [{ op: 'put', key: 'lattice/backups', value }], failure: [] });
+  expect((await own.view()).problem).toContain('No drive.');
 });
 
 it('deletes only the surplus backups when a new one does not fit', async () => {
