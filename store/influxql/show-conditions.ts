@@ -82,7 +82,7 @@ function withValueAsTag(expr: Expr): Expr {
   return expr.type === 'ref' && expr.name === 'value' ? { ...expr, cast: 'tag' } : expr;
 }
 
-function matchesKey(match: KeyMatch, key: string): boolean {
+export function matchesKey(match: KeyMatch, key: string): boolean {
   const isMatch = 'regex' in match ? match.regex.test(key) : match.names.includes(key);
   return isMatch !== match.isNegated;
 }

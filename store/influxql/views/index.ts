@@ -5,11 +5,12 @@ import type { Computed, View } from '../computed.ts';
 import type { QueryContext } from '../context.ts';
 import type { Reader } from '../reader.ts';
 import { hasCall } from '../select/index.ts';
+import { matchesKey } from '../show-conditions.ts';
 import { viewsIn } from '../sources.ts';
 import { measurementAt, sensorsOf, type ViewContext } from './catalogue.ts';
 import { caveatsOf } from './caveats.ts';
 import type { Facts } from './sensor-list.ts';
-import { type SeriesOf, seriesOf } from './series.ts';
+import { type SeriesOf, seriesOf, tagKeysOf } from './series.ts';
 import { States } from './states.ts';
 import { metersOf, USAGE_FIELDS, Usage } from './usage.ts';
 import { Values } from './values.ts';
@@ -26,6 +27,8 @@ export async function openViews(
     // A measurement that an earlier version stored under a view's name stays readable.
     if (!home || home.policies.some((one) => one.measurement(name)) || opened.some((one) => one.name === name))
       continue;
+    // Building a view may read history, so skip one that has none of the wanted tags.
+    if (statement.type === 'showTagValues' && !tagKeysOf(name).some((key) => matchesKey(statement.key, key))) continue;
     const isList = statement.type === 'showMeasurements';
     const isImplied = 'sources' in statement && statement.sources.length === 0;
     const isCopy = isImplied && context.mayCopy && !(isList && statement.rows.limit > 0);

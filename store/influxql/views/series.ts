@@ -1,9 +1,28 @@
 import { formatSeriesKey } from '../../../core/line-protocol/index.ts';
+import { VIEWS } from '../../../core/protocol/index.ts';
 import { inSlices } from '../../../core/structures/index.ts';
 import type { Series } from '../../engine/index.ts';
 import type { Reader } from '../reader.ts';
 import { BYTES } from '../sizes.ts';
 import type { Facts } from './sensor-list.ts';
+
+/** The tag keys of every view. Only `lattice_usage` also has `currency`. */
+const TAGS = [
+  'device',
+  'kind',
+  'label',
+  'live',
+  'location',
+  'metric',
+  'quantity',
+  'sensor',
+  'site',
+  'title',
+  'unit',
+] as const;
+type Tag = (typeof TAGS)[number] | 'currency';
+
+export const tagKeysOf = (view: string): readonly Tag[] => (view === VIEWS.usage ? ['currency', ...TAGS] : TAGS);
 
 type Described = Facts & { currency?: string };
 export type SeriesOf<T> = Series & { sensor: T };
@@ -46,7 +65,7 @@ class SensorSeries implements Series {
 
   constructor(view: string, id: number, sensor: Described, name: string) {
     [this.#view, this.id, this.sensor] = [view, id, sensor];
-    this.tags = new Map<string, string>(sensor.currency === undefined ? [] : [['currency', sensor.currency]])
+    this.tags = new Map<Tag, string>(sensor.currency === undefined ? [] : [['currency', sensor.currency]])
       .set('device', sensor.device)
       .set('kind', sensor.isState ? 'state' : 'number')
       .set('label', sensor.label)

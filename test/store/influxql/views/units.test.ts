@@ -1,5 +1,6 @@
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
+import { Stored } from '../../../../store/influxql/views/stored.ts';
 import { ask, sendLines, startEmbedded } from '../../servers.ts';
 
 const SENSORS = [
@@ -103,4 +104,17 @@ it("takes a state's share of the time in which it is known", async () => {
     "SELECT mean(value) FROM lattice_state WHERE device = 'b' AND time >= 30d AND time < 32d GROUP BY time(1d)",
   );
   expect(days?.values.map(([, share]) => share)).toEqual([1, null]);
+});
+
+it('builds a view for SHOW TAG VALUES only if it has the key', async () => {
+  await sendLines(url, 'lattice', 'reading,site=new,device=unlisted,via=x pressure=1 1');
+  const fold = vi.spyOn(Stored.prototype, 'fold');
+  onTestFinished(() => fold.mockRestore());
+  const valuesOf = async (key: string) =>
+    (await run(`SHOW TAG VALUES WITH KEY ${key}`)).flatMap(({ values }) => values.map(([, value]) => value));
+  expect(await valuesOf('= via')).toEqual(['x']);
+  expect(await valuesOf('=~ /^curr/')).toEqual(['-']);
+  expect(fold).not.toHaveBeenCalled();
+  expect(await valuesOf('!= via')).toContain('pressure');
+  expect(fold).toHaveBeenCalled();
 });
