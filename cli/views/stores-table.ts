@@ -1,4 +1,5 @@
 import { count, table } from '../../core/command/output.ts';
+import { fullRemedyOf } from '../../core/errors/codes.ts';
 import { ERROR_CODES, type ErrorCode } from '../../core/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 
@@ -57,7 +58,7 @@ function replayLines(name: string, seen: readonly StoreStatus[]): string[] {
 function faultLine({ name, fault }: StoreStatus): string[] {
   if (fault === undefined) return [];
   // The lookup may fail, since a newer gateway can report a code that this version does not know.
-  const remedy = ERROR_CODES[fault.code as ErrorCode]?.remedy ?? '';
+  const remedy = Object.hasOwn(ERROR_CODES, fault.code) ? fullRemedyOf(fault.code as ErrorCode) : '';
   return [`${name} is down (${fault.code}): ${fault.reason} ${remedy}`.trimEnd()];
 }
 

@@ -979,8 +979,8 @@ export const ERROR_CODES = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** The remedy with its page of the manual, for the command line. */
+/** The remedy with its page of the manual, for the command line and the API. */
 export function fullRemedyOf(code: ErrorCode): string {
   const { remedy, page }: Entry = ERROR_CODES[code];
-  return page === undefined ? remedy : `${remedy} See docs/${page}.`;
+  return page === undefined ? remedy : remedy.replace(/\.$/, `; see docs/${page}.`);
 }

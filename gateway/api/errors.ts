@@ -1,5 +1,6 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
+import { fullRemedyOf } from '../../core/errors/codes.ts';
 import {
   codeOf,
   ERROR_CODES,
@@ -97,7 +98,8 @@ export function sendErrorWith(invalid: ErrorCode, statusOf: (error: unknown) => 
     const { statusCode = 500 } = error;
     const code = statusCode < 500 ? invalid : codeOf(error);
     const status = statusCode < 500 ? statusCode : code === 'OPERATOR_REQUIRED' ? 403 : statusOf(error);
-    return reply.code(status).send({ ...describeError(error), code, ...ERROR_CODES[code] });
+    const { what } = ERROR_CODES[code];
+    return reply.code(status).send({ ...describeError(error), code, what, remedy: fullRemedyOf(code) });
   };
 }
 

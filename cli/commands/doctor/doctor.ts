@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
+import { fullRemedyOf } from '../../../core/errors/codes.ts';
 import { ERROR_CODES, type ErrorCode, EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { clockFaults, type GatewayStatus, type ShardsView } from '../../../core/protocol/index.ts';
@@ -71,7 +72,7 @@ function shardFaults(map: ShardsView | undefined): string[] {
   return [`Shards without a standby: ${which}. SHARDS_WITHOUT_STAND_BY: ${what} ${remedy}`];
 }
 
-function doctorText(results: readonly ProbeResult[], isQueried: boolean, hasMoved: boolean): string {
+export function doctorText(results: readonly ProbeResult[], isQueried: boolean, hasMoved: boolean): string {
   const rows = results.map(({ broker, gateway, ok, hop, reason, tookMs }) => [
     broker,
     gateway,
@@ -80,7 +81,7 @@ function doctorText(results: readonly ProbeResult[], isQueried: boolean, hasMove
   ]);
   const lines = [table(['BROKER', 'GATEWAY', 'RESULT', ''], rows)];
   const codes = new Set(results.flatMap(({ code }) => (code === undefined ? [] : [code as ErrorCode])));
-  for (const code of codes) lines.push(`${code}: ${ERROR_CODES[code].what} ${ERROR_CODES[code].remedy}`);
+  for (const code of codes) lines.push(`${code}: ${ERROR_CODES[code].what} ${fullRemedyOf(code)}`);
   if (!hasMoved && results.every(({ ok }) => ok))
     lines.push(
       `Every path works: broker, rights (ACL), link, gateway, store${isQueried ? ', dashboard query' : ' (write-only)'}.`,

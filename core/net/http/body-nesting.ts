@@ -1,4 +1,5 @@
 import type { FastifyInstance } from 'fastify';
+import { fullRemedyOf } from '../../errors/codes.ts';
 import { ERROR_CODES, type ErrorCode, isNestedDeeper, NESTING_MAX } from '../../errors/index.ts';
 
 declare module 'fastify' {
@@ -14,6 +15,6 @@ export function limitBodyNesting(app: FastifyInstance): void {
     if (!isNestedDeeper(body)) return undefined;
     const code = routeOptions.config.nestingCode ?? 'NESTING_TOO_DEEP';
     const detail = `The request body is nested more than ${NESTING_MAX} levels deep.`;
-    return reply.code(400).send({ code, ...ERROR_CODES[code], detail });
+    return reply.code(400).send({ code, what: ERROR_CODES[code].what, remedy: fullRemedyOf(code), detail });
   });
 }

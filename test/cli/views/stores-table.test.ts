@@ -44,6 +44,13 @@ describe('the table of stores', () => {
     ]);
   });
 
+  it.each([
+    ['ENCRYPTION_KEY_WRONG', /key file; see docs\/encryption\.md\.$/],
+    ['OF_A_LATER_RELEASE', /: Refused\.$/],
+  ])('ends the line of %s with the page of the manual, if it knows one', (code, end) => {
+    expect(storesTable([{ stores: [{ ...store, isUp: false, fault: { code, reason: 'Refused.' } }] }])).toMatch(end);
+  });
+
   it('is omitted when gateways report no stores', () => {
     expect(storesTable([{}])).toBeUndefined();
   });

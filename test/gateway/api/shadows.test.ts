@@ -91,3 +91,14 @@ it.each([
   const answer = await api.inject({ method: 'POST', url: path, headers, payload });
   expect([answer.statusCode, answer.json().code, asked]).toEqual([400, code, []]);
 });
+
+it("names the manual's page only in the remedy", async () => {
+  failure = new LatticeError('ETCD_UNAVAILABLE', 'this is why');
+  const headers = { ...as('operator'), 'content-type': 'application/json' };
+  const nested = await api.inject({ method: 'POST', url: '/time/set', headers, payload: nestedArrays(100) });
+  const rest = { code: expect.any(String), what: expect.any(String), detail: expect.any(String) };
+  expect([nested.json(), (await post({ state: { desired: { a: 1 } } })).json()]).toEqual([
+    { ...rest, remedy: 'Flatten the value; see docs/reference/limits.md.' },
+    { ...rest, remedy: 'Check its URLs, certificates and credentials; see docs/coordination.md.' },
+  ]);
+});
