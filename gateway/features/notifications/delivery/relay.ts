@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
+import { httpStatusIn } from '../../../../core/protocol/wording/released-sentences.ts';
 import { defineMethod, Rpc, type RpcOptions } from '../../../cluster/transport/rpc/index.ts';
 import { cancellationOf, DeliveryError, NoResponse, PartialDelivery, sendTo, type Worded } from '../channels/index.ts';
 
@@ -14,7 +15,13 @@ const DELIVER = defineMethod({
   }),
   /** Null once delivered. */
   reply: z
-    .object({ reason: z.string(), isPartial: z.boolean(), mayHaveArrived: z.boolean(), retryAfterMs: z.number() })
+    .object({
+      reason: z.string(),
+      isPartial: z.boolean(),
+      mayHaveArrived: z.boolean(),
+      retryAfterMs: z.number(),
+      httpStatus: z.number().optional(),
+    })
     .nullable(),
 });
 type Job = z.infer<typeof DELIVER.request>;
@@ -53,17 +60,24 @@ export class Relay {
     } catch (error) {
       if (!(error instanceof NoResponse)) throw error;
       let { mayHaveArrived } = error;
+      let serverError: DeliveryError | undefined;
       for (const peer of this.#peers()) {
         // An alert is delivered at least once, but an automation's action runs at most once.
         if (mayHaveArrived && job.notification.isRoutine) break;
         const failure = await this.#rpc.call(peer, DELIVER, job, { deadlineMs: DEADLINE_MS, signal }).catch(() => {});
         if (failure === null) return;
         if (failure?.isPartial) throw new PartialDelivery(failure.reason, true);
-        if (failure?.retryAfterMs) throw new DeliveryError(failure.reason, false, failure.retryAfterMs);
+        if (failure) {
+          // A gateway up to 0.6.0 has the status only in its reason.
+          const { reason, retryAfterMs, httpStatus = httpStatusIn(reason) } = failure;
+          if (retryAfterMs) throw new DeliveryError(reason, false, retryAfterMs, httpStatus);
+          if (httpStatus === 500) serverError = new DeliveryError(reason, false, 0, httpStatus);
+        }
         mayHaveArrived = failure?.mayHaveArrived ?? true;
       }
       // A refusal of another gateway is not final, since the destination may accept only this machine.
-      throw error;
+      // Its HTTP 500 is passed on, so that the dispatcher can set the notification aside.
+      throw serverError ?? error;
     }
   }
 }
@@ -75,7 +89,7 @@ async function run({ destination, notification, isCancellation }: Job, signal: A
 
 function failureOf(error: unknown): z.infer<typeof DELIVER.reply> {
   if (!(error instanceof DeliveryError)) throw error;
-  const { message: reason, retryAfterMs } = error;
+  const { message: reason, retryAfterMs, httpStatus } = error;
   const mayHaveArrived = !(error instanceof NoResponse) || error.mayHaveArrived;
-  return { reason, isPartial: error instanceof PartialDelivery, retryAfterMs, mayHaveArrived };
+  return { reason, isPartial: error instanceof PartialDelivery, retryAfterMs, mayHaveArrived, httpStatus };
 }

@@ -6,8 +6,10 @@ import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
+import { z } from 'zod';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import { systemClock as clock } from '../../../../../core/time/index.ts';
+import { defineMethod, Rpc } from '../../../../../gateway/cluster/transport/rpc/index.ts';
 import { Relay } from '../../../../../gateway/features/notifications/delivery/relay.ts';
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 
@@ -15,8 +17,8 @@ const EVENT = { id: 'e1', site: 'home', rule: 'warm', when: 'v > 1', state: 'fir
 const NOTIFICATION = { ...EVENT, atMs: 0, sinceMs: 0, device: 'probe', devices: ['probe'], count: 1 };
 const { signal } = new AbortController();
 
-/** Returns the first of three gateways' relays. `asked` collects the others as it turns to them. */
-function relayOfThree(asked = new Set<string>()): Relay {
+/** Returns the first of three gateways' relays. `asked` collects the others as it turns to them. With `reply`, they only send that. */
+function relayOfThree(asked = new Set<string>(), reply?: object): Relay {
   const listeners = new Map();
   const relays = ['a', 'b', 'c'].map((name) => {
     const transport = {
@@ -31,13 +33,14 @@ function relayOfThree(asked = new Set<string>()): Relay {
         return true;
       },
     };
-    return new Relay({ transport, clock, random: seededRandom(name), log: pino({ level: 'silent' }) }, () => [
-      'b',
-      'c',
-    ]);
+    const options = { transport, clock, random: seededRandom(name), log: pino({ level: 'silent' }) };
+    if (!reply || name === 'a') return new Relay(options, () => ['b', 'c']);
+    const rpc = new Rpc({ ...options, channel: 'notifications' });
+    rpc.handle(defineMethod({ name: 'notification.deliver', request: z.unknown(), reply: z.unknown() }), () => reply);
+    return rpc;
   });
   for (const relay of relays) onTestFinished(() => relay.stop());
-  return relays[0]!;
+  return relays[0] as Relay;
 }
 
 it.for([
@@ -48,14 +51,17 @@ it.for([
   { responses: [500], error: { isFinal: false } },
   { responses: ['reset', 403, 403], error: { isFinal: false } },
   { responses: ['reset', 429], error: { retryAfterMs: 7_000 } },
+  { responses: ['reset', 500], retryAfter: 500, error: { httpStatus: 500, retryAfterMs: 7_000 } },
+  { responses: ['reset', 500, 'reset'], error: { httpStatus: 500, isFinal: false } },
+  { responses: ['reset', 500, 200] },
   { responses: ['reset'], isRoutine: true, error: { mayHaveArrived: true } },
-])('stops after the responses $responses', async ({ responses, isRoutine = false, error }) => {
+])('stops after the responses $responses', async ({ responses, isRoutine = false, retryAfter = 429, error }) => {
   const webhook = await WebhookReceiver.start();
   onTestFinished(() => webhook.stop());
   webhook.respond = (response: ServerResponse) => {
     const status = responses[webhook.requests.length - 1];
     if (typeof status !== 'number') response.destroy();
-    else response.writeHead(status, status === 429 ? { 'retry-after': 7 } : {}).end();
+    else response.writeHead(status, status === retryAfter ? { 'retry-after': 7 } : {}).end();
   };
   const sent = relayOfThree().send({ channel: 'webhook', url: webhook.url }, { ...NOTIFICATION, isRoutine }, signal);
   await (error ? expect(sent).rejects.toMatchObject(error) : sent);
@@ -70,6 +76,15 @@ it.for([
   const sent = relayOfThree(asked).send(destination, { ...NOTIFICATION, isRoutine: true }, signal);
   await expect(sent).rejects.toThrow('ECONNREFUSED');
   expect([...asked]).toEqual(['b', 'c']);
+});
+
+it("finds the HTTP status in a 0.6.0 gateway's reply", async () => {
+  const webhook = await WebhookReceiver.start();
+  onTestFinished(() => webhook.stop());
+  webhook.respond = (response) => void response.destroy();
+  const reply = { reason: 'HTTP 500', isPartial: false, mayHaveArrived: true, retryAfterMs: 7_000 };
+  const sent = relayOfThree(new Set(), reply).send({ channel: 'webhook', url: webhook.url }, NOTIFICATION, signal);
+  await expect(sent).rejects.toMatchObject({ message: 'HTTP 500', httpStatus: 500, retryAfterMs: 7_000 });
 });
 
 it('delivers an e-mail through another gateway', async () => {
