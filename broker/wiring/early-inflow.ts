@@ -24,7 +24,7 @@ export class EarlyInflow {
   /** The origin's position of the last batch that was delivered early. */
   #position = -1;
   /** The messages of the last preview that the stream has yet to bring. Not their positions, which the origin reuses after a failed write. */
-  #previewed = new Set<string>();
+  #previewed: string[] = [];
 
   constructor(options: EarlyInflowOptions) {
     this.#options = options;
@@ -34,7 +34,7 @@ export class EarlyInflow {
   preview(messages: readonly PreviewMessage[], previous: number): void {
     this.#whenNext(previous, () => {
       this.#deliver(messages);
-      this.#previewed = new Set(messages.map(keyOf));
+      this.#previewed = messages.map(keyOf);
     });
   }
 
@@ -67,10 +67,15 @@ export class EarlyInflow {
     });
   }
 
+  /** Another stream message ends the preview: a crashed origin repeats earlier ones, and the subscriber must then get the newest last. */
   #notPreviewed<M extends Pick<Message, 'topic' | 'payload'>>(messages: readonly M[]): M[] {
-    return this.#previewed.size === 0
-      ? (messages as M[])
-      : messages.filter((each) => !this.#previewed.delete(keyOf(each)));
+    if (this.#previewed.length === 0) return messages as M[];
+    return messages.filter((message) => {
+      if (!isStreamTopic(message.topic)) return true;
+      if (this.#previewed.shift() === keyOf(message)) return false;
+      this.#previewed = [];
+      return true;
+    });
   }
 
   #deliver(messages: readonly PreviewMessage[]): void {

@@ -39,7 +39,7 @@ export class Election implements Beat {
   isActing = false;
   wokenMs: number;
   readonly #name: string;
-  readonly #beats = new Map<string, Candidate & { atMs: number }>();
+  readonly #beats = new Map<string, Candidate & { atMs: number; transitMs: number }>();
   #startedMs: number;
   #readyMs = 0;
 
@@ -57,8 +57,8 @@ export class Election implements Beat {
     this.#beats.clear();
   }
 
-  hear(peer: string, { isReady, isActing }: Beat, atMs: number): void {
-    this.#beats.set(peer, { name: peer, isReady, isActing, atMs });
+  hear(peer: string, { isReady, isActing }: Beat, atMs: number, transitMs = 0): void {
+    this.#beats.set(peer, { name: peer, isReady, isActing, atMs, transitMs });
   }
 
   actor(nowMs: number): string | undefined {
@@ -70,9 +70,9 @@ export class Election implements Beat {
     return this.#beats.has(peer);
   }
 
-  /** Whether a peer could take over. */
+  /** Whether a peer could take over. A heartbeat ages from its sending, since it may arrive after the peer's death. */
   hasReadyPeer(nowMs: number): boolean {
-    return [...this.#beats.values()].some(({ isReady, atMs }) => isReady && nowMs - atMs < READY_MS);
+    return [...this.#beats.values()].some(({ isReady, atMs, transitMs }) => isReady && nowMs - atMs + transitMs < READY_MS);
   }
 
   /**

@@ -111,8 +111,9 @@ export class ReadingStream {
     const { signal } = this.#stopped;
     do {
       let window = this.#fillWindow();
+      const isUnknown = window.length === 0;
       let outcomes = await outcomesOf(window);
-      if (outcomes.includes('failed')) {
+      if (outcomes.includes('failed') || isUnknown) {
         // The entries that were published meanwhile may have failed too, and must be retried before newer ones.
         this.#isBackingOff = true;
         window = this.#queue.slice(0, WINDOW).filter(({ outcome }) => outcome !== undefined);
@@ -127,7 +128,7 @@ export class ReadingStream {
         return false;
       });
       this.#queue.splice(0, window.length, ...again);
-      this.#isBackingOff = again.length > 0 || window.length === 0;
+      this.#isBackingOff = again.length > 0 || isUnknown;
       if (this.#isBackingOff) await delay(this.#options.clock, RETRY_MS, signal);
       this.#isBackingOff = false;
     } while (this.#queue.length > 0 && !signal.aborted);

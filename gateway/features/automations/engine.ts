@@ -19,7 +19,7 @@ import type { Outages } from './outages.ts';
 
 const CHANNEL = 'automations';
 const TICK_MS = { regular: 500, soon: 20 };
-/** A peer's last heartbeat may arrive this long after its death. */
+/** Allows for a delay of a dead peer's last heartbeat that the clocks are too inexact to show. */
 const TRANSIT_MS = 100;
 /** Inputs and running timers are saved at least this often. */
 const SAVE_MS_MAX = 60_000;
@@ -182,6 +182,8 @@ export class Engine {
         this.#hear(peer, JSON.parse(bytes.toString()) as Frame);
       } catch (error) {
         log.warn({ peer, reason: messageOf(error) }, 'skipping an unreadable automation frame');
+        // The frame may have started a tick, which cancels the timer.
+        this.#wake();
       }
     });
     if (saved === undefined) return;
@@ -291,7 +293,7 @@ export class Engine {
     // A frame that waited, as during a stall, would make old inputs and timers look fresh. The digests repair what is dropped.
     const transitMs = this.#options.clock.wallMs() - frame.wallMs;
     const isLate = transitMs > SILENCE_MS;
-    if (!isLate || frame.isActing) this.election.hear(peer, frame, nowMs);
+    if (!isLate || frame.isActing) this.election.hear(peer, frame, nowMs, Math.max(0, transitMs));
     if (isLate) return;
     this.#options.effects.outages.merge(frame.refusals ?? [], this.#options.clock.wallMs());
     if (this.table.merge(frame, nowMs - Math.max(0, transitMs))) {

@@ -316,6 +316,27 @@ describe('a subscriber on another broker', () => {
     await reader.expectIdle();
   });
 
+  it.each([
+    ['equal messages', ['on', 'on', 'off'], [], ['on', 'on', 'off']],
+    ['a retry of an unwritten message', ['new'], ['new'], ['new']],
+    ['a replay of earlier messages', ['new'], ['old', 'new'], ['new', 'old', 'new']],
+  ])('ends on the newest value after a preview and %s', async (_, previewed, again, expected) => {
+    const { near, far } = await pair();
+    const reader = await (await far.open()).subscribe(STREAM);
+    const send = async (payloads: string[]) =>
+      (await near.open(GATEWAY)).send(...payloads.map((each, at) => publishPacket(STREAM, each, { messageId: at + 1 })));
+    const held = near.hold();
+    await send(previewed);
+    const got = [];
+    while (got.length < previewed.length) got.push((await reader.message()).payload);
+    if (again.length > 0) held.reject(new LatticeError('DISK_FULL', 'The disk is full.'));
+    else held.resolve();
+    near.disk.synced = Promise.resolve();
+    await send([...again, 'end']);
+    while (got.at(-1) !== 'end') got.push((await reader.message()).payload);
+    expect(got).toEqual([...expected, 'end']);
+  });
+
   it('gets no preview of the stream over a link with filters', async () => {
     const { near, far } = await pair({}, { imports: ['linked', ROOM] });
     const [reader, gateway] = [await (await far.open()).subscribe(STREAM), await near.open(GATEWAY)];

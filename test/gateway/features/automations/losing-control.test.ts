@@ -106,13 +106,15 @@ describe('a clean stop', () => {
     expect(site.isOn).toBe(false);
   });
 
-  test('does not rely on a peer whose last heartbeat arrives after its death', async () => {
+  test.each([
+    [20, 0],
+    [400, 400],
+  ])('does not rely on a dead peer whose last heartbeat arrives %i ms late', async (lateMs, measuredMs) => {
     await running({}, 2);
-    const { election } = site.nodes.get(A).engine;
+    const { onFrame } = site.nodes.get(A);
+    const beat = { nowMs: 0, isReady: true, isActing: false, wallMs: site.clock.wallMs() + lateMs - measuredMs };
     site.kill(B);
-    site.clock.setTimer(20, () =>
-      election.hear(B, { isReady: true, isActing: false }, site.nodes.get(A).engine.nowMs()),
-    );
+    site.clock.setTimer(lateMs, () => onFrame(B, Buffer.from(JSON.stringify(beat))));
     await site.shutDown(A);
     expect(site.isOn).toBe(false);
   });
