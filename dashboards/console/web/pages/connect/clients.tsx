@@ -34,7 +34,7 @@ export function Clients() {
   const list = useGateway(CLIENTS.list, { query: { query } }, REFRESH_MS);
   const { clients = [], total = 0, unreachable = [], outdated = [] } = list.data ?? {};
   const [showsOwn, setShowsOwn] = useState(false);
-  const rows = clients.filter(({ kind }) => kind !== 'internal' || showsOwn || query !== '');
+  const rows = clients.filter(({ kind, dropped }) => kind !== 'internal' || dropped > 0 || showsOwn || query !== '');
   const hidden = clients.length - rows.length;
   const hint = [
     `${count(total - hidden)} ${query ? 'found' : 'connected'}${hidden > 0 ? `, besides ${hidden} of Lattice's own` : ''}.`,

@@ -114,7 +114,7 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
           <SwitchCard params={params} rows={row ? [row] : []} />
           {history}
           {seesAll && <Inputs account={ownName} />}
-          {Object.keys(values).length === 0 && rejections}
+          {(Object.keys(values).length === 0 || row?.state !== 'online') && rejections}
         </>
       )}
       {tab === 'Settings' && (

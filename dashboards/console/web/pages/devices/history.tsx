@@ -73,7 +73,10 @@ export function HistoryCard({ name, row, kinds, isDiagnostics, ...current }: Pro
       <h2 class="visually-hidden">Values and charts</h2>
       <div class="values">
         {(isAll ? metrics : first).map(({ metric }) => (
-          <RowValue key={metric} row={current} metric={metric} />
+          <span key={metric}>
+            <RowValue row={current} metric={metric} />
+            {row?.older?.includes(metric) && <span class="hint"> (from an earlier reading)</span>}
+          </span>
         ))}
       </div>
       <RangeBar view={{ ...view, range }}>

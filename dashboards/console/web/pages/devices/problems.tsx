@@ -16,9 +16,8 @@ export function DeviceProblems({
   name: string;
   entry: DeviceSnapshot | undefined;
 }) {
-  const items = useActiveAlerts({ devices: [name], limit: PAGE_ALERTS })
-    .active.filter(({ state, isSite }) => state === 'firing' && !isSite)
-    .map(alertItem);
+  const { active, error } = useActiveAlerts({ devices: [name], limit: PAGE_ALERTS });
+  const items = active.filter(({ state, isSite }) => state === 'firing' && !isSite).map(alertItem);
   const add = (badge: string, text: string, hint?: ComponentChildren) =>
     items.push({ key: text, tone: 'bad', badge, text, hint });
   const { poll, inputs = [] } = entry?.meta ?? {};
@@ -36,6 +35,7 @@ export function DeviceProblems({
     );
   return (
     <>
+      <ErrorMessage error={error} />
       {poll && poll.state !== 'ok' && <ErrorMessage error={new Error(poll.error)} />}
       {items.length > 0 && (
         <Card id="problems">
