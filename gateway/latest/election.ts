@@ -72,7 +72,9 @@ export class Election implements Beat {
 
   /** Whether a peer could take over. A heartbeat ages from its sending, since it may arrive after the peer's death. */
   hasReadyPeer(nowMs: number): boolean {
-    return [...this.#beats.values()].some(({ isReady, atMs, transitMs }) => isReady && nowMs - atMs + transitMs < READY_MS);
+    return [...this.#beats.values()].some(
+      ({ isReady, atMs, transitMs }) => isReady && nowMs - atMs + transitMs < READY_MS,
+    );
   }
 
   /**

@@ -324,7 +324,9 @@ describe('a subscriber on another broker', () => {
     const { near, far } = await pair();
     const reader = await (await far.open()).subscribe(STREAM);
     const send = async (payloads: string[]) =>
-      (await near.open(GATEWAY)).send(...payloads.map((each, at) => publishPacket(STREAM, each, { messageId: at + 1 })));
+      (await near.open(GATEWAY)).send(
+        ...payloads.map((each, at) => publishPacket(STREAM, each, { messageId: at + 1 })),
+      );
     const held = near.hold();
     await send(previewed);
     const got = [];
