@@ -74,6 +74,7 @@ describeWithPeers('the web page of the manual', ['chromium'], () => {
 
   it('finds its addresses on the Connect page', async () => {
     await page.goto(node.endpoints.console);
+    await page.getByRole('navigation').getByRole('button', { name: 'Manage' }).click();
     await page.getByRole('navigation').getByRole('link', { name: 'Connect' }).click();
     await page.locator('#web').waitFor();
     expect(await page.locator('#web dd code').allTextContents()).toEqual([
