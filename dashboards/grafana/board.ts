@@ -61,6 +61,7 @@ export function board(dialect: Dialect, spec: BoardSpec): Dashboard {
     panel.id = index + 1;
     // The SDK gives a state timeline a page size, for which Grafana draws a pager even below a single page.
     delete panel.options?.perPage;
+    if (isDaily && dialect.dailyCaveat) panel.description += ` ${dialect.dailyCaveat}`;
     for (const each of [panel, ...(panel.targets ?? [])]) Object.assign(each, { datasource });
   }
   const annotation = (state: 'firing' | 'resolved', iconColor: string) => ({

@@ -48,6 +48,8 @@ export interface Dialect {
   language: Language;
   /** A sentence about the limitations of this store's figures, which is added to the panels' descriptions. */
   caveat: string;
+  /** The same about daily figures, for each panel of the Daily dashboard. */
+  dailyCaveat?: string | undefined;
   /** Whether the store knows each sensor's unit. If not, only built-in metrics have a unit, since they are stored in a fixed one. */
   hasUnits?: true;
   /** How many days before the dashboard's time range the `last` and `states` queries search for a sensor's most recent value. */

@@ -40,6 +40,7 @@ const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters
 export const embedded: Dialect = {
   ...influxdb,
   caveat: 'Where raw readings have expired, the figures come from whole minutes or hours.',
+  dailyCaveat: undefined,
   hasUnits: true,
   only: undefined,
   heldDays: DAYS,

@@ -112,6 +112,8 @@ const dailySums = (field: string, suffix: string, ...filters: ql.Select['filters
 export const influxdb: Dialect = {
   language: 'influxql',
   caveat: CAVEAT,
+  // Grafana spells it `utc`, and has no format that changes a variable's case.
+  dailyCaveat: 'InfluxDB refuses the time zone UTC from Grafana; pick Africa/Abidjan, which has the same days.',
   heldDays: DAYS,
   series(aggregate, selection) {
     const select = { ...lines(aggregate, selection), ...ql.PER_INTERVAL };

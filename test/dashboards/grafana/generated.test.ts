@@ -94,6 +94,7 @@ describe('the generated files of Grafana', () => {
     const daily = INFLUXDB_DASHBOARDS.find(({ uid }) => uid === 'lattice-daily')!;
     for (const { query } of (daily.panels as Panel[]).flatMap(({ targets }) => targets as { query: string }[]))
       expect(query).toMatch(/ tz\('\$\{__timezone:raw\}'\)$/);
+    for (const { description } of daily.panels as Panel[]) expect(description).toMatch(/^[A-Z].*pick Africa\/Abidjan/);
   });
 
   it('has no interval between slashes, where Grafana 11.3 to 11.5 would escape it', () => {
