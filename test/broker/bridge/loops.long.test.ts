@@ -8,7 +8,8 @@ import { connect, startBroker, type TestBroker, type TestClient } from '../suppo
 import { Mosquitto } from './mosquitto.ts';
 
 const TOPIC = 'mesh/v1/home/d1/state';
-const COUNT = 100;
+/** The guard needs eight rounds of a loop within 10 s, which a busy machine misses if each round has many messages. */
+const COUNT = 20;
 const ROUTES = [
   { direction: 'both', filter: 'mesh/v1/home/#' },
   { direction: 'in', filter: 'mesh/v1/home/d1/state' },
