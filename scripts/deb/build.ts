@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { unitText, WATCHDOG_LINES } from '../../cli/commands/service/unit.ts';
 import { messageOf } from '../../core/errors/index.ts';
@@ -48,7 +48,9 @@ function addLattice(home: string): void {
   mkdirSync(home, { recursive: true });
   run('tar', '-xmf', join(work, `${packageJson.name}-${packageJson.version}.tgz`), '--strip-components=1', '-C', home);
   const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8'));
-  for (const path in packages) if (path && !packages[path].dev) cpSync(path, join(home, path), { recursive: true });
+  // Debian's policy checker refuses the settings of development tools, such as `.eslintrc.cjs`.
+  const options = { recursive: true, filter: (file: string) => !basename(file).startsWith('.') };
+  for (const path in packages) if (path && !packages[path].dev) cpSync(path, join(home, path), options);
 }
 
 function addSystemFiles(root: string, architecture: string, node: string): void {
