@@ -6,7 +6,7 @@ import { json } from 'node:stream/consumers';
 import { parse } from 'csv-parse/sync';
 import mqtt, { type MqttClient } from 'mqtt';
 import type { Locator, Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { meshTopic, type TopicKind } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
@@ -68,6 +68,12 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   async function type(label: string, text: string): Promise<void> {
     await tabTo(page.getByRole('textbox', { name: label, exact: true }));
     await page.keyboard.insertText(text);
+  }
+
+  /** Edits the responses to matching requests until the test ends, for states that one healthy node does not reach. */
+  async function amend<Body>(url: RegExp, edit: (body: Body) => object): Promise<void> {
+    onTestFinished(() => page.unrouteAll({ behavior: 'ignoreErrors' }));
+    await page.route(url, async (each) => each.fulfill({ json: edit(await (await each.fetch()).json()) }));
   }
 
   const audit = (name: string): Promise<void> => auditPage(page, name, 'window', true);
@@ -203,6 +209,14 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
       await button('Remove').waitFor({ state: 'hidden' });
       expect(await hasFocus(menu)).toBe(keys[1] === 'Escape');
     }
+  });
+
+  it("links to a shadow's conflict from a device's first screen", async () => {
+    await amend(/freezer\/shadow$/, () => ({ state: {}, version: 1, conflicts: { target: { written: [] } } }));
+    await visit('/devices/freezer?range=6h');
+    await page.locator('#problems').getByRole('link', { name: 'Conflicting values were set for target.' }).click();
+    await page.locator('#shadow tr', { hasText: /target.*Conflict/ }).waitFor();
+    expect(page.url()).toMatch(/\/settings\?range=6h$/);
   });
 
   it("lists Lattice's own clients only on request", async () => {

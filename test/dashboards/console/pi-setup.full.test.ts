@@ -40,12 +40,19 @@ describeWithPeers("the console's card for a Pi's sensors and inputs", ['chromium
     await card.getByText('echo … every 5 s').waitFor();
     await auditPage(page, 'pi inputs', 'page');
 
+    await page.goto(new URL('/devices/shed', page.url()).href);
+    const problem = (name: string) => page.locator('#problems').getByRole('link', { name });
+    await problem('A change of its sensors and inputs was refused.').waitFor();
+    await auditPage(page, 'pi problems');
+    await problem('The Pi needs a reboot').click();
+
     await click('Reboot');
     await click('Reboot', dialog);
     await eventually(() => expect(existsSync(`${pi.root}/run/lattice/reboot`)).toBe(true));
     await click('Remove tank');
     await click('Remove', dialog);
     await card.getByText('echo …').waitFor({ state: 'detached' });
+    await problem('was refused').waitFor({ state: 'detached' });
   });
 
   it('shows a failed input on the first screen, and a refused setting with its reason', async () => {

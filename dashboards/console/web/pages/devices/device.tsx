@@ -1,4 +1,5 @@
 import { DEVICES } from '../../../../../core/operations/devices.ts';
+import { PI } from '../../../../../core/operations/pi.ts';
 import type { NumberKind } from '../../../../../core/protocol/index.ts';
 import { chartRolesOf } from '../../../model/metric-order.ts';
 import { Card, Empty, Facts, Page, UsedBy } from '../../components/index.ts';
@@ -20,7 +21,7 @@ import { DeviceProblems } from './problems.tsx';
 import { Rejections } from './rejections.tsx';
 import { Summary } from './row-parts.tsx';
 import { SetupCard } from './setup.tsx';
-import { ShadowCard } from './shadow.tsx';
+import { ShadowCard, useShadow } from './shadow.tsx';
 import { SilenceSetting } from './silence.tsx';
 import { DeviceTabs, tabOf } from './tabs.tsx';
 
@@ -33,6 +34,12 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
   const views = useMetricViews(name);
   const isOperator = useIsOperator();
   const seesAll = !useIsScoped();
+  const tab = tabOf(part);
+  const isShim = entry?.meta?.manufacturer === 'lattice-shim';
+  const hasSetup = seesAll && isShim && entry.meta?.updates !== false;
+  // Every tab lists their problems, but only Settings follows a change as it is applied.
+  const setup = useGateway(PI.setup, hasSetup ? { params } : undefined, tab === 'Settings' ? 2_000 : 10_000);
+  const shadow = useShadow(params, seesAll && (row ?? entry) !== undefined, tab === 'Settings' ? 5_000 : 10_000);
   if (row === undefined && entry === undefined) {
     return (
       <Page title={name}>
@@ -69,7 +76,6 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
   // Shadows, calls and passwords derived from the site key exist only on Lattice's own topics. Calls also need availability.
   const isNative = entry !== undefined && entry.input === undefined;
   const takesCalls = isNative && entry.availability !== undefined;
-  const isShim = entry?.meta?.manufacturer === 'lattice-shim';
   const poll = entry?.meta?.poll;
   const hasLogin = isNative || row?.hasAccount === true;
   const statuses = entry?.meta?.inputs?.flatMap((metric) =>
@@ -81,7 +87,6 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
     ...chartRolesOf(kinds, entry?.roles),
     ...Object.fromEntries(statuses ?? []),
   };
-  const tab = tabOf(part);
   const history = (
     <HistoryCard
       {...{ name, row, values, roles, kinds, units, labels, states }}
@@ -107,7 +112,7 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
       }
     >
       <DeviceTabs name={name} current={tab} />
-      <DeviceProblems site={site} name={name} entry={entry} />
+      <DeviceProblems {...{ site, name, entry }} setup={setup.data} shadow={shadow.data} />
       {seesAll && <UnfinishedEdits />}
       {tab === 'Readings' && (
         <>
@@ -134,7 +139,7 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
               {poll && <p>{`Read every ${exactDuration(poll.everyMs)} from ${poll.source}`}</p>}
             </div>
           </Card>
-          {seesAll && isShim && entry.meta?.updates !== false && <SetupCard params={params} />}
+          {hasSetup && <SetupCard params={params} resource={setup} />}
           <MetricsCard
             params={params}
             name={name}
@@ -143,7 +148,7 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
             imported={row?.importedUntilMs === undefined ? undefined : row.values}
             onSaved={reload}
           />
-          {seesAll && <ShadowCard params={params} isSupported={takesCalls} />}
+          {seesAll && <ShadowCard params={params} shadow={shadow} isSupported={takesCalls} />}
         </>
       )}
       {tab === 'Diagnostics' && (

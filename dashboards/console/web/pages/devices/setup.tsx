@@ -2,11 +2,11 @@ import { useState } from 'preact/hooks';
 import { isFailure, outcomeText, type SetupItem } from '../../../../../core/device/setup/report.ts';
 import { SHIPPED_MAPS } from '../../../../../core/modbus/shipped-maps.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
-import { PI, type SetupOptions } from '../../../../../core/operations/pi.ts';
+import { PI, type PiSetup, type SetupOptions } from '../../../../../core/operations/pi.ts';
 import { inputTone } from '../../alert-tone.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, SelectField, Table, TextField } from '../../components/index.ts';
-import { useGateway } from '../../hooks.ts';
+import type { Resource } from '../../hooks.ts';
 import { durationMsOf } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
 import { SensorsField, sensorsIn } from './pi.tsx';
@@ -30,8 +30,12 @@ const KINDS = {
 type Kind = keyof typeof KINDS;
 const MODELS = Object.entries(SHIPPED_MAPS).map(([name, { description }]) => [name, description] as const);
 
-export function SetupCard({ params }: { params: DeviceParams }) {
-  const { data, error, reload } = useGateway(PI.setup, { params }, 2_000);
+/** The outcomes of the latest changes, except those that are applied. */
+export const noticesOf = (setup: PiSetup | undefined) =>
+  setup?.changes.filter(({ version, state }) => version >= setup.since && state !== 'applied') ?? [];
+
+export function SetupCard(props: { params: DeviceParams; resource: Resource<PiSetup | { unavailable: string }> }) {
+  const [{ params }, { data, error, reload }] = [props, props.resource];
   const [setup, unavailable] = data && 'unavailable' in data ? [undefined, data.unavailable] : [data];
   const [dialog, setDialog] = useState<'add' | 'reboot' | SetupItem>();
   const isOperator = useIsOperator();
@@ -43,7 +47,7 @@ export function SetupCard({ params }: { params: DeviceParams }) {
         {text}
       </button>
     );
-  const notices = setup?.changes.filter(({ version, state }) => version >= setup.since && state !== 'applied') ?? [];
+  const notices = noticesOf(setup);
   return (
     <Card title="Sensors and inputs" id="setup" actions={setup && button('Add', 'add', 'Add a sensor or input')}>
       <div role="status" class={!setup || notices.length > 0 || setup.needsReboot ? 'card-body' : undefined}>

@@ -3,24 +3,27 @@ import { SETUP_REPORT, SETUP_SETTING } from '../../../../../core/device/setup/re
 import { SHADOWS } from '../../../../../core/operations/desired-state.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, Empty, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
-import { useResource } from '../../hooks.ts';
+import { type Resource, useResource } from '../../hooks.ts';
 import { FieldError } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
 import { termsOf, WhereField } from '../alerts/where-field.tsx';
 import { jsonObjectOf, patchBetween } from './json-object.ts';
 import { refusalsOf, type Shadow, valueLines } from './shadow-text.ts';
 
-const REFRESH_MS = 5_000;
 const OTHERS = 'Make the same change on devices with';
 
-/** Shows nothing for a device that gives no sign of supporting shadows and has no settings in one. */
-export function ShadowCard({ params, isSupported }: { params: DeviceParams; isSupported: boolean }) {
+export function useShadow(params: DeviceParams, isWanted: boolean, refreshMs: number): Resource<Shadow> {
   const load = (signal: AbortSignal): Promise<Shadow> =>
     gateway(SHADOWS.get, { params, signal }).catch((error: unknown) => {
       if (error instanceof ApiError && error.code === 'SHADOW_UNKNOWN') return { state: {}, version: 0 };
       throw error;
     });
-  const shadow = useResource(params.device, load, REFRESH_MS);
+  return useResource(isWanted ? params.device : undefined, load, refreshMs);
+}
+
+/** Shows nothing for a device that gives no sign of supporting shadows and has no settings in one. */
+export function ShadowCard(props: { params: DeviceParams; shadow: Resource<Shadow>; isSupported: boolean }) {
+  const { params, shadow, isSupported } = props;
   const [editing, setEditing] = useState<Shadow>();
   const edit = useIsOperator() && shadow.data && (
     <button type="button" class="quiet" onClick={() => setEditing(shadow.data)}>
@@ -28,7 +31,7 @@ export function ShadowCard({ params, isSupported }: { params: DeviceParams; isSu
     </button>
   );
   const { desired, reported } = shadow.data?.state ?? {};
-  if (!isSupported && Object.keys({ ...desired, ...reported }).length === 0) return null;
+  if (!isSupported && Object.keys({ ...desired, ...reported, ...shadow.data?.conflicts }).length === 0) return null;
   return (
     <Card title="Shadow" id="shadow" actions={edit}>
       <Loaded resource={shadow}>{(data) => <Settings shadow={data} />}</Loaded>
