@@ -7,7 +7,9 @@ import { parse } from 'csv-parse/sync';
 import mqtt, { type MqttClient } from 'mqtt';
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import type { AlertsView } from '../../../core/protocol/alerts/alert-rules.ts';
 import { meshTopic, type TopicKind } from '../../../core/protocol/index.ts';
+import type { ListedClient } from '../../../core/protocol/mqtt/clients.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
 import { lattice } from '../../support/mesh.ts';
@@ -211,6 +213,24 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     }
   });
 
+  it('marks a value that the last reading lacked', async () => {
+    await publish('freezer', 'state', '{"temperature":-12.5,"uptime":60}');
+    await show('/devices/freezer/diagnostics');
+    const values = () => page.locator('#history .values').innerText();
+    await expect.poll(values).toMatch(/60\ss \(from an earlier reading\)$/);
+    await openTab(page, 'Readings');
+    await expect.poll(values).toMatch(/^Temperature\s+-12\.5\s°C$/);
+  });
+
+  it("says so if a device's alerts cannot be loaded", async () => {
+    // The page requests a device's own alerts only if the shared list is incomplete.
+    await amend<AlertsView>(/gateway\/alerts\?/, (view) => ({ ...view, active: [] }));
+    await page.route(/alerts\/active/, (each) => each.abort());
+    await visit('/devices/freezer');
+    await page.locator('main').getByRole('alert').waitFor();
+    expect(await page.locator('#problems').count()).toBe(0);
+  });
+
   it("links to a shadow's conflict from a device's first screen", async () => {
     await amend(/freezer\/shadow$/, () => ({ state: {}, version: 1, conflicts: { target: { written: [] } } }));
     await visit('/devices/freezer?range=6h');
@@ -229,6 +249,16 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     expect(await own.count()).toBe(0);
     await button("Show Lattice's own clients").click();
     await own.first().waitFor();
+  });
+
+  it("always lists one of Lattice's own clients that drops messages", async () => {
+    await amend<{ clients: ListedClient[] }>(/gateway\/clients/, (list) => {
+      const slow = list.clients.find(({ kind }) => kind === 'internal');
+      return { ...list, clients: list.clients.map((each) => (each === slow ? { ...each, dropped: 77 } : each)) };
+    });
+    await visit('/connect');
+    const own = page.locator('#clients tbody tr', { hasText: '(Lattice)' });
+    await expect.poll(() => own.allTextContents()).toEqual([expect.stringMatching(/77$/)]);
   });
 
   it("downloads CSV in which a device's name is text and a negative value a number", async () => {
@@ -306,6 +336,15 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByRole('dialog').getByText('It stays off until someone turns it on.').waitFor();
     await press(button('Turn off'));
     await page.getByRole('switch', { name: 'plug', checked: false }).waitFor();
+  });
+
+  it("shows rejections beside a device's readings only while it is not online", async () => {
+    await show('/devices/probe-5');
+    await page.locator('#history .values', { hasText: '4.5' }).waitFor();
+    await page.locator('#rejections').waitFor();
+    await publish('probe-5', 'availability', 'online');
+    await publish('probe-5', 'state', '{"temperature":4.5}');
+    await page.locator('#rejections').waitFor({ state: 'detached' });
   });
 
   it("adds an automation, and explains a refusal with the form's labels", async () => {
