@@ -338,6 +338,12 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByRole('switch', { name: 'plug', checked: false }).waitFor();
   });
 
+  it("does not mark a relay's state as older than the plug's measurements", async () => {
+    await client.publishAsync('tele/plug/SENSOR', '{"ENERGY":{"Power":7}}', { qos: 1 });
+    await show('/devices/plug');
+    await expect.poll(() => page.locator('#history .values').innerText()).toMatch(/^Relay\s+off\s+Power\s+7/);
+  });
+
   it("shows rejections beside a device's readings only while it is not online", async () => {
     await show('/devices/probe-5');
     await page.locator('#history .values', { hasText: '4.5' }).waitFor();

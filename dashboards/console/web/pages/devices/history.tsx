@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { orderMetrics } from '../../../model/metric-order.ts';
+import { OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { queryString } from '../../api.ts';
 import { MetricChart, type SpikeDeletion, WithNotes } from '../../chart/index.ts';
@@ -65,6 +65,8 @@ export function HistoryCard({ name, row, kinds, isDiagnostics, ...current }: Pro
     row?.values[metric] === undefined || row.older?.includes(metric)
       ? undefined
       : (row.tsMs ?? row.lastSeenMs ?? undefined);
+  // A plug reports its relay apart from its measurements, and that state holds until it is switched.
+  const isOlder = (metric: string) => row?.older?.includes(metric) && !OUTPUT.test(metric);
   const range = ending(view.range);
   const shownRange = 'spanMs' in range ? { range: view.preset } : rangeParams(range.fromMs, range.toMs + 1_000);
   const explore = `/explore${queryString({ site, device: name, metric: metrics[0]?.metric, ...shownRange })}`;
@@ -75,7 +77,7 @@ export function HistoryCard({ name, row, kinds, isDiagnostics, ...current }: Pro
         {(isAll ? metrics : first).map(({ metric }) => (
           <span key={metric}>
             <RowValue row={current} metric={metric} />
-            {row?.older?.includes(metric) && <span class="hint"> (from an earlier reading)</span>}
+            {isOlder(metric) && <span class="hint"> (from an earlier reading)</span>}
           </span>
         ))}
       </div>
