@@ -58,6 +58,14 @@ it.each([
   expect([summaryOf(line).mean, meanCaveat(line)]).toEqual([3, caveat]);
 });
 
+it.each([
+  [0.5, ' (includes an earlier reading)'],
+  [9.5, ' (includes an earlier reading)'],
+  [9 + 1e-12, ''],
+])('explains a mean of %d beside readings from 1 to 9', (mean, caveat) =>
+  expect(meanCaveat({ ...historyOf([1, 9, 2, 8], 3), overall: { mean, coverage: 1, notes: [] } })).toBe(caveat),
+);
+
 it('summarises the readings, not the means of their buckets', () => {
   expect(summaryOf(historyOf([1, 9, 2, 8], 3))).toEqual({ min: [0, 1], mean: 5, max: [0, 9] });
 });

@@ -26,12 +26,16 @@ export function summaryOf(buckets: Buckets): { min: Point; mean: number; max: Po
 }
 
 /** Why the mean is doubtful, in parentheses after a space; empty if it is not. */
-export function meanCaveat({ overall }: Buckets): string {
-  const { coverage = 1, notes = [] } = overall ?? {};
+export function meanCaveat(buckets: Buckets): string {
+  const { coverage = 1, notes = [] } = buckets.overall ?? {};
+  const { min, mean, max } = summaryOf(buckets);
+  // The last reading before the range lasts into it. The margin is for rounding errors.
+  const isOutside = Math.max(min[1] - mean, mean - max[1]) > 1e-6 * Math.abs(mean);
   const percent = coverage < 0.01 ? 'under 1' : Math.round(coverage * 100);
   const caveats = [
     ...(notes.includes('estimated') ? ['estimated'] : []),
     ...(notes.includes('partial') ? [`readings cover ${percent}% of the time`] : []),
+    ...(isOutside ? ['includes an earlier reading'] : []),
   ];
   return caveats.length === 0 ? '' : ` (${caveats.join('; ')})`;
 }
