@@ -18,11 +18,13 @@ export function Machines({ overview }: { overview: Overview }) {
   const close = (): void => setTask(undefined);
   if (!overview.nodes)
     return (
-      <Empty title="Machines cannot be added here">
-        <p>
-          That needs a site started with <code>lattice serve</code>.
-        </p>
-      </Empty>
+      <Card>
+        <Empty title="Machines cannot be added here">
+          <p>
+            That needs a site started with <code>lattice serve</code>.
+          </p>
+        </Empty>
+      </Card>
     );
   const button = (label: string, next: Task) => (
     <button type="button" class="quiet" onClick={() => setTask(next)}>

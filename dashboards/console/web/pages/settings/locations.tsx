@@ -38,7 +38,7 @@ export function Locations({ onRenamed }: { onRenamed: () => void }) {
         columns={[
           { label: 'Name', cell: ({ name }) => name },
           { label: 'Devices', cell: ({ devices }) => devices },
-          { label: 'Used by', class: 'wide', cell: ({ usedBy }) => usedBy.join(', ') || '–' },
+          { label: 'Used by', class: 'wide', cell: ({ usedBy }) => usedBy.join(', ') },
           { label: 'Actions', class: 'row-actions', cell: ({ name }) => button('Rename', name) },
         ]}
       />
