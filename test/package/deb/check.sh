@@ -5,9 +5,9 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 base=${LATTICE_DEB_ROOT:-${XDG_CACHE_HOME:-$HOME/.cache}/lattice-tests/bookworm-libatomic}
 arm_libraries=/usr/aarch64-linux-gnu
-if [ "$(id -u) $(uname -m)" != '0 x86_64' ] || [ ! -e $arm_libraries/lib/libstdc++.so.6 ] ||
+if [ "$(id -u) $(uname -m)" != '0 x86_64' ] || ! ls $arm_libraries/lib/{libstdc++.so.6,libatomic.so.1} >/dev/null ||
   ! hash ip debootstrap lintian patchelf qemu-aarch64-static systemd-nspawn; then
-  echo 'This needs root on amd64, and: apt install iproute2 debootstrap lintian patchelf qemu-user-static libstdc++6-arm64-cross systemd-container' >&2
+  echo 'This needs root on amd64, and: apt install iproute2 debootstrap lintian patchelf qemu-user-static libstdc++6-arm64-cross libatomic1-arm64-cross systemd-container' >&2
   exit 2
 fi
 deb=$PWD/.artifacts/lattice_$(node -p 'require("./package.json").version.replace("-", "~")')
