@@ -53,12 +53,13 @@ it.each(
   const room = await publisher(farm.port, credentials('device', 'cold-room'));
   const [local, remote] = [await publisher(farm.port, OPERATOR), await publisher(shop.port, OPERATOR)];
 
-  await remote('mesh/v1/home/till/state', { temperature: 19 });
+  // Just after a bridge connects, a topic's first retained message counts as an old one.
+  for (const temperature of [18, 19]) await remote('mesh/v1/home/till/state', { temperature });
   await reads('till', 19);
   await room(`${ROOM}/availability`, 'online');
   await room(`${ROOM}/state`, { temperature: 3 });
   await remote(`${ROOM}/availability`, 'offline');
-  await remote(`${ROOM}/state`, { temperature: 9 });
+  for (const temperature of [8, 9]) await remote(`${ROOM}/state`, { temperature });
   await reads(`${prefix}.cold-room`, 9);
   await reads('cold-room', 3, { availability: 'online' });
   for (const [topic, device, payload] of FIRMWARE) {
