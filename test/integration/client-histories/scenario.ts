@@ -59,7 +59,8 @@ export function planOf(seed: number): Plan {
     client('solo', member('solo')),
     ...from(0).map((node) => client(`local${node}`, { ...member(`local${node}`), nodes: [node] })),
     ...['pair1', 'pair2'].map((name) => client(name, member('pair'))),
-    client('bed', { login: 'bed', will: { topic: 'mesh/v1/home/bed/availability', retain: true } }),
+    // With MQTT 5, a client that loses its session discards unacknowledged readings, which `lattice status` then reports as missing.
+    client('bed', { login: 'bed', protocolVersion: 4, will: { topic: 'mesh/v1/home/bed/availability', retain: true } }),
     client('heater', { login: 'heater', qos: 1, filters: ['cmnd/heater/#'] }),
     ...from(0).map((node) =>
       client(`watch${node}`, { isPersistent: true, nodes: [node], retryMs: 200, filters: ['will/+'] }),
