@@ -1,7 +1,7 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Attributes, DeviceFacts, DeviceLabel } from '../../core/protocol/index.ts';
 import { waitAtMost } from '../../core/time/index.ts';
-import { type FollowDeps, type Followed, follow } from '../cluster/coordination/index.ts';
+import { type FollowDeps, type Followed, type FollowHandlers, follow } from '../cluster/coordination/index.ts';
 import { recordIn } from '../collections/index.ts';
 import { HEAD_KEY, LABELS, LABELS_PREFIX, LABELS_ROOT, labelIn } from './device-labels.ts';
 
@@ -117,7 +117,7 @@ export class LabelMirror {
       ...keys,
       changed: keys.changed.filter((key) => key.startsWith(LABELS_PREFIX)),
     });
-    await follow(deps, { prefix: LABELS_ROOT }, this.#stopped.signal, {
+    const handlers: FollowHandlers = {
       unloaded: onAttempt,
       // Applies this gateway's saved copy of the labels, so that rules by location work even if the KV store has no quorum at startup.
       saved: (keys) => (keys.isReload ? apply(own(keys)) : onAttempt()),
@@ -129,7 +129,8 @@ export class LabelMirror {
         this.isLoaded = true;
         onAttempt();
       },
-    });
+    };
+    await follow(deps, { prefix: LABELS_ROOT }, this.#stopped.signal, handlers, { prefix: LABELS_PREFIX });
     onAttempt();
   }
 

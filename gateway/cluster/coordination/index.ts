@@ -11,6 +11,7 @@ export {
   Fence,
   type FollowDeps,
   type Followed,
+  type FollowHandlers,
   fencedTransaction,
   follow,
   type HeldLock,

@@ -1,8 +1,13 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { HEAD_KEY, LABELS_PREFIX } from '../../../gateway/admin/device-labels.ts';
+import { HEAD_KEY, LABELS, LABELS_PREFIX } from '../../../gateway/admin/device-labels.ts';
 import { LabelMirror } from '../../../gateway/admin/index.ts';
+import { withSavedSettings } from '../../../gateway/cluster/bootstrap/saved-settings.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 
 /** A mirror whose watch delivers nothing until `resume` is called. */
@@ -41,4 +46,22 @@ it('refuses while it is known to be behind, but keeps its labels without a quoru
   expect(await outcome).toBe('SETTINGS_NOT_LOADED');
   group.range = () => Promise.reject(new Error('No quorum.'));
   await mirror.catchUp();
+});
+
+it('knows the saved locations after a restart while etcd or ZooKeeper is unreachable', async () => {
+  const [clock, dataDir] = [new VirtualClock(), mkdtempSync(join(tmpdir(), 'lattice-labels-'))];
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const options = { clock, dataDir, log: pino({ level: 'silent' }), savedPrefixes: [LABELS.prefix] } as never;
+  const kv = new MemoryCoordinator(new MemoryStore(clock));
+  await kv.put(`${LABELS_PREFIX}freezer`, JSON.stringify({ location: 'Cellar' }));
+  const before = await withSavedSettings(kv, options);
+  await setImmediate();
+  await before.close();
+
+  const unreachable = { range: () => Promise.reject(new Error('Unreachable.')), close: async () => {} } as never;
+  const group = await withSavedSettings(unreachable, options);
+  const mirror = new LabelMirror(() => ({ group, clock }));
+  onTestFinished(() => group.close().then(() => mirror.stop()));
+  await mirror.load();
+  expect([mirror.isKnown, mirror.locationOf('freezer')]).toEqual([true, 'Cellar']);
 });

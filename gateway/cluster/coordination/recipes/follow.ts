@@ -35,12 +35,16 @@ export interface FollowHandlers {
   current: (keys: Followed) => unknown;
 }
 
-/** Follows a key or prefix until the signal aborts, and reloads it after any error. */
+/**
+ * Follows a key or prefix until the signal aborts, and reloads it after any error. `savedRange` is the part of it that is read from this
+ * gateway's copy at the start. With etcd or ZooKeeper, only the exact prefixes of saved-settings.ts have such a copy.
+ */
 export async function follow(
   deps: FollowDeps,
   range: KeyRange,
   signal: AbortSignal,
   on: FollowHandlers,
+  savedRange = range,
 ): Promise<void> {
   const { group, clock, log } = deps;
   let records = new Map<string, KeyValue>();
@@ -54,7 +58,7 @@ export async function follow(
     return { records, changed, revision, isReload: true };
   };
   if (on.saved !== 'wait') {
-    const copy = await group.range(range, { consistency: 'serializable', signal }).catch(() => undefined);
+    const copy = await group.range(savedRange, { consistency: 'serializable', signal }).catch(() => undefined);
     // An empty copy proves nothing: this gateway may never have received the keys.
     if (copy?.keyValues.length && !signal.aborted) on.saved(reload(copy));
   }
