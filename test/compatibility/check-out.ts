@@ -12,6 +12,6 @@ export function checkOut(commit: string, folder: string): string {
   const installed = packagesOf(ROOT);
   if (Object.entries(packagesOf(folder)).every(([name, version]) => installed[name] === version)) {
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-  } else execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: folder });
+  } else execFileSync('npm', ['ci', '--ignore-scripts', '--prefer-offline', '--no-audit'], { cwd: folder });
   return join(folder, 'lattice.ts');
 }
