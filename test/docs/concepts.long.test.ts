@@ -51,7 +51,7 @@ const SHOWN: Record<string, RegExp> = {
   'Delivery semantics': /Balanced/,
   'Distributed aggregation': /home +\d/,
   'Distributed file storage': /at least 2 intact replicas/,
-  'Authentication and authorization': /mesh\/v1\/.*AUTH_FAILED.*PUBLISH_REFUSED/s,
+  'Authentication and authorization': /(mesh\/v1|\$readings)\/.*AUTH_FAILED.*PUBLISH_REFUSED/s,
   Encryption: /L +A +T +T +E +N +C.*"brokers"/s,
   'Tamper-evident log': /Verified \d+ entries/,
   Failover: /a new map after \d+ ms.*readings lost +0 /s,
