@@ -7,10 +7,10 @@ import { simulateRules } from './simulation.ts';
 const { LATTICE_RULES_SEEDS: RANGE, LATTICE_RULES_MINUTES: MINUTES } = process.env;
 const IS_SWEEP = RANGE !== undefined || MINUTES !== undefined;
 /** Seeds that have shown a fault. */
-const FOUND = [48, 64, 86, 152, 189, 466, 5238, 5281, 5389, 5419].concat(
+const FOUND = [48, 64, 86, 152, 189, 466, 5238, 5281, 5375, 5389, 5419].concat(
   sweep(
     [],
-    [105, 114, 148, 183, 222, 475, 499, 557, 5092, 5110, 5215, 5220, 5221, 5222, 5375, 5401, 7533, 10395, 20401, 20449],
+    [105, 114, 148, 183, 222, 475, 499, 557, 5092, 5110, 5215, 5220, 5221, 5222, 5401, 7533, 10395, 20401, 20449],
   ),
 );
 const SEEDS = [...new Set([...Array.from({ length: sweep(4, 60) }, (_, at) => 2 + at), ...FOUND])];

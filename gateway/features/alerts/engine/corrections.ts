@@ -61,10 +61,12 @@ export class Corrections {
 
   /** The messages that are due for a rule, once its alerts are `merged`. */
   of(rule: Rule, { before, ours, theirs }: States, merged: Alerts): Transition[] {
-    const { gateway, base, local, shared, clock } = this.#versions;
+    const { base, local, shared, clock } = this.#versions;
     const sentHere = [...base.queue.values()].filter((event) => hasSent(local, event, base));
     const mine = this.#reports(rule, sentHere, local);
-    const others = this.#reports(rule, this.#sentElsewhere, shared).filter(({ mergedBy }) => mergedBy !== gateway);
+    const others = this.#reports(rule, this.#sentElsewhere, shared).filter(
+      (each) => !isFromMerge(each, this.#versions),
+    );
     // A merge that is retried finds its own changes in the KV store.
     const isMerged = (key: string): boolean => isDeepStrictEqual(theirs.get(key), ours.get(key));
     const [own, other] = [this.#saidIn(mine, before, ours), this.#saidIn(others, before, theirs, isMerged)];
@@ -164,6 +166,10 @@ export function isReport({
     facts?.kind !== 'overflow'
   );
 }
+
+/** Whether an earlier attempt at this merge has added an event to the KV store. One from the merge after an earlier partition is in `base`. */
+export const isFromMerge = ({ mergedBy, sequence }: EventRecord, { gateway, base }: Versions): boolean =>
+  mergedBy === gateway && sequence > base.head.sequence;
 
 /** Whether one side has created an event since `base`, or delivered it to a recipient. */
 export function hasSent(side: Mirror, { sequence }: EventRecord, base: Mirror): boolean {
