@@ -61,10 +61,11 @@ export async function storeConfig(dataDir: string, overrides: Record<string, unk
 /** An embedded store inside the test's own process. */
 export async function startEmbedded(
   overrides: Record<string, unknown> = {},
+  clock = systemClock,
 ): Promise<TestServer & { service: StoreService }> {
   const folder = tempFolder();
   const config = await storeConfig(folder.path, overrides);
-  const service = await startStore(config, { clock: systemClock, log: pino({ level: 'silent' }) });
+  const service = await startStore(config, { clock, log: pino({ level: 'silent' }) });
   return {
     service,
     url: service.detail.url,
@@ -76,9 +77,13 @@ export async function startEmbedded(
 }
 
 /** As `serve` runs its store: clients in this process reach it without a socket. */
-export async function startLocal(dataDir: string, overrides: Record<string, unknown> = {}): Promise<TestServer> {
+export async function startLocal(
+  dataDir: string,
+  overrides: Record<string, unknown> = {},
+  clock = systemClock,
+): Promise<TestServer> {
   const { port1, port2: localPort } = new MessageChannel();
-  const deps = { clock: systemClock, log: pino({ level: 'silent' }), localPort };
+  const deps = { clock, log: pino({ level: 'silent' }), localPort };
   const service = await startStore(await storeConfig(dataDir, overrides), deps);
   LocalStore.attach(service.detail.url, port1);
   const closed = once(port1, 'close');

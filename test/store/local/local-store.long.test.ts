@@ -106,8 +106,10 @@ describe('a store in the same process', () => {
   test('stores, refuses, rolls up and counts rows as it does line protocol, and logs the same points', async () => {
     const settings = { limits: { seriesMax: 7, fieldsPerMeasurementMax: 14 } };
     const dataDir = folder();
-    const local = await started(startLocal(dataDir, settings));
-    const remote = await started(startEmbedded(settings));
+    // A rollup run writes in batches of 10 ms, and their order decides which rollups fit the series limit. So no time may pass.
+    const clock = { ...systemClock, monotonicMs: () => 0 };
+    const local = await started(startLocal(dataDir, settings, clock));
+    const remote = await started(startEmbedded(settings, clock));
     const [byRows, byLines] = [clientOf(local.url), clientOf(remote.url)];
     const settled = <T>(work: Promise<T>) => work.catch((error: Error) => error.message.replace(/127[\d.:]+/, ''));
     // Leaves out the counts of deletions, which have each store's own time.
