@@ -51,21 +51,24 @@ export class Corrections {
   readonly #versions: Versions;
   /** Of the events that were queued before the partition, those that the other side has sent. */
   readonly #sentElsewhere: EventRecord[];
+  /** The KV store's last event before this attempt. The other side may have sent any up to it, even one that this gateway merged earlier. */
+  readonly #lastSequence: number;
 
   /** Call before the merge. */
   constructor(versions: Versions) {
     const { base, shared } = versions;
     this.#versions = versions;
+    this.#lastSequence = shared.head.sequence;
     this.#sentElsewhere = [...base.queue.values()].filter((event) => hasSent(shared, event, base));
   }
 
   /** The messages that are due for a rule, once its alerts are `merged`. */
   of(rule: Rule, { before, ours, theirs }: States, merged: Alerts): Transition[] {
-    const { base, local, shared, clock } = this.#versions;
+    const { gateway, base, local, shared, clock } = this.#versions;
     const sentHere = [...base.queue.values()].filter((event) => hasSent(local, event, base));
     const mine = this.#reports(rule, sentHere, local);
     const others = this.#reports(rule, this.#sentElsewhere, shared).filter(
-      (each) => !isFromMerge(each, this.#versions),
+      ({ mergedBy, sequence }) => mergedBy !== gateway || sequence <= this.#lastSequence,
     );
     // A merge that is retried finds its own changes in the KV store.
     const isMerged = (key: string): boolean => isDeepStrictEqual(theirs.get(key), ours.get(key));
@@ -166,10 +169,6 @@ export function isReport({
     facts?.kind !== 'overflow'
   );
 }
-
-/** Whether an earlier attempt at this merge has added an event to the KV store. One from the merge after an earlier partition is in `base`. */
-export const isFromMerge = ({ mergedBy, sequence }: EventRecord, { gateway, base }: Versions): boolean =>
-  mergedBy === gateway && sequence > base.head.sequence;
 
 /** Whether one side has created an event since `base`, or delivered it to a recipient. */
 export function hasSent(side: Mirror, { sequence }: EventRecord, base: Mirror): boolean {

@@ -22,7 +22,7 @@ import {
 import type { Mirror } from '../state/mirror.ts';
 import { movedAlerts, presentName } from '../state/moves.ts';
 import { probeKey, stateWrites } from '../state/records.ts';
-import { Corrections, hasSent, isFromMerge, isReport, type States, type Versions } from './corrections.ts';
+import { Corrections, hasSent, isReport, type States, type Versions } from './corrections.ts';
 
 /** The leader recognizes an observation that was applied already, if it is this recent. */
 const KNOWN_MS = 240_000;
@@ -80,8 +80,7 @@ export function* mergeChanges(versions: MergeOptions): Generator<Change> {
 const reasonOf = ({ members }: Transition): string | undefined =>
   members.some(([, { phase }]) => phase !== 'firing') ? 'the alert is over' : undefined;
 
-function mergeEvent(event: EventRecord, versions: Versions, head: Head): Operation[] {
-  const { gateway, base, local, shared } = versions;
+function mergeEvent(event: EventRecord, { gateway, base, local, shared }: Versions, head: Head): Operation[] {
   const add = (added: EventRecord): Operation[] => {
     if (shared.eventWithId(added.notification.id)) return [];
     const sequence = ++head.sequence;
@@ -91,7 +90,7 @@ function mergeEvent(event: EventRecord, versions: Versions, head: Head): Operati
   if (known === undefined && event.sequence > base.head.sequence) return add(event);
   // Records that an event was sent once more, since that may contradict a gateway that merges later.
   const notification = { ...event.notification, id: `${event.notification.id}-${gateway}-${base.head.sequence}` };
-  const isRepeated = !(known && isFromMerge(known, versions)) && isReport(event) && hasSent(local, event, base);
+  const isRepeated = isReport(event) && hasSent(local, event, base);
   const writes = isRepeated ? add({ ...event, notification, targets: [], unnamed: undefined, isReminder: true }) : [];
   const targets = known?.targets.filter((target) => event.targets.includes(target)) ?? [];
   if (known === undefined || targets.length === known.targets.length) return writes;

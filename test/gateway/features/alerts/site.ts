@@ -66,6 +66,8 @@ export class Site {
   edits: Edit[] = [];
   olderGateways: string[] = [];
   isBrokerUp = true;
+  /** The gateways that cannot reach the broker. */
+  readonly withoutBroker = new Set<string>();
   hasExternalKv = false;
   timeZone = 'UTC';
   publicUrl: string | undefined;
@@ -420,7 +422,7 @@ export class Site {
       }),
       publish: async (_, payload) => {
         this.attempts.push(JSON.parse(payload));
-        if (!this.isBrokerUp) throw new Error('The broker is down.');
+        if (!this.isBrokerUp || this.withoutBroker.has(name)) throw new Error('The broker is down.');
         this.sent.push(JSON.parse(payload));
       },
       stores: [

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { Site } from '../site.ts';
 
 const S = 1_000;
@@ -54,4 +54,25 @@ it('does not end a newer alarm of a third gateway with a repeated recovery', asy
   await heal();
   expect(site.sent.slice(length)).toMatchObject([{ state: 'firing', value: 5 }]);
   expect((await site.service.view()).active).toMatchObject([{ device: 'freezer', state: 'firing', value: 5 }]);
+});
+
+it('repeats a recovery that an alarm from its own interrupted merge has followed', async () => {
+  site.withoutBroker.add(ONE).add(TWO);
+  cutOff(TWO);
+  await site.pass(15 * S);
+  await report(TWO, 0, 5 * S);
+  const transaction = site.group.transaction.bind(site.group);
+  const spy = vi.spyOn(site.group, 'transaction').mockImplementation((...given) => {
+    if (JSON.stringify(given[0]).includes('mergedBy')) cutOff(TWO);
+    return transaction(...given);
+  });
+  await heal();
+  spy.mockRestore();
+  site.withoutBroker.delete(TWO);
+  await report(TWO, -20, 60 * S);
+  site.withoutBroker.clear();
+  await site.pass(60 * S);
+  expect(site.states).toEqual(['firing', 'resolved', 'firing']);
+  await heal();
+  expect(site.states).toEqual(['firing', 'resolved', 'firing', 'resolved']);
 });
