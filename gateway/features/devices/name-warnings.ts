@@ -12,15 +12,16 @@ const FIELDS: [field: RegExp, names: RegExp][] = [
 ];
 const NAMES_MAX = 200;
 const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
-const TAKES_IMPORTED = /\/(label|device-labels|boards|notes|meters|prices|rejections)\b|^DELETE \/devices/;
+const TAKES_IMPORTED = /\/(label|boards|notes|meters|prices)\b|^DELETE \/devices/;
 /** Changes that have no effect on imported history. */
 const IGNORES_IMPORTED = /^P.*\/(alerts|automations|metrics\/add)\b/;
 const OWN = /^POST \/(devices\/:site\/:device(\/polling.*|\/install-line)?|inputs\/add)$/;
 /**
  * Routes that get no warning header. Requests to the `/v1` ones name things other than registered devices, such as logins or the test
- * device of `lattice doctor`. `/name` and `/uses` return the warning in the body.
+ * device of `lattice doctor`. `/name` and `/uses` return the warning in the body. Labels and rejections are fetched beside a request that
+ * warns, and often, so they must not wait for the store's list of imported devices.
  */
-const SILENT = /\/v1\/(admin|store|coordination)|\/(name|uses)$/;
+const SILENT = /\/v1\/(admin|store|coordination)|\/(name|uses|device-labels|rejections)$/;
 
 /** The names and patterns in a part of a request, as `DEVICE` or `SITE/DEVICE`. */
 function namesIn(value: unknown, field = ''): string[] {

@@ -84,7 +84,7 @@ export const USES: Use[] = [
     shows: '"periods":\\[\\[',
     unknown: '"periods":\\[\\]',
   },
-  { run: `GET ${DEVICE}/rejections`, shows: `${TOPIC}/state`, ...native },
+  { run: `GET ${DEVICE}/rejections`, shows: `${TOPIC}/state`, unknown: false, ...native },
   { run: `POST ${DEVICE}/trace {"id":"$uuid","end":true}`, shows: `${TOPIC}/state`, ...native },
   { run: 'trace $name --timeout 1s --json', shows: `${TOPIC}/state`, ...native },
 
