@@ -528,4 +528,13 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     );
     expect(pageErrors).toEqual([]);
   });
+
+  it("marks an older number whose name resembles an output's", async () => {
+    await publish('freezer', 'state', '{"state_of_charge":80}');
+    await publish('freezer', 'state', '{"temperature":-18}');
+    await show('/devices/freezer');
+    await expect
+      .poll(() => page.locator('#history .values').innerText())
+      .toMatch(/80[^(]{0,4}\(from an earlier reading\)/);
+  });
 });

@@ -66,7 +66,8 @@ export function HistoryCard({ name, row, kinds, isDiagnostics, ...current }: Pro
       ? undefined
       : (row.tsMs ?? row.lastSeenMs ?? undefined);
   // A plug reports its relay apart from its measurements, and that state holds until it is switched.
-  const isOlder = (metric: string) => row?.older?.includes(metric) && !OUTPUT.test(metric);
+  const isOlder = (metric: string) =>
+    row?.older?.includes(metric) && !(OUTPUT.test(metric) && typeof row.values[metric] === 'boolean');
   const range = ending(view.range);
   const shownRange = 'spanMs' in range ? { range: view.preset } : rangeParams(range.fromMs, range.toMs + 1_000);
   const explore = `/explore${queryString({ site, device: name, metric: metrics[0]?.metric, ...shownRange })}`;
