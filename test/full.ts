@@ -25,7 +25,9 @@ const PARTS: Record<string, string[]> = {
         : [[folder, vitest(folder)]],
     ),
   ),
-  histories: [...vitest('integration/client-histories'), '-t', HISTORY],
+  histories: [...vitest('integration/client-histories'), '-t', HISTORY, '--exclude=**/processes.*'],
+  // These run in real time, and their checker allows a second for a packet. The simulated ones would take their CPU time.
+  'histories-processes': ['vitest', 'run', 'test/integration/client-histories/processes'],
   consensus: ['test/simulation/main.ts', '--part', 'consensus', '--seeds', '10000'],
   'year-faulty': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*reports`],
   'year-healthy': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*healthy`],

@@ -25,6 +25,7 @@ jobs:
             integration-1,
             integration-2,
             histories,
+            histories-processes,
             simulation,
             docs,
             programs,

@@ -164,3 +164,22 @@ it.each<[string, string[], (script: Script) => unknown]>([
   change(script);
   expect(check(script.history).violations.map(({ rule }) => rule)).toEqual(rules);
 });
+
+it.each([
+  ['replicated', 30.2, false],
+  ['replicated', 30, true],
+  ['local', 30.2, true],
+] as const)(
+  "judges a stopped node's queued will with ack %s, and the next birth message at %d s",
+  (ack, atS, isStale) => {
+    const s = new Script();
+    s.history.ack = ack;
+    s.fault('restart', 1, 15, 30);
+    s.pub.closedMs = 15_100;
+    const connection = s.connect('pub', 2, 20);
+    s.send('online 20', 20, [], { topic: 'will/pub', qos: 1 }).sends[0].connection = connection;
+    s.receive(s.watch, 'offline 0', 30.1, 'will/pub');
+    s.receive(s.watch, 'online 20', atS, 'will/pub');
+    expect(check(s.history).violations.some(({ rule }) => rule === 'stale will')).toBe(isStale);
+  },
+);

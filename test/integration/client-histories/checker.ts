@@ -379,12 +379,24 @@ function* noStaleWill(history: History): Generator<Finding> {
       ({ openedMs, acceptedMs = NEVER }) => openedMs > connection.openedMs && acceptedMs < seen.atMs - IN_FLIGHT_MS,
     );
     if (next === undefined) continue;
+    const later = history.messages.filter((each) => each.topic === topic && sentMs(each) > closedMs);
+    const isOvertaken = history.receipts.some(
+      (each) =>
+        each.connection.client === seen.connection.client &&
+        each.atMs < seen.atMs &&
+        later.some(({ payload }) => each.topic === topic && each.payload === payload),
+    );
     yield {
       ...finding,
       rule: 'stale will',
       text: `"${willPayload}" came after the client had connected again`,
       unless: {
         'the will was published in time, and delivered late': wasRunning && end !== 'disconnected' && faults.length > 0,
+        'a node published the will as it stopped, and its own subscriber got it in order':
+          history.ack === 'replicated' &&
+          faults.some((fault) => fault.kind === 'restart' && fault.node === node) &&
+          seen.connection.node === node &&
+          !isOvertaken,
         'the new node has restarted, and the client is not back': during(history, next.openedMs, seen.atMs).some(
           (fault) => stops(fault, next.node) && (next.closedMs ?? NEVER) < seen.atMs,
         ),
