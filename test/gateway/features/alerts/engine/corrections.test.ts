@@ -76,3 +76,24 @@ it('repeats a recovery that an alarm from its own interrupted merge has followed
   await heal();
   expect(site.states).toEqual(['firing', 'resolved', 'firing', 'resolved']);
 });
+
+it("repeats a third gateway's recovery that an alarm from an earlier merge has followed", async () => {
+  site.withoutBroker.add(ONE).add(TWO);
+  cutOff(TWO);
+  await site.pass(15 * S);
+  await report(TWO, 0, 5 * S);
+  await heal();
+  cutOff(TWO);
+  site.withoutBroker.delete(ONE);
+  await site.pass(60 * S);
+  cutOff(THREE);
+  await site.pass(15 * S);
+  await report(THREE, -20, 20 * S);
+  site.withoutBroker.clear();
+  await site.pass(60 * S);
+  site.cutOff.delete(TWO);
+  await site.pass(12 * S);
+  expect(site.states).toEqual(['firing', 'resolved', 'firing']);
+  await heal();
+  expect(site.states).toEqual(['firing', 'resolved', 'firing', 'resolved']);
+});
