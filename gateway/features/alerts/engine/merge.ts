@@ -88,8 +88,10 @@ function mergeEvent(event: EventRecord, { gateway, base, local, shared }: Versio
   };
   const known = shared.eventWithId(event.notification.id);
   if (known === undefined && event.sequence > base.head.sequence) return add(event);
-  // Records that an event was sent once more, since that may contradict a gateway that merges later.
-  const notification = { ...event.notification, id: `${event.notification.id}-${gateway}-${base.head.sequence}` };
+  // Records that an event was sent once more, since that may contradict a gateway that merges later. The id changes with each
+  // delivery, so that a retried merge records one that followed the last attempt.
+  const id = `${event.notification.id}-${gateway}-${base.head.sequence}-${event.targets.length}`;
+  const notification = { ...event.notification, id };
   const isRepeated = isReport(event) && hasSent(local, event, base);
   const writes = isRepeated ? add({ ...event, notification, targets: [], unnamed: undefined, isReminder: true }) : [];
   const targets = known?.targets.filter((target) => event.targets.includes(target)) ?? [];

@@ -97,3 +97,31 @@ it("repeats a third gateway's recovery that an alarm from an earlier merge has f
   await heal();
   expect(site.states).toEqual(['firing', 'resolved', 'firing', 'resolved']);
 });
+
+it("repeats a third gateway's recovery that an alarm has followed after two interrupted merges", async () => {
+  site.withoutBroker.add(ONE).add(TWO);
+  cutOff(TWO);
+  await site.pass(15 * S);
+  await report(TWO, 0, 5 * S);
+  const transaction = site.group.transaction.bind(site.group);
+  for (const last of ['firedAtMs', 'mergedBy']) {
+    const spy = vi.spyOn(site.group, 'transaction').mockImplementation((...given) => {
+      if (JSON.stringify(given[0]).includes(last)) cutOff(TWO);
+      return transaction(...given);
+    });
+    await heal();
+    spy.mockRestore();
+  }
+  site.withoutBroker.delete(ONE);
+  await site.pass(60 * S);
+  cutOff(THREE);
+  await site.pass(15 * S);
+  await report(THREE, -20, 20 * S);
+  site.withoutBroker.clear();
+  await site.pass(120 * S);
+  site.cutOff.delete(TWO);
+  await site.pass(12 * S);
+  expect(site.states).toEqual(['firing', 'resolved', 'firing']);
+  await heal();
+  expect(site.states).toEqual(['firing', 'resolved', 'firing', 'resolved']);
+});
