@@ -165,21 +165,23 @@ it.each<[string, string[], (script: Script) => unknown]>([
   expect(check(script.history).violations.map(({ rule }) => rule)).toEqual(rules);
 });
 
-it.each([
-  ['replicated', 30.2, false],
-  ['replicated', 30, true],
-  ['local', 30.2, true],
-] as const)(
-  "judges a stopped node's queued will with ack %s, and the next birth message at %d s",
-  (ack, atS, isStale) => {
+it.each<[string, boolean, { ack?: History['ack']; end?: Connection['end']; backS?: number; isBirthFirst?: boolean }]>([
+  ['on its return', false, {}],
+  ['after the next birth message', true, { isBirthFirst: true }],
+  ['seconds after its return', true, { backS: 27 }],
+  ['despite a DISCONNECT', true, { end: 'disconnected' }],
+  ['without replication', true, { ack: 'local' }],
+])(
+  "judges a will that a restarted node's subscriber gets %s",
+  (_, isStale, { ack = 'replicated', end, backS = 30, isBirthFirst }) => {
     const s = new Script();
     s.history.ack = ack;
     s.fault('restart', 1, 15, 30);
-    s.pub.closedMs = 15_100;
-    const connection = s.connect('pub', 2, 20);
-    s.send('online 20', 20, [], { topic: 'will/pub', qos: 1 }).sends[0].connection = connection;
-    s.receive(s.watch, 'offline 0', 30.1, 'will/pub');
-    s.receive(s.watch, 'online 20', atS, 'will/pub');
+    Object.assign(s.pub, { closedMs: 15_100, end });
+    const [pub, watch] = [s.connect('pub', 2, 20), s.connect('watch', 1, backS)];
+    s.send('online 20', 20, [], { topic: 'will/pub', qos: 1 }).sends[0].connection = pub;
+    for (const payload of isBirthFirst ? ['online 20', 'offline 0'] : ['offline 0', 'online 20'])
+      s.receive(watch, payload, 30.1, 'will/pub');
     expect(check(s.history).violations.some(({ rule }) => rule === 'stale will')).toBe(isStale);
   },
 );

@@ -380,12 +380,13 @@ function* noStaleWill(history: History): Generator<Finding> {
     );
     if (next === undefined) continue;
     const later = history.messages.filter((each) => each.topic === topic && sentMs(each) > closedMs);
-    const isOvertaken = history.receipts.some(
-      (each) =>
-        each.connection.client === seen.connection.client &&
-        each.atMs < seen.atMs &&
-        later.some(({ payload }) => each.topic === topic && each.payload === payload),
-    );
+    const isOvertaken = history.receipts
+      .slice(0, history.receipts.indexOf(seen))
+      .some(
+        (each) =>
+          each.connection.client === seen.connection.client &&
+          later.some(({ payload }) => each.topic === topic && each.payload === payload),
+      );
     yield {
       ...finding,
       rule: 'stale will',
@@ -394,8 +395,11 @@ function* noStaleWill(history: History): Generator<Finding> {
         'the will was published in time, and delivered late': wasRunning && end !== 'disconnected' && faults.length > 0,
         'a node published the will as it stopped, and its own subscriber got it in order':
           history.ack === 'replicated' &&
+          end !== 'disconnected' &&
           faults.some((fault) => fault.kind === 'restart' && fault.node === node) &&
           seen.connection.node === node &&
+          // A will that was queued follows the CONNACK. One that the node publishes after its start waits for the links.
+          seen.atMs < (seen.connection.acceptedMs ?? 0) + IN_FLIGHT_MS &&
           !isOvertaken,
         'the new node has restarted, and the client is not back': during(history, next.openedMs, seen.atMs).some(
           (fault) => stops(fault, next.node) && (next.closedMs ?? NEVER) < seen.atMs,
