@@ -89,9 +89,10 @@ export async function measureRestart(target: Target): Promise<Recovery> {
     });
     // Devices that stay offline are a result, counted in `notBack`.
     await untilUp(retrying.size).catch(() => {});
-    const endMs = up.size < retrying.size ? clock.monotonicMs() : lastUpMs;
+    const notBack = retrying.size - up.size;
+    const endMs = notBack > 0 ? clock.monotonicMs() : lastUpMs;
     const backS = rounded((endMs - startMs) / 1_000, 1);
-    if (site === undefined) return { backS, notBack: retrying.size - up.size, failures };
+    if (site === undefined) return { backS, notBack, failures };
     await eventually(() => {
       if (sortAlarms(webhook.notifications, logins[0]?.username).dead.length === 0) throw new Error('No alarm yet.');
     }, WATCH.deadMsMax).catch(() => {});
@@ -100,7 +101,7 @@ export async function measureRestart(target: Target): Promise<Recovery> {
     const alarms = sortAlarms(webhook.notifications, logins[0]?.username);
     return {
       backS,
-      notBack: retrying.size - up.size,
+      notBack,
       failures,
       brokerRefused: await refusedTotal(site),
       alarmS,
