@@ -16,6 +16,7 @@ import type { Adjust } from './messages.ts';
 import {
   type ClockNodeOptions,
   COLD_ROUNDS,
+  JOIN_SLOTS,
   OUTVOTED_ROUNDS,
   PULL_PPM_MAX,
   RATE_KNOWN_PPM,
@@ -183,7 +184,16 @@ export class Master {
     this.doubt = systemDoubt(this.#systemClocks(nowMs), this.#electorate(nowMs));
     this.#isSampled = measured.every(({ estimate }) => estimate.sampledAtMs > nowMs - roundMs);
     this.#stableRounds = this.#isStableRound(measured) ? this.#stableRounds + 1 : 0;
-    return measured.map((member) => this.#correction(member, nowMs));
+    return measured.filter((member) => this.#mayCorrect(member)).map((member) => this.#correction(member, nowMs));
+  }
+
+  /**
+   * A member steps to its first correction, and then needs 2 s to slew away each millisecond of that one's error. A starting process may
+   * be slow to receive its first probes, so a measurement that could make it an outlier waits for better ones.
+   */
+  #mayCorrect({ view, estimate }: Measured): boolean {
+    const isSynchronised = view.knownRate() !== undefined;
+    return isSynchronised || estimate.uncertaintyMs <= this.#options.gammaMs / 2 || estimate.slots >= JOIN_SLOTS;
   }
 
   /**

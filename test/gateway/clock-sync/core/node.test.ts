@@ -47,6 +47,23 @@ describe('a site of clocks', () => {
     expect(site.get('b').node.clock.steps).toBe(1);
   });
 
+  it.each([
+    ['only at first', 0, 0.1],
+    ['for good', 140, 71],
+  ])('synchronises a restarted member whose probes are late %s', (_, laterDelayMs, spreadMsMax) => {
+    const site = new Site({ a: 0, b: 1 });
+    site.lead('a', 1);
+    site.run(20_000);
+    site.add('b', 0);
+    site.lead('a', 1);
+    site.probeDelayMs = 140;
+    site.run(1_000);
+    site.probeDelayMs = laterDelayMs;
+    site.run(5_000);
+    expect(site.get('b').node.clock).toMatchObject({ kind: 'relative', steps: 1 });
+    expect(spread(site)).toBeLessThan(spreadMsMax);
+  });
+
   it('is set manually at its master, and offline members catch up later', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     site.lead('a', 1);

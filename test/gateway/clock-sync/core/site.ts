@@ -28,6 +28,8 @@ export class Site {
   /** Members that send messages in the 0.2.0 format. */
   readonly released = new Set<string>();
   probes = 0;
+  /** Added to each probe's way to its member. */
+  probeDelayMs = 0;
   nowMs = 1_000;
   #away = new Set<string>();
 
@@ -124,7 +126,7 @@ export class Site {
       this.do(to, { type: 'message', from, message: decodeClockMessage(encodeClockMessage(message)) });
       return;
     }
-    const t1Ms = this.nowMs + aheadMs - 2 * DELAY_MS;
+    const t1Ms = this.nowMs + aheadMs - 2 * DELAY_MS - this.probeDelayMs;
     const t2Ms = this.nowMs - DELAY_MS + peer.aheadMs;
     const exchange = { t1Ms, t2Ms, t3Ms: t2Ms, t4Ms: this.nowMs + aheadMs };
     this.do(from, { type: 'exchange', peer: to, boot: peer.boot, path: 'udp', exchange });
