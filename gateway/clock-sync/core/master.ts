@@ -184,16 +184,17 @@ export class Master {
     this.doubt = systemDoubt(this.#systemClocks(nowMs), this.#electorate(nowMs));
     this.#isSampled = measured.every(({ estimate }) => estimate.sampledAtMs > nowMs - roundMs);
     this.#stableRounds = this.#isStableRound(measured) ? this.#stableRounds + 1 : 0;
-    return measured.filter((member) => this.#mayCorrect(member)).map((member) => this.#correction(member, nowMs));
+    return measured
+      .filter(({ view, estimate }) => view.knownRate() !== undefined || this.#mayStepBy(estimate))
+      .map((member) => this.#correction(member, nowMs));
   }
 
   /**
-   * A member steps to its first correction, and then needs 2 s to slew away each millisecond of that one's error. A starting process may
-   * be slow to receive its first probes, so a measurement that could make it an outlier waits for better ones.
+   * Whether a measurement will do for a clock's first step, whose error then takes 2 s per millisecond to slew away. A starting process
+   * may be slow to handle its first probes, so one that could make a clock an outlier waits for better ones.
    */
-  #mayCorrect({ view, estimate }: Measured): boolean {
-    const isSynchronised = view.knownRate() !== undefined;
-    return isSynchronised || estimate.uncertaintyMs <= this.#options.gammaMs / 2 || estimate.slots >= JOIN_SLOTS;
+  #mayStepBy({ uncertaintyMs, slots }: Estimate): boolean {
+    return uncertaintyMs <= this.#options.gammaMs / 2 || slots >= JOIN_SLOTS;
   }
 
   /**
@@ -306,6 +307,7 @@ export class Master {
     const isMajority = (clocks.length + 1) * 2 > this.#views.size + 1;
     if (!isMajority || (clocks.length < this.#views.size && this.round < COLD_ROUNDS)) return false;
     const running = this.#runningOf(clocks);
+    if (!running.every(({ estimate }) => this.#mayStepBy(estimate))) return false;
     if (running.length > 0) this.isPinned = running.some(({ clock }) => clock?.isPinned);
     // Start from the wall clocks only if no member already has a mesh time.
     const readings = running.length > 0 ? clocksOf(running, own.ms) : this.#coldReadings(clocks, own.ms, nowMs);

@@ -252,7 +252,7 @@ export class ClockNode {
     const beforeMs = this.#shownMs(nowMs);
     const disagreed = master.disagreements;
     const corrections: Correction[] = master.endRound(nowMs);
-    if (wasNone && corrections.length > 0 && master.lastAverage)
+    if (wasNone && master.views.length > 0 && master.lastAverage)
       this.#note({ kind: 'averaged', average: master.lastAverage });
     for (const { to, adjust } of corrections) this.#send(to, adjust);
     if (this.clock.kind === 'none') return;

@@ -66,7 +66,7 @@ export const COLLECT_SHARE = 0.5;
  * suffices.
  */
 export const COLD_ROUNDS = 3;
-/** After this many sample slots, a new member gets its first correction however imprecise they were, as on a slow link. */
+/** After this many sample slots, a starting gateway takes its first step however imprecise they were, as on a slow link. */
 export const JOIN_SLOTS = 5;
 /**
  * Without an external reference, the members' average pulls mesh time at most this fast. A disconnected member must allow for

@@ -64,6 +64,28 @@ describe('a site of clocks', () => {
     expect(spread(site)).toBeLessThan(spreadMsMax);
   });
 
+  it('keeps its time when a restarted leader takes over and its first probes are late', () => {
+    const site = new Site({ a: 0, b: 1, c: 2 });
+    site.lead('a', 1);
+    site.run(20_000);
+    const offMs = site.at('b').ms - site.nowMs;
+    site.add('a', 0);
+    site.probeDelayMs = 140;
+    site.lead('a', 2);
+    site.run(1_000);
+    site.probeDelayMs = 0;
+    site.run(5_000);
+    for (const name of ['a', 'b']) expect(site.at(name).ms - site.nowMs).toBeCloseTo(offMs, 1);
+  });
+
+  it('logs its first average on a slow network', () => {
+    const site = new Site({ a: 0, b: 1 });
+    site.probeDelayMs = 30;
+    site.lead('a', 1);
+    site.run(1_000);
+    expect(site.notes).toContainEqual(['a', 'averaged']);
+  });
+
   it('is set manually at its master, and offline members catch up later', () => {
     const site = new Site({ a: 0, b: 1, c: 2 });
     site.lead('a', 1);
