@@ -226,6 +226,10 @@ describe('a node', () => {
     await client.publishAsync(...last, { qos: 1 });
     await expect.poll(async () => (await api('/status')).account.duplicates, POLL).toBe(1);
     await publish('plug', 'spare', 32, 33);
+    // A rename copies the readings first, and deletes the originals before it is done.
+    await expect
+      .poll(async () => (await api('/data/edits')).edits.filter(({ state }) => state !== 'done'), POLL)
+      .toEqual([]);
     expect([await stored('cold'), await stored('fridge'), await stored('plug')]).toEqual([[4, 5, 7, 8, 9], [], []]);
     expect(await listed()).toEqual(['cold', 'spare']);
     expect((await api('/device-labels')).labels).toEqual([['cold', { label: 'Cold room' }]]);
