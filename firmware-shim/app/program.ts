@@ -68,6 +68,11 @@ export class Program {
     return picked(this.#state.saved, this.settingNames);
   }
 
+  /** Whether the device has a program that cannot serve requests now, as during a restart. */
+  get isDown(): boolean {
+    return this.#state.description !== undefined && this.#child === undefined;
+  }
+
   /** Names the switches that may be on, until a program turns them off or an operator calls `confirmOff`. */
   get warning(): string | undefined {
     const names = this.#state.stuck.join(', ').slice(0, 80);

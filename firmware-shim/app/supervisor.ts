@@ -91,8 +91,11 @@ export class Supervisor {
   reported(): ShadowState {
     const reported = { ...this.program.settings, ...this.updater?.reported() };
     const [update, reason] = [reported[APP_TRACK.report], this.program.warning];
+    if (!isObject(update) || update['state'] !== 'done') return reported;
     // A reason fails the rollout.
-    if (reason && isObject(update) && update['state'] === 'done') update['reason'] = reason;
+    if (reason) update['reason'] = reason;
+    // The rollout waits for `restarted`, so that it does not end while the program is still starting.
+    if (this.program.isDown) update['restarted'] = null;
     return reported;
   }
 

@@ -78,8 +78,10 @@ export function outcomeIn(
   if (report.state === 'done' && report.version >= version) {
     // How long the device must stay connected to count as updated. A device may restart a new release within 10 s of finding it healthy, so
     // until it reports that restart, the longer default in GATE_LIMITS applies.
-    const { stayMs } = report.restarted?.version === report.version ? report.restarted : GATE_LIMITS;
-    const isUpdated = isReporting(device, setting, Math.min(stayMs, GATE_LIMITS.stayMs));
+    const restarted = report.restarted?.version === report.version ? report.restarted : undefined;
+    const stayMs = Math.min(restarted?.stayMs ?? Infinity, GATE_LIMITS.stayMs);
+    // A device's other sensors report while its program starts, so readings alone do not show that the program runs.
+    const isUpdated = (restarted !== undefined || !isApp(name)) && isReporting(device, setting, stayMs);
     return {
       is: isUpdated ? 'updated' : 'waiting',
       isInstalled: true,

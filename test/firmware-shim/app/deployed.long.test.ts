@@ -115,7 +115,9 @@ it('runs a deployed program, rolls back a broken one, and removes it', async () 
   const pi = await startPi();
   await pi.start();
   await pi.has({ meta: { runsApps: true }, metrics: { tank_status: 'ok' } });
-  const first = await pi.deploy('greenhouse', 1, FILES);
+  // It starts slowly, so that the rollout would end during its last restart if the shim reported that early.
+  const slow = `${GREENHOUSE}\nawait new Promise((resolve) => setTimeout(resolve, 2_000));`;
+  const first = await pi.deploy('greenhouse', 1, { ...FILES, 'main.ts': slow });
   expect(await pi.site.ended(first.id)).toMatchObject({ phase: 'done' });
   await pi.reports({ litres: 6, appUpdate: { name: '_app.greenhouse', state: 'done', restarted: { version: 1 } } });
   await pi.has({
@@ -214,6 +216,7 @@ it('refuses a program that it does not trust, and resumes a trial after the shim
 
   await pi.deploy('greenhouse', 2, FILES);
   await pi.reports({ litres: 6, appUpdate: { version: 2, state: 'trial' } });
+  await pi.has({ metrics: { app_status: 'ok' } });
   await pi.call('gpio', OPEN);
   await pi.end('SIGKILL');
   await eventually(async () => expect(await pi.valve()).toBe('false'));
@@ -254,7 +257,8 @@ it('keeps the program through an update of the shim, which a failing program doe
   expect(await pi.site.ended((await pi.site.begin({})).id)).toMatchObject({ phase: 'done' });
   await pi.reports({ update: { version: 1, state: 'done' }, appUpdate: { version: 2, state: 'returned' } });
   await pi.has({ metrics: { water: 6, app_status: 'ok' } });
-  expect(await pi.call('twice', { n: 2 })).toBe(4);
+  // Those values may be from before the shim's last restart, and its rollout does not wait for the program.
+  expect(await eventually(() => pi.call('twice', { n: 2 }))).toBe(4);
 }, 120_000);
 
 it('passes the trial of a program on a Pi that publishes once an hour [full]', async () => {

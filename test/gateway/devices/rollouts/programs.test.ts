@@ -51,8 +51,15 @@ it.each([
 });
 
 it('judges a program by its own report', () => {
-  const done = (version: number, name = '_app.fan') => ({ name, version, state: 'done' });
+  const done = (version: number, name = '_app.fan') => ({
+    name,
+    version,
+    state: 'done',
+    restarted: { version, stayMs: 30_000 },
+  });
   expect(outcomeIn(pi({ appUpdate: done(5) }), PLAN, WATCHING).is).toBe('updated');
+  const { restarted, ...starting } = done(5);
+  expect(outcomeIn(pi({ appUpdate: starting }), PLAN, WATCHING)).toMatchObject({ is: 'waiting', isInstalled: true });
   expect(outcomeIn(pi({ update: done(9, 'shim') }), PLAN, WATCHING).is).toBe('waiting');
   const movedOn = pi({ appUpdate: done(6, '_app.pump') });
   expect(outcomeIn(movedOn, PLAN, WATCHING).is).toBe('waiting');
