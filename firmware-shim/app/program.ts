@@ -110,6 +110,7 @@ export class Program {
       await this.#adopt(description);
       this.#child = child;
       child.ask('run').catch(() => {});
+      shadow.report();
       // Requests the shadow again, for the settings that only this program knows.
       shadow.linkUp();
     }

@@ -80,8 +80,10 @@ export function outcomeIn(
     // until it reports that restart, the longer default in GATE_LIMITS applies.
     const restarted = report.restarted?.version === report.version ? report.restarted : undefined;
     const stayMs = Math.min(restarted?.stayMs ?? Infinity, GATE_LIMITS.stayMs);
+    const isUpdated = isReporting(device, setting, stayMs);
     // A device's other sensors report while its program starts, so readings alone do not show that the program runs.
-    const isUpdated = (restarted !== undefined || !isApp(name)) && isReporting(device, setting, stayMs);
+    if (isUpdated && isApp(name) && restarted === undefined)
+      return { is: 'waiting', isInstalled: true, hasMovedOn, isProgramDown: true, state: 'starting its program' };
     return {
       is: isUpdated ? 'updated' : 'waiting',
       isInstalled: true,

@@ -41,7 +41,7 @@ export function deviceStatuses(
   return Array.from({ length: phase === 'telling' ? from : to }, (_, place): DeviceStatus => {
     const outcome = outcomeOf(place);
     if (outcome.is === 'failed') return { ...outcome, isSilent: false };
-    const { is, isInstalled, hasMovedOn, state } = outcome;
+    const { is, isInstalled, hasMovedOn, isProgramDown, state } = outcome;
     if (isOver(progress) && hasMovedOn && silent.has(place)) {
       return { is: 'failed', reason: 'The device failed, and has since been sent a later release.', isSilent: true };
     }
@@ -49,11 +49,11 @@ export function deviceStatuses(
     // A device that timed out still counts as failed if it is offline when notified again.
     if (!silent.has(place)) {
       if (away.has(place) && !isInstalled) return { is: 'away' };
-      if (phase === 'done') return { is: hasMovedOn ? 'updated' : 'away' };
+      if (phase === 'done') return { is: hasMovedOn || isProgramDown ? 'updated' : 'away' };
       if (!isLate) return { is: 'waiting' };
     }
     const reason = isInstalled
-      ? 'The device installed the release, but did not keep reporting.'
+      ? `The device installed the release, but ${isProgramDown ? 'its program is not running' : 'did not keep reporting'}.`
       : `The device did not report within ${Math.round(plan.patienceMs / 1_000)} s.${state === undefined ? '' : ` Last state: ${state}`}`;
     return { is: 'failed', reason, isSilent: true };
   });

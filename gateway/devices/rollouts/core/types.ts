@@ -41,9 +41,18 @@ export const progressSchema = z.object({
 });
 export type Progress = z.infer<typeof progressSchema>;
 
-/** `isInstalled`: the device has reported success. `hasMovedOn`: its report is about a later version. `state`: what it is doing. */
+/**
+ * `isInstalled`: the device has reported success. `hasMovedOn`: its report is about a later version. `isProgramDown`: its readings arrive,
+ * but its program is not running. `state`: what it is doing.
+ */
 export type Outcome =
-  | { is: 'updated' | 'waiting' | 'skipped'; isInstalled?: boolean; hasMovedOn?: boolean; state?: string }
+  | {
+      is: 'updated' | 'waiting' | 'skipped';
+      isInstalled?: boolean;
+      hasMovedOn?: boolean;
+      isProgramDown?: boolean;
+      state?: string;
+    }
   | { is: 'failed'; reason: string };
 
 /** `away`: the device was offline when notified, and gets the release when it reconnects. */

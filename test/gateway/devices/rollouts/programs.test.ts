@@ -59,7 +59,7 @@ it('judges a program by its own report', () => {
   });
   expect(outcomeIn(pi({ appUpdate: done(5) }), PLAN, WATCHING).is).toBe('updated');
   const { restarted, ...starting } = done(5);
-  expect(outcomeIn(pi({ appUpdate: starting }), PLAN, WATCHING)).toMatchObject({ is: 'waiting', isInstalled: true });
+  expect(outcomeIn(pi({ appUpdate: starting }), PLAN, WATCHING)).toMatchObject({ is: 'waiting', isProgramDown: true });
   expect(outcomeIn(pi({ update: done(9, 'shim') }), PLAN, WATCHING).is).toBe('waiting');
   const movedOn = pi({ appUpdate: done(6, '_app.pump') });
   expect(outcomeIn(movedOn, PLAN, WATCHING).is).toBe('waiting');

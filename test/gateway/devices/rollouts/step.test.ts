@@ -102,3 +102,12 @@ it('skips devices that take no updates, but is not done without an updated one',
   expect(told(wave(2), skipped).phase).toBe('halting');
   expect(told(wave(2), skipped.with(1, UPDATED)).phase).toBe('done');
 });
+
+it('waits for a program that is not running, and does not call its device offline afterwards', () => {
+  const down: Outcome = { is: 'waiting', isInstalled: true, isProgramDown: true };
+  expect(told(wave(0), [down]).phase).toBe('watching');
+  const over = haltCompleted(told(wave(0), [down], { atMs: 60_000 }));
+  expect(over.reason).toContain('its program is not running');
+  expect(deviceStatuses(PLAN, over, () => down, 70_000)).toMatchObject([{ is: 'failed' }]);
+  expect(deviceStatuses(PLAN, { ...wave(0), phase: 'done' }, () => down, 70_000)).toEqual([{ is: 'updated' }]);
+});
