@@ -36,7 +36,12 @@ export class Delivery {
     const { names } = this.#options.devices;
     const present = (atMs: number, site?: string, device = ''): string =>
       (site === config.site && names?.moveSince(device, atMs)?.to) || device;
-    const devices = status.devices.map((each) => ({ ...each, device: present(each.lastMs, each.site, each.device) }));
+    const devices = status.devices.map((each) => {
+      const { site, device, outcome, code, lastMs } = each;
+      // A message that could not be decoded is counted under the name that its device publishes under.
+      const isOwnName = site === config.site && outcome === 'rejected' && code !== 'STORE_REJECTED';
+      return { ...each, device: (isOwnName && names?.nameOf(device)) || present(lastMs, site, device) };
+    });
     const gaps = status.gaps.map((gap) => ({
       ...gap,
       // A device's own report has the name that it had when the report arrived.

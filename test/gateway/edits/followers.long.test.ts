@@ -54,12 +54,13 @@ it('takes alerts, gaps, rejections and statistics along in a rename', async () =
   await api('/devices/home/tank/rename', { to: 'well' });
   await soon(events).toEqual([['well'], ['well']]);
   await got('/alerts').toMatchObject({ active: [{ device: 'well', state: 'firing' }] });
+  await send('tank/state', '{');
   for (const seq of [3, 5, 8]) await reading(seq);
   await got('/status').toMatchObject({ account: { missing: 2, stored: 5 } });
   await send('tank/gap', { boot: 'b', fromSeq: 6, toSeq: 7, cause: 'FULL' });
   await got('/status').toMatchObject({
     account: { missing: 0, dropped: 3 },
-    delivery: { devices: [{ device: 'well' }] },
+    delivery: { devices: [{ device: 'well', count: 2 }] },
   });
   expect(await api('/alerts/history?device=well')).toMatchObject([{ state: 'firing' }]);
   expect(await api('/devices/home/well/rejections')).toMatchObject({ rejections: [{ stage: 'decoder' }] });
