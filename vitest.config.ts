@@ -19,15 +19,17 @@ const MOCKING = 'test/simulation/membership/planted-bugs.long.test.ts';
 /** Quick tests that need Vite's module runner, for `vi.mock`. */
 const TRANSFORMED = ['test/gateway/cluster/audit-log/audit-log.test.ts'];
 const WITH_VITE = { experimental: { viteModuleRunner: true } };
+/** For the long and full tests, some of which take over three minutes on a slow and busy machine. */
+const SLOW = { testTimeout: 600_000, hookTimeout: 600_000 };
 const BROKER = 'test/broker/*.test.ts';
 
 /** `npm test` selects the projects named quick*, `npm run test:long` those named long*, and `npm run test:full` all. */
 const PROJECTS: NonNullable<TestProjectInlineConfiguration['test']>[] = [
   { name: 'quick', include: ['test/**/*.test.ts'], exclude: [LONG, FULL, ...TRANSFORMED] },
   { name: 'quick-transformed', include: TRANSFORMED, ...WITH_VITE },
-  { name: 'long', include: [LONG], exclude: [MOCKING] },
-  { name: 'long-mocking', include: [MOCKING], isolate: true, ...WITH_VITE },
-  { name: 'full', include: [FULL] },
+  { name: 'long', include: [LONG], exclude: [MOCKING], ...SLOW },
+  { name: 'long-mocking', include: [MOCKING], isolate: true, ...WITH_VITE, ...SLOW },
+  { name: 'full', include: [FULL], ...SLOW },
   // The broker tests again, with the hot path disabled.
   {
     name: 'full-no-hot-path',

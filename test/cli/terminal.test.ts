@@ -6,20 +6,16 @@ import { ENTRY } from '../support/mesh.ts';
 
 const SCRIPT = '/usr/bin/script';
 
-it.skipIf(!existsSync(SCRIPT))(
-  'escapes the output of the command line on a real terminal',
-  { timeout: 30_000 },
-  async () => {
-    const env = {
-      ...process.env,
-      NODE: process.execPath,
-      ENTRY,
-      WORD: 'x\x1b[2J\u009b\u202e',
-    };
-    const { stdout } = await promisify(execFile)(SCRIPT, ['-qc', '"$NODE" "$ENTRY" "$WORD"; true', '/dev/null'], {
-      env,
-    });
-    expect(stdout).toContain('x\\u001b[2J\\u009b\\u202e');
-    expect(stdout).not.toContain('\x1b');
-  },
-);
+it.skipIf(!existsSync(SCRIPT))('escapes the output of the command line on a real terminal', async () => {
+  const env = {
+    ...process.env,
+    NODE: process.execPath,
+    ENTRY,
+    WORD: 'x\x1b[2J\u009b\u202e',
+  };
+  const { stdout } = await promisify(execFile)(SCRIPT, ['-qc', '"$NODE" "$ENTRY" "$WORD"; true', '/dev/null'], {
+    env,
+  });
+  expect(stdout).toContain('x\\u001b[2J\\u009b\\u202e');
+  expect(stdout).not.toContain('\x1b');
+});

@@ -150,7 +150,7 @@ it('has a check for every row, and a row for every timeline', () => {
 
 for (const [concept, cell] of ROWS) {
   describeWithPeers(concept, PEERS[concept] ?? [], () => {
-    it.runIf(IS_FULL || ALWAYS.test(cell))('shows itself', { timeout: 300_000 }, async () => {
+    it.runIf(IS_FULL || ALWAYS.test(cell))('shows itself', async () => {
       if (!outputs.has(cell)) outputs.set(cell, follow(cell));
       expect(await outputs.get(cell)).toMatch(SHOWN[concept]!);
     });

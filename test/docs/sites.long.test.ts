@@ -47,7 +47,7 @@ beforeAll(async () => {
   await north.up('--site', 'north');
   await north.cli('pub mesh/v1/north/cold-room/state {"temperature":7.25}');
   await eventually(async () => expect(await south.cli('data export --site north')).toContain('7.25'));
-}, 120_000);
+});
 afterAll(() => Promise.all([north?.destroy(), south?.destroy()]));
 
 it.each([
@@ -142,4 +142,4 @@ it('connects north to a hub [full]', async () => {
   const [invite, connect, exported] = commandsOf('A hub');
   await connect!(JSON.parse(await invite!('--json')).token);
   await eventually(async () => expect(await exported!()).toContain('7.25'), 120_000);
-}, 180_000);
+});

@@ -21,7 +21,7 @@ const STEPS = [
   ),
 ].map(([, script = '', promised = '']) => ({ lines: script.split(/\n(?! |done)/), promised }));
 
-it('leads from an empty folder to a sensor, an alert, a fan and a backup', { timeout: 300_000 }, async () => {
+it('leads from an empty folder to a sensor, an alert, a fan and a backup', async () => {
   const home = mkdtempSync(join(tmpdir(), 'lattice-tutorial-'));
   onTestFinished(() => rmSync(home, { recursive: true, force: true }));
   mkdirSync(join(home, '.local/bin'), { recursive: true });

@@ -44,7 +44,7 @@ it('stores the readings of an outage at the times at which the other site receiv
   await south.up();
   await site.clock.advance(MINUTE_MS, { stepMs: 250 });
   await eventually(async () => expect((await stored(south)).slice(3)).toEqual(backlog));
-}, 120_000);
+});
 
 it('stores a backlog under the name that its device got meanwhile, and does not apply an earlier deletion to it [full]', async () => {
   const { south, north, stored, backlog } = await outage();
@@ -55,4 +55,4 @@ it('stores a backlog under the name that its device got meanwhile, and does not 
   await north.up();
   const renamed = backlog.map((line) => line.replace('cold-room', 'fridge'));
   await eventually(async () => expect(await stored(south, 'fridge')).toEqual(renamed));
-}, 120_000);
+});

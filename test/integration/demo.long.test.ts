@@ -389,8 +389,6 @@ describeWithPeers('the console of a running mesh', ['chromium'], () => {
     const browser = await launchBrowser();
     try {
       const page = await browser.context.newPage();
-      // Shorter than the test timeout, so that a failure names the missing element.
-      page.setDefaultTimeout(60_000);
       await page.goto(mesh.endpoints.console);
       await page.locator('article').getByText('°C').first().waitFor();
       await page.locator('#state a').click();

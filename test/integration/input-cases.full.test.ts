@@ -52,7 +52,7 @@ async function pointsAt(node: TestMesh): Promise<Outcome['points']> {
 }
 
 // The last message of each case is decoded by a gateway that saw none of the others, through another broker.
-it('decodes every case across a crash and a failover', { timeout: 400_000 }, async () => {
+it('decodes every case across a crash and a failover', async () => {
   const first = await serve(Object.assign(await TestMesh.prepare(), { command: 'serve', env: { TZ: 'UTC' } }));
   const passwords = new Map<string | undefined, string>();
   for (const { account } of CASES)

@@ -103,7 +103,7 @@ describe('key rotation under `up`', () => {
     );
     expect(existsSync(join(laptop.folder, 'online', 'login.json'))).toBe(true);
     expect(await releaseKeyFor(accounts['plain']!)).toBe(siteArtifactKey(oldKey).publicKey);
-  }, 300_000);
+  });
 
   it('refuses the old key after `key end-grace`, and everything else keeps working', async () => {
     expect(await mesh.json('key end-grace')).toMatchObject({ previous: [{ isInGrace: false }] });
@@ -122,7 +122,7 @@ describe('key rotation under `up`', () => {
     expect(await mesh.json('audit verify')).toMatchObject({ ok: true });
     const { stdout } = await lattice('audit', 'list', '--data', mesh.dataDir);
     expect(stdout).toMatch(/key\.rotate[\s\S]*ledger\.root\.confirm[\s\S]*key\.end-grace/);
-  }, 300_000);
+  });
 
   it('restores a backup of the rotated site', async () => {
     const file = join(laptop.folder, 'site.backup');
@@ -136,7 +136,7 @@ describe('key rotation under `up`', () => {
     await shim('online');
     expect(await mesh.json('audit verify')).toMatchObject({ ok: true });
     await mesh.interrupt();
-  }, 300_000);
+  });
 });
 
 it('rotates a `serve` site from a login context: an offline node catches up, and a removed one does not [full]', async () => {
@@ -174,4 +174,4 @@ it('rotates a `serve` site from a login context: an offline node catches up, and
     expect(await Promise.all(logins.map((login) => connack(node, login)))).toEqual([4, 0, 0]);
   }
   expect(await second.json('audit verify')).toMatchObject({ ok: true });
-}, 600_000);
+});

@@ -26,7 +26,7 @@ async function writeReading({ endpoints }: TestMesh, ageDays: number): Promise<v
 }
 
 describeWithPeers('backups off the site', ['rclone', 'ssh-keyscan'], () => {
-  it('restore from the sheet alone, after a kill and a flipped bit, and then go on', { timeout: 300_000 }, async () => {
+  it('restore from the sheet alone, after a kill and a flipped bit, and then go on', async () => {
     const { login, folder } = await startRcloneServer('sftp');
     const shell = owned(new Laptop({ inProcess: true }));
     let node = await newNode();

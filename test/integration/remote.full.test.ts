@@ -82,7 +82,7 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
     }, WAIT_MS);
     await kill(first);
     await patiently(() => laptop.output('kv put ready yes'), WAIT_MS);
-  }, 360_000);
+  });
   afterAll(() => Promise.all([first, two, three, laptop].map((each) => each?.destroy())));
 
   it.each(REMOTE_COMMANDS.map(([line, output, exit = 0]) => ({ line, output, exit })))(

@@ -18,9 +18,7 @@ import { WebhookReceiver } from '../support/webhook.ts';
 
 const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
 
-it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`, { timeout: 400_000 }, async ({
-  skip,
-}) => {
+it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`, async ({ skip }) => {
   const hasCommit = spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).status === 0;
   skip(!hasCommit, `needs the git history of ${RELEASE}`);
   const folder = mkdtempSync(join(tmpdir(), 'lattice-release-'));

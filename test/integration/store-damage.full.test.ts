@@ -18,7 +18,7 @@ beforeAll(async () => {
   await publishReadings(node(0));
   for (const each of nodes) await eventually(async () => expect((await select(each, '', true)).rows).toBe(READINGS));
   expect((await check()).code).toBe(0);
-}, 240_000);
+});
 afterAll(() => site?.destroy());
 
 it('reports the damage of one node on another, and heals it without an operator once a copy is online', async () => {
@@ -39,4 +39,4 @@ it('reports the damage of one node on another, and heals it without an operator 
   );
   expect((await check()).code).toBe(0);
   await expectBalanced(node(0));
-}, 240_000);
+});

@@ -33,7 +33,7 @@ describe('a test site', () => {
     await shed.record({ doorOpen: true, humidity: null, mode: 'éco' }, startMs);
     await Promise.all([barn.close(), shed.close()]);
     await eventually(async () => expect((await history(site.login)).rows).toHaveLength(122));
-  }, 60_000);
+  });
   afterAll(async () => {
     vi.unstubAllEnvs();
     await site?.stop();

@@ -131,7 +131,7 @@ describe('a node with history', () => {
     await expectCheapCommands(meter);
   });
 
-  it('has a hub that reads only new readings', { timeout: 180_000 }, async () => {
+  it('has a hub that reads only new readings', async () => {
     const hub = await start();
     await meter.node.cli('hub connect --history', (await hub.json('hub invite shop')).token);
     await eventually(() => meter.node.cli('hub backfill'), 60_000);
@@ -152,7 +152,7 @@ describe('three nodes with history', () => {
   beforeAll(async () => {
     meter = await startWithHistory();
     while (nodes.length < 3) await start('--join', (await meter.node.json('token create')).token);
-  }, 180_000);
+  });
   afterAll(destroyAll);
 
   it('read only new readings in jobs and commands', async () => {

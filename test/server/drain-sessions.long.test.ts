@@ -183,7 +183,7 @@ it.each(['target', 'both'])('delivers once what an absent node owes to %s [full]
   expect(await queueOf(first)).toEqual(['owed', 'later']);
 });
 
-describe('in processes of their own [full]', { timeout: 300_000 }, () => {
+describe('in processes of their own [full]', () => {
   async function start(entry = ENTRY): Promise<[TestMesh, TestMesh]> {
     const [first, second] = [await TestMesh.prepare(), await TestMesh.prepare()];
     onTestFinished(async () => void (await Promise.all([first.destroy(), second.destroy()])));

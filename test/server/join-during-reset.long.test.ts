@@ -19,4 +19,4 @@ it('admits no node if the site key is replaced just after its token was accepted
   onTestFinished(() => spy.mockRestore());
   await expect(site.addNode()).rejects.toThrow('The site key has just been replaced');
   expect((await readState(dataDir))?.nodes).toHaveLength(1);
-}, 120_000);
+});

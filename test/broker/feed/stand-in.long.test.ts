@@ -105,7 +105,7 @@ it('stores the readings of a broker that is down, returns, and is then wiped, ea
       .then(() => site.start(id));
   gateway = await site.gateway({ dataDir });
   await until(exact(75));
-}, 120_000);
+});
 
 it.each(
   firstOf([
@@ -113,59 +113,55 @@ it.each(
     ['the old branch, which the new one then outgrows', 'old'],
     ['neither branch before the broker is wiped', 'neither'],
   ]),
-)(
-  'stores both branches of a restored journal, if the gateway reads %s',
-  async (_, first) => {
-    const site = await startSite(3);
-    const stop = (...ids: string[]) => Promise.all(ids.map((id) => site.b(id).stop()));
-    const start = (...ids: string[]) => Promise.all(ids.map(site.start));
-    let gateway = await site.gateway();
-    const { dataDir } = gateway;
-    const untilStored = (count: number) =>
-      eventually(async () => {
-        const status = await gateway.status();
-        expect(site.readings()).toBe(count);
-        expect(status).toMatchObject({ counts: { queued: 0, duplicates: 0, dropped: 0 } });
-      }, WAIT_MS);
-    await publish(site.b('b1'), 7);
-    await untilStored(7);
-    await gateway.stop();
-    // Restoring b1 from a backup below forks its journal. Only b2 gets a copy of the old branch, and only b3 of the new one.
-    const [ofOld, ofNew] = ['b2', 'b3'];
-    await stop('b1', ofNew);
-    await site.copyFolder('b1', 'backup');
-    await start('b1');
-    await publish(site.b('b1'), 14);
-    if (first === 'old') {
-      gateway = await site.gateway({ dataDir });
-      await untilStored(21);
-      await gateway.stop();
-    }
-    await stop('b1', ofOld);
-    await site.wipe('b1');
-    await site.copyFolder('backup', 'b1');
-    await start('b1', ofNew);
-    await publish(site.b('b1'), 28);
-    if (first === 'neither') {
-      await stop('b1');
-      await site.wipe('b1');
-      await start('b1');
-    } else {
-      gateway = await site.gateway({ dataDir }, ofNew);
-      await untilStored(first === 'old' ? 49 : 35);
-      await gateway.stop();
-    }
-    await start(ofOld);
-    gateway = await site.gateway({ dataDir });
-    await untilStored(49);
-    await eventually(async () => {
-      await gateway.status();
-      expect(['b2', 'b3'].map(site.copiesAt)).toEqual([1, 1]);
+)('stores both branches of a restored journal, if the gateway reads %s', async (_, first) => {
+  const site = await startSite(3);
+  const stop = (...ids: string[]) => Promise.all(ids.map((id) => site.b(id).stop()));
+  const start = (...ids: string[]) => Promise.all(ids.map(site.start));
+  let gateway = await site.gateway();
+  const { dataDir } = gateway;
+  const untilStored = (count: number) =>
+    eventually(async () => {
+      const status = await gateway.status();
+      expect(site.readings()).toBe(count);
+      expect(status).toMatchObject({ counts: { queued: 0, duplicates: 0, dropped: 0 } });
     }, WAIT_MS);
-    expect(site.readings()).toBe(49);
-  },
-  120_000,
-);
+  await publish(site.b('b1'), 7);
+  await untilStored(7);
+  await gateway.stop();
+  // Restoring b1 from a backup below forks its journal. Only b2 gets a copy of the old branch, and only b3 of the new one.
+  const [ofOld, ofNew] = ['b2', 'b3'];
+  await stop('b1', ofNew);
+  await site.copyFolder('b1', 'backup');
+  await start('b1');
+  await publish(site.b('b1'), 14);
+  if (first === 'old') {
+    gateway = await site.gateway({ dataDir });
+    await untilStored(21);
+    await gateway.stop();
+  }
+  await stop('b1', ofOld);
+  await site.wipe('b1');
+  await site.copyFolder('backup', 'b1');
+  await start('b1', ofNew);
+  await publish(site.b('b1'), 28);
+  if (first === 'neither') {
+    await stop('b1');
+    await site.wipe('b1');
+    await start('b1');
+  } else {
+    gateway = await site.gateway({ dataDir }, ofNew);
+    await untilStored(first === 'old' ? 49 : 35);
+    await gateway.stop();
+  }
+  await start(ofOld);
+  gateway = await site.gateway({ dataDir });
+  await untilStored(49);
+  await eventually(async () => {
+    await gateway.status();
+    expect(['b2', 'b3'].map(site.copiesAt)).toEqual([1, 1]);
+  }, WAIT_MS);
+  expect(site.readings()).toBe(49);
+});
 
 it("gives the survivor of two the other's readings, rules and clock steps, and records a gap", async () => {
   const site = await startSite(2);
@@ -199,4 +195,4 @@ it("gives the survivor of two the other's readings, rules and clock steps, and r
   const doubted = { counts: { received: 6, stored: 6 }, unknown: true, gaps: [{ node: 'b1', count: null }] };
   await eventually(async () => expect(await gateway.status()).toMatchObject(doubted), WAIT_MS);
   await eventually(() => expect(site.copiesAt('b2')).toBe(0), WAIT_MS);
-}, 120_000);
+});

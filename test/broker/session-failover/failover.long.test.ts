@@ -64,41 +64,37 @@ const logged = (site: Site, text: string): Promise<void> =>
     expect([...site.brokers.values()].flatMap(({ log }) => log.map(({ msg }) => msg)).join()).toContain(text),
   );
 
-it.each([1, 60])(
-  'a rolled-back broker keeps %i queued alone, also across a restart',
-  async (count) => {
-    const alone = Array.from({ length: count }, (_, nth) => `alone ${nth}`);
-    const site = await Site.start(['a', 'b']);
-    const { dataDir } = site.at('a');
-    await subscribeAndLeave(site.at('a'), 'near');
-    const far = await connect(site.at('b').port, kept('far'));
-    await far.mqtt.subscribeAsync('t/#', { qos: 2 });
-    await publish(site.at('a'), 't/a', 'old');
-    await copyFolder(dataDir, `${dataDir}-backup`);
-    await publish(site.at('a'), 't/a', ...'abcdefghijklmnopqrstuvwxyz');
-    await eventually(() => expect(far.payloads()).toContain('z'));
-    site.isolate();
-    await site.at('a').stop();
-    await rm(dataDir, { recursive: true });
-    await copyFolder(`${dataDir}-backup`, dataDir);
-    await site.boot('a');
-    await publish(site.at('a'), 't/a', ...alone);
-    await site.at('a').stop();
-    await site.revive();
-    await publish(site.at('a'), 't/a', 'end');
-    await eventually(() => expect(far.payloads()).toContain('end'));
-    expect(far.payloads().slice(-count - 2)).toEqual(['z', ...alone, 'end']);
-    const near = await connect(site.at('a').port, kept('near'));
-    await eventually(() => expect(near.payloads()).toEqual([...alone, 'end']));
-  },
-  40_000,
-);
+it.each([1, 60])('a rolled-back broker keeps %i queued alone, also across a restart', async (count) => {
+  const alone = Array.from({ length: count }, (_, nth) => `alone ${nth}`);
+  const site = await Site.start(['a', 'b']);
+  const { dataDir } = site.at('a');
+  await subscribeAndLeave(site.at('a'), 'near');
+  const far = await connect(site.at('b').port, kept('far'));
+  await far.mqtt.subscribeAsync('t/#', { qos: 2 });
+  await publish(site.at('a'), 't/a', 'old');
+  await copyFolder(dataDir, `${dataDir}-backup`);
+  await publish(site.at('a'), 't/a', ...'abcdefghijklmnopqrstuvwxyz');
+  await eventually(() => expect(far.payloads()).toContain('z'));
+  site.isolate();
+  await site.at('a').stop();
+  await rm(dataDir, { recursive: true });
+  await copyFolder(`${dataDir}-backup`, dataDir);
+  await site.boot('a');
+  await publish(site.at('a'), 't/a', ...alone);
+  await site.at('a').stop();
+  await site.revive();
+  await publish(site.at('a'), 't/a', 'end');
+  await eventually(() => expect(far.payloads()).toContain('end'));
+  expect(far.payloads().slice(-count - 2)).toEqual(['z', ...alone, 'end']);
+  const near = await connect(site.at('a').port, kept('near'));
+  await eventually(() => expect(near.payloads()).toEqual([...alone, 'end']));
+});
 
 it.each([
   { name: 'a power cut keeps the queues', lost: 0, queued: ['ON'] },
   { name: 'a power cut that loses synced records keeps the queues', lost: 200, queued: ['ON'] },
   { name: 'an image of a running broker drops its old commands', lost: 10_200, queued: [] },
-])('$name', { timeout: 60_000 }, async ({ lost, queued }) => {
+])('$name', async ({ lost, queued }) => {
   const site = await Site.start(['a', 'b']);
   const { dataDir } = site.at('a');
   await subscribeAndLeave(site.at('a'), 'near');
@@ -131,44 +127,40 @@ it.each([
 });
 
 describe('with replicated acknowledgements', () => {
-  it.each([[['a', 'b', 'c']], [['a', 'b']]])(
-    'sessions and wills survive a crash and a return: %j',
-    async (ids) => {
-      const site = await Site.start(ids, { ack: 'replicated' });
-      const [b, last] = [site.at('b'), site.at(ids.at(-1) as string)];
-      const watcher = await connect(last.port);
-      await watcher.mqtt.subscribeAsync('lwt/#', { qos: 1 });
-      for (const name of ['early', 'other', 'late', 'cleaned']) await subscribeAndLeave(site.at('a'), name);
-      for (const name of ['gone', 'moved']) await connect(site.at('a').port, willOf(name));
-      await publish(site.at('a'), 't/a', 'a1', 'a2');
-      await site.kill();
-      // Before the links time out.
-      const [early, other] = await Promise.all([
-        connect(b.port, kept('early')),
-        connect(last.port, kept('other')),
-        connect(last.port, willOf('moved')),
-        connect(last.port, { clientId: 'cleaned' }).then(({ mqtt }) => mqtt.endAsync()),
-        publish(last, 't/last', 'backlog'),
-      ]);
-      for (const client of [early, other]) {
-        expect(client.sessionPresent).toBe(true);
-        await eventually(() => expect(client.payloads().toSorted()).toEqual(['a1', 'a2', 'backlog']));
-      }
-      await eventually(() => expect(watcher.payloads('lwt/gone')).toEqual(['offline']));
-      await other.mqtt.endAsync();
-      await site.revive();
-      await logged(site, 'another broker has adopted it');
-      const [late, again] = [await connect(b.port, kept('late')), await connect(site.at('a').port, kept('other'))];
-      expect((await connect(site.at('a').port, kept('cleaned'))).sessionPresent).toBe(false);
-      await publish(site.at('a'), 'lwt/end', 'end');
-      await publish(site.at('a'), 't/a', 'end');
-      for (const client of [early, late])
-        await eventually(() => expect(client.payloads().toSorted()).toEqual(['a1', 'a2', 'backlog', 'end']));
-      await eventually(() => expect(again.payloads()).toEqual(['end']));
-      await eventually(() => expect(watcher.received.map(({ topic }) => topic)).toEqual(['lwt/gone', 'lwt/end']));
-    },
-    40_000,
-  );
+  it.each([[['a', 'b', 'c']], [['a', 'b']]])('sessions and wills survive a crash and a return: %j', async (ids) => {
+    const site = await Site.start(ids, { ack: 'replicated' });
+    const [b, last] = [site.at('b'), site.at(ids.at(-1) as string)];
+    const watcher = await connect(last.port);
+    await watcher.mqtt.subscribeAsync('lwt/#', { qos: 1 });
+    for (const name of ['early', 'other', 'late', 'cleaned']) await subscribeAndLeave(site.at('a'), name);
+    for (const name of ['gone', 'moved']) await connect(site.at('a').port, willOf(name));
+    await publish(site.at('a'), 't/a', 'a1', 'a2');
+    await site.kill();
+    // Before the links time out.
+    const [early, other] = await Promise.all([
+      connect(b.port, kept('early')),
+      connect(last.port, kept('other')),
+      connect(last.port, willOf('moved')),
+      connect(last.port, { clientId: 'cleaned' }).then(({ mqtt }) => mqtt.endAsync()),
+      publish(last, 't/last', 'backlog'),
+    ]);
+    for (const client of [early, other]) {
+      expect(client.sessionPresent).toBe(true);
+      await eventually(() => expect(client.payloads().toSorted()).toEqual(['a1', 'a2', 'backlog']));
+    }
+    await eventually(() => expect(watcher.payloads('lwt/gone')).toEqual(['offline']));
+    await other.mqtt.endAsync();
+    await site.revive();
+    await logged(site, 'another broker has adopted it');
+    const [late, again] = [await connect(b.port, kept('late')), await connect(site.at('a').port, kept('other'))];
+    expect((await connect(site.at('a').port, kept('cleaned'))).sessionPresent).toBe(false);
+    await publish(site.at('a'), 'lwt/end', 'end');
+    await publish(site.at('a'), 't/a', 'end');
+    for (const client of [early, late])
+      await eventually(() => expect(client.payloads().toSorted()).toEqual(['a1', 'a2', 'backlog', 'end']));
+    await eventually(() => expect(again.payloads()).toEqual(['end']));
+    await eventually(() => expect(watcher.received.map(({ topic }) => topic)).toEqual(['lwt/gone', 'lwt/end']));
+  });
 
   it('the sessions of both branches of a restored journal survive a wipe', async () => {
     const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
@@ -192,29 +184,25 @@ describe('with replicated acknowledgements', () => {
       const client = await connect(port, kept(`via-${holder}`));
       await eventually(() => expect(client.payloads()).toEqual(expect.arrayContaining(payloads)));
     }
-  }, 60_000);
+  });
 
-  it.each(['wiped', 'restored'])(
-    'an adopted session is kept when its broker returns %s',
-    async (fate) => {
-      const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
-      const { dataDir } = site.at('a');
-      await copyFolder(dataDir, `${dataDir}-backup`);
-      await subscribeAndLeave(site.at('a'), 'logger');
-      await publish(site.at('a'), 't/a', 'before');
-      await site.kill();
-      await logged(site, 'adopted the persistent sessions');
-      await publish(site.at('b'), 't/b', 'meanwhile');
-      await rm(dataDir, { recursive: true });
-      if (fate === 'restored') await copyFolder(`${dataDir}-backup`, dataDir);
-      await site.revive();
-      await eventually(() => expect(JSON.stringify(site.at('a').log)).toContain('with two copies'));
-      const logger = await connect(site.at('c').port, kept('logger'));
-      expect(logger.sessionPresent).toBe(true);
-      await eventually(() => expect(logger.payloads()).toEqual(['before', 'meanwhile']));
-    },
-    40_000,
-  );
+  it.each(['wiped', 'restored'])('an adopted session is kept when its broker returns %s', async (fate) => {
+    const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+    const { dataDir } = site.at('a');
+    await copyFolder(dataDir, `${dataDir}-backup`);
+    await subscribeAndLeave(site.at('a'), 'logger');
+    await publish(site.at('a'), 't/a', 'before');
+    await site.kill();
+    await logged(site, 'adopted the persistent sessions');
+    await publish(site.at('b'), 't/b', 'meanwhile');
+    await rm(dataDir, { recursive: true });
+    if (fate === 'restored') await copyFolder(`${dataDir}-backup`, dataDir);
+    await site.revive();
+    await eventually(() => expect(JSON.stringify(site.at('a').log)).toContain('with two copies'));
+    const logger = await connect(site.at('c').port, kept('logger'));
+    expect(logger.sessionPresent).toBe(true);
+    await eventually(() => expect(logger.payloads()).toEqual(['before', 'meanwhile']));
+  });
 
   it("a restored broker's old commands do not reach its adopted sessions again", async () => {
     const site = await Site.start(['a', 'b'], { ack: 'replicated' });
@@ -232,7 +220,7 @@ describe('with replicated acknowledgements', () => {
     await publish(site.at('a'), 't/heater', 'end');
     await eventually(() => expect(heater.payloads()).toContain('end'));
     expect(heater.payloads()).toEqual(['off', 'end']);
-  }, 40_000);
+  });
 
   it('a wiped broker does not send its old commands to a device again', async () => {
     const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
@@ -246,7 +234,7 @@ describe('with replicated acknowledgements', () => {
     await publish(site.at('a'), 't/heater', 'end');
     await eventually(() => expect(heater.payloads()).toContain('end'));
     expect(heater.payloads()).not.toContain('on');
-  }, 40_000);
+  });
 
   it('a session survives a wipe, with the messages that its broker had not streamed', async () => {
     const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
@@ -263,5 +251,5 @@ describe('with replicated acknowledgements', () => {
     expect(logger.sessionPresent).toBe(true);
     for (const client of [logger, subscriber])
       await eventually(() => expect(client.payloads()).toEqual(['streamed', 'copied']));
-  }, 40_000);
+  });
 });

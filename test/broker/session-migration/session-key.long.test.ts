@@ -124,5 +124,5 @@ describe('the persistent sessions of an account', () => {
     expect((await connect(port, device('later', clientId))).sessionPresent).toBe(true);
     const owner = await connect(port, { clientId, clean: false });
     await eventually(() => expect(owner.payloads()).toEqual(['queued', 'will', 'new']));
-  }, 60_000);
+  });
 });

@@ -83,7 +83,7 @@ describe.each([1, 3])('reading columns from %i stores', (stores) => {
       cost.rowsRead += page?.rowsRead ?? 0;
       return page;
     });
-  }, 60_000);
+  });
   afterAll(async () => {
     reader.close();
     await Promise.all(servers.map((server) => server.stop()));
@@ -138,7 +138,7 @@ describe.each([1, 3])('reading columns from %i stores', (stores) => {
     // The factor 3 allows three passes over the readings: one to count them, since there are no rollups; one to aggregate them in fixed
     // intervals; and one by the minute for the intervals whose readings are unevenly spaced.
     expect(cost.rowsRead).toBeLessThan(3 * readings);
-  }, 60_000);
+  });
 
   it('has the same chart at every store', async () => {
     const range = {
@@ -155,5 +155,5 @@ describe.each([1, 3])('reading columns from %i stores', (stores) => {
       const one = Object.assign(readerAt(url), { query: () => Promise.reject(new Error('used InfluxQL')) });
       expect(await chart(one)).toEqual(expected);
     }
-  }, 60_000);
+  });
 });

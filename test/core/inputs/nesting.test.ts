@@ -28,7 +28,6 @@ function* variantsOf(payload: string, deep: string): Generator<string> {
 
 it.each([nestedArrays(7_000), nestedObjects(1_500)].map((deep) => [deep.slice(0, 6), deep]))(
   'no decoder fails internally on %s…',
-  { timeout: 30_000 },
   (_start, deep) => {
     const decode = decoder();
     const faults = new Set<string>();

@@ -180,7 +180,7 @@ for (const [driver, peers, start, retentionMs] of ENGINES) {
         [-1, 15, 31, 2, -1],
         [2, 30, 85, 3, 3],
       ];
-      await expect.poll(() => buckets(365, DAY), { timeout: 10_000 }).toEqual([[-40, 11, 20, 10, 20], ...recent]);
+      await expect.poll(() => buckets(365, DAY), { timeout: 60_000 }).toEqual([[-40, 11, 20, 10, 20], ...recent]);
       expect(await buckets(11, 30 * MINUTE)).toEqual(recent);
     });
   });

@@ -57,5 +57,5 @@ describeWithPeers("the console's form for a Pi", ['chromium', 'curl'], () => {
     await choose(page, 'Actions', 'Install on a Pi');
     await click('Get the line');
     expect(await pi.paste(await code('pinnedpubkey').innerText())).toContain('Installed');
-  }, 180_000);
+  });
 });

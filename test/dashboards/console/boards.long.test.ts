@@ -15,7 +15,7 @@ import { choose } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../support/session.ts';
 
-const POLL = { timeout: 30_000, interval: 100 };
+const POLL = { timeout: 60_000, interval: 100 };
 const DEVICES = '/api/gateway/devices/home';
 
 describeWithPeers('a board and its link', ['chromium'], () => {
@@ -57,7 +57,7 @@ describeWithPeers('a board and its link', ['chromium'], () => {
     await publish('meter', ...hours.map(({ at, ts }) => ({ ts, energy: at / 2, power: 500 + at, voltage: 231.25 })));
     await publish('fridge', { temperature: 4.5, humidity: 61 });
     await publish('bedroom', { temperature: 19.75 });
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await browser?.close();

@@ -10,7 +10,7 @@ import { type Browser, launchBrowser } from '../support/browser.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../support/session.ts';
 
-const POLL = { timeout: 20_000, interval: 100 };
+const POLL = { timeout: 60_000, interval: 100 };
 const OWNER = { username: 'owner', password: 'tomatoes in May' };
 
 describeWithPeers("a new site's checklist and the recovery code", ['chromium', 'rclone'], () => {
@@ -43,7 +43,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     page = await browser.context.newPage();
     await page.setViewportSize({ width: 360, height: 800 });
     operator = await logIn(node, { username: 'operator', password: node.endpoints.password });
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await browser?.close();
@@ -89,14 +89,14 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     await press('Use these');
     await ticked('Time zone and units');
     expect((await call('GET', '/settings')).body.saved).toEqual({ timeZone: 'America/Chicago', units: 'us' });
-  }, 90_000);
+  });
 
   it('offers a restore, which the first two steps do not rule out', async () => {
     await expect.poll(() => whyNotEmpty(node.dataDir), POLL).toBeUndefined();
     await page.getByRole('link', { name: 'Restore its backup' }).click();
     await page.getByRole('dialog', { name: 'Restore a backup' }).waitFor();
     await page.goto(consoleUrlOf(node));
-  }, 60_000);
+  });
 
   it('is dismissed for the whole site, and then makes no request', async () => {
     await press('Dismiss');
@@ -108,7 +108,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     expect(urls.filter((url) => url.includes('checklist'))).toEqual([]);
     expect(await run('site', 'checklist', '--show')).toMatch(/Your own login +yes.*Your phone +no.*Home shows/s);
     await expect.poll(() => isShownTo(operator), POLL).toBe(true);
-  }, 60_000);
+  });
 
   it('ticks what commands did, and ends for good after the last step', async () => {
     await run('pub', 'mesh/v1/home/freezer/state', '{"temperature":-20}');
@@ -144,7 +144,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
       isShown: false,
       done: { alarm: false },
     });
-  }, 90_000);
+  });
 
   it('is not shown on a site that has devices before Home is opened, as after an upgrade', async () => {
     const old = await TestNode.start();
@@ -153,7 +153,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     await expect.poll(() => isShownTo(link), POLL).toBe(true);
     await lattice('pub', 'mesh/v1/home/freezer/state', '{"temperature":-20}', '--data', old.dataDir);
     await expect.poll(() => isShownTo(link), POLL).toBe(false);
-  }, 90_000);
+  });
 
   it('replaces a forgotten password once, and ends the old sessions', async () => {
     const old = await logIn(node, OWNER);
@@ -177,12 +177,12 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     const audit = (await call('GET', '/v1/coordination/ledger')).body;
     for (const act of ['user.recovery-code', 'user.recover']) expect(audit).toContain(`"${act}"`);
     expect(audit).not.toContain(printed);
-  }, 90_000);
+  });
 
   it('admits one of two simultaneous uses, keeps commands working, and limits attempts', async () => {
     const { code } = JSON.parse(await run('user', 'recovery-code', '--json'));
     expect((await Promise.all([recover(code), recover(code)])).sort()).toEqual([303, 400]);
     await eventually(() => run('site', 'checklist'));
     await expect.poll(() => recover('WRONG'), POLL).toBe(429);
-  }, 60_000);
+  });
 });

@@ -16,7 +16,7 @@ const DEVICES = (IS_FULL ? 50 : 3) * SHOP;
 const WARM = 84;
 
 describeWithPeers('a fleet from a file', ['chromium'], () => {
-  it('is imported, watched by one rule, and changed a shop at a time', { timeout: 180_000 }, async () => {
+  it('is imported, watched by one rule, and changed a shop at a time', async () => {
     const [node, browser] = await Promise.all([TestNode.start(), launchBrowser()]);
     onTestFinished(() => browser.close().finally(() => node.destroy()));
     const [page, url, total] = [await browser.context.newPage(), consoleUrlOf(node), DEVICES.toLocaleString('en')];
@@ -24,7 +24,7 @@ describeWithPeers('a fleet from a file', ['chromium'], () => {
     const audit = (name: string) => IS_FULL && auditPage(page, name);
     const click = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
     const shows = (text: string) =>
-      expect.poll(() => page.locator('body').innerText(), { timeout: 30_000 }).toContain(text);
+      expect.poll(() => page.locator('body').innerText(), { timeout: 60_000 }).toContain(text);
     const downloadOf = async (button: string) => {
       const [download] = await Promise.all([page.waitForEvent('download'), click(button)]);
       return loginsIn(readFileSync(await download.path(), 'utf8'));

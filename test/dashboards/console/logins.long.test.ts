@@ -11,7 +11,7 @@ import { startTestConsole } from '../support/fleet.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../support/session.ts';
 
-const POLL = { timeout: 20_000, interval: 100 };
+const POLL = { timeout: 60_000, interval: 100 };
 const GROWER = { username: 'grower', password: 'tomatoes in May' };
 
 describeWithPeers('logins and invitations', ['chromium'], () => {
@@ -38,7 +38,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     owner = await logIn(mesh, { username: 'operator', password: mesh.endpoints.password });
     await call('POST', '/devices/home/fan');
     expect((await call('POST', '/devices/home/fan/label', { location: 'Greenhouse' })).status).toBe(200);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await browser?.close();
@@ -69,7 +69,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     const session = await (await page.request.get(`${url}/api/session`)).json();
     expect(session).toMatchObject({ username: 'grower', role: 'staff', scope: { locations: ['Greenhouse'] } });
     expect(await accept(link)).toBe(400);
-  }, 90_000);
+  });
 
   it("opens a link from another site, and ends a session's streams on every console", async () => {
     const { id, host, port } = mesh.broker(0);
@@ -91,7 +91,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     await press('End');
     for (const text of await ends) expect(text).toContain('event: mesh');
     expect([await statusOf(phone), await statusOf(phone, second.url)]).toEqual([401, 401]);
-  }, 60_000);
+  });
 
   it("changes a user's own password, and keeps only this session, the role and the scope", async () => {
     const other = await logIn(mesh, GROWER);
@@ -111,7 +111,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     });
     await next.send('POST', '/logout', {});
     expect(await statusOf(next)).toBe(401);
-  }, 60_000);
+  });
 
   it('accepts a link once, and none that is altered, replaced, withdrawn or for a removed user', async () => {
     const [replaced, link, withdrawn, stale] = [
@@ -172,7 +172,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     await press('Log in');
     await press('Remove deputy');
     expect(await page.getByRole('dialog').innerText()).toContain('lattice key reset');
-  }, 90_000);
+  });
 
   it('lists an invitation with its issuer under Tokens and links, and revokes it there', async () => {
     const link = (await mesh.json('user invite visitor')).url;
@@ -190,5 +190,5 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     await press('Revoke');
     await row.waitFor({ state: 'detached' });
     expect(await accept(link)).toBe(400);
-  }, 90_000);
+  });
 });

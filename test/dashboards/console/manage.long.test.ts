@@ -61,7 +61,7 @@ beforeAll(async () => {
   link = await logIn(mesh);
   ada = await addUser('ada', 'operator');
   bob = await addUser('bob', 'reader');
-}, 120_000);
+});
 
 afterAll(() => site?.destroy());
 
@@ -303,7 +303,7 @@ describe('imported history', () => {
       expect(await listed('shed')).toMatchObject({ values: { temperature: 5 }, state: 'online' }),
     );
     expect(await listed('shed')).not.toHaveProperty('importedUntilMs');
-  }, 60_000);
+  });
 });
 
 describe('topics', () => {
@@ -420,5 +420,5 @@ describe('after a restart', () => {
     await eventually(async () => expect(await listed('cellar')).toMatchObject({ values, state: 'online' }));
     expect((await listed('cellar')).lastSeenMs).toBeLessThan(stoppedMs);
     expect(await listed('fan')).toBeUndefined();
-  }, 120_000);
+  });
 });

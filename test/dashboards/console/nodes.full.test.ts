@@ -20,7 +20,7 @@ describeWithPeers('nodes in the browser', ['chromium'], () => {
     expect(await page.getByRole('button', { name: 'Add a node' }).count()).toBe(0);
   });
 
-  it('adds a node, replaces the dead leader, and removes two dead nodes of three', { timeout: 400_000 }, async () => {
+  it('adds a node, replaces the dead leader, and removes two dead nodes of three', async () => {
     const start = async (...args: string[]): Promise<TestNode> => {
       const node = await TestNode.start(...args);
       onTestFinished(() => node.destroy());
@@ -31,7 +31,6 @@ describeWithPeers('nodes in the browser', ['chromium'], () => {
     const browser = await launchBrowser();
     onTestFinished(() => browser.close());
     const page = await browser.context.newPage();
-    page.setDefaultTimeout(60_000);
     const dialog = page.getByRole('dialog');
     const row = (name: string) => page.locator(`tr[data-key="${name}"]`);
     const press = (name: string, within = page.locator('body')) =>

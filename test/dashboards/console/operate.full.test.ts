@@ -58,7 +58,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     browser = await launchBrowser();
     page = await browser.context.newPage();
     page.on('pageerror', (error) => pageErrors.push(String(error)));
-  }, 180_000);
+  });
 
   afterAll(async () => {
     await browser?.close();
@@ -85,7 +85,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await page.locator('.chart[data-metric=temperature]', { hasText: '-20.5 °C' }).locator('canvas').waitFor();
     const history = async () => (await api.send('GET', '/api/history?device=freezer&metric=temperature')).body.points;
     await expect.poll(history, POLL).toEqual([[expect.any(Number), -20.5]]);
-  }, 120_000);
+  });
 
   it('labels the device, edits its shadow and shows how its topic is decoded', async () => {
     await choose(page, 'Actions', 'Label and location', press);
@@ -130,7 +130,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     expect(await page.locator('#topic-tree').innerText()).not.toMatch(/health|broker-1/);
     await press(named('button', "Show Lattice's own topics"));
     await page.locator('#topic-tree', { hasText: 'broker-1' }).waitFor();
-  }, 120_000);
+  });
 
   it('fires and recovers once, though the owning gateway is killed while the alert is pending', async () => {
     await press(named('link', 'Alerts'));
@@ -161,7 +161,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     const queued = async () => ((await api.send('GET', '/api/gateway/alerts')).body as AlertsView).deliveries?.queued;
     await expect.poll(queued, POLL).toBe(0);
     expect(states()).toEqual(['firing', 'resolved']);
-  }, 180_000);
+  });
 
   it('rotates the password and removes the device', async () => {
     await press(named('link', 'Devices'));
@@ -176,5 +176,5 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await press(named('button', 'Remove device'));
     await page.getByText('No devices yet.').waitFor();
     expect(pageErrors).toEqual([]);
-  }, 120_000);
+  });
 });

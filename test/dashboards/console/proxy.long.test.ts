@@ -14,7 +14,7 @@ import { CLIENT, startProvider } from '../support/oidc-provider.ts';
 import { auditPage } from '../support/page-audit.ts';
 import { consoleUrlOf, logIn } from '../support/session.ts';
 
-const POLL = { timeout: 30_000, interval: 100 };
+const POLL = { timeout: 60_000, interval: 100 };
 /** A host name that Chromium resolves to loopback, but that the console does not accept by default, unlike `localhost`. */
 const HOST = 'farm.localhost';
 /** nginx holds a compressed response back until it has filled a buffer. */
@@ -86,7 +86,7 @@ describeWithPeers('the console behind nginx', ['chromium', 'nginx'], () => {
     page = await browser.context.newPage();
     await publish('fridge', 4.5);
     await publish('bedroom', 19.5);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await browser?.close();

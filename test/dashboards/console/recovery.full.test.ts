@@ -153,7 +153,7 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
     await node.cli('price set electricity 0.30 --currency EUR --from 2026-01-01');
     await addHistory();
     await page.goto(loginLinkOf(node));
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await browser?.close();

@@ -12,7 +12,7 @@ import { WebhookReceiver } from '../../support/webhook.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { consoleUrlOf, loginLinkOf } from '../support/session.ts';
 
-const POLL = { timeout: 30_000, interval: 100 };
+const POLL = { timeout: 60_000, interval: 100 };
 const DAY_MS = 86_400_000;
 
 describeWithPeers("a site's settings", ['chromium'], () => {
@@ -30,7 +30,7 @@ describeWithPeers("a site's settings", ['chromium'], () => {
     ]);
     const request = { account: mesh.endpoints, method: 'POST', body: Buffer.from(lines.join('\n')) };
     await gatewayRequest(`${mesh.endpoints.store.url}/write?db=lattice&precision=ms`, request);
-  }, 120_000);
+  });
 
   afterAll(async () => {
     await browser?.close();

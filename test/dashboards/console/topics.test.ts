@@ -51,7 +51,7 @@ it('samples a flood, and disconnects once nobody watches', async () => {
     watches.stop();
     broker.close();
   });
-  const poll = { timeout: 10_000 };
+  const poll = { timeout: 60_000 };
 
   await expect.poll(() => watches.view(ADA, '#'), poll).toMatchObject({ isSampled: true, topics: [{ count: 5_000 }] });
   await expect.poll(() => sockets.size, poll).toBe(0);

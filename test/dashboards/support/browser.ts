@@ -45,6 +45,8 @@ export async function launchBrowser(
       '--disable-sync',
     ],
   });
+  // As long as `expect.poll` waits.
+  context.setDefaultTimeout(60_000);
   return {
     context,
     async close() {

@@ -97,9 +97,9 @@ async function startPi(args: string[] = []) {
       );
       return site.begin({ name: `_app.${name}`, devices: [`${SITE}/pi`] });
     },
-    has: (expected: object) => eventually(async () => expect(await site.ask(url)).toMatchObject(expected), 30_000),
+    has: (expected: object) => eventually(async () => expect(await site.ask(url)).toMatchObject(expected)),
     reports: (reported: object) =>
-      eventually(async () => expect(await site.ask(`${url}/shadow`)).toMatchObject({ state: { reported } }), 30_000),
+      eventually(async () => expect(await site.ask(`${url}/shadow`)).toMatchObject({ state: { reported } })),
     entry: () => site.ask(url),
     set: (desired: object) => site.ask(`${url}/shadow`, { state: { desired } }),
     call: (method: string, params = {}) =>
@@ -154,7 +154,7 @@ it('runs a deployed program, rolls back a broken one, and removes it', async () 
   expect(await pi.valve()).toBe('false');
   await expect(pi.call('twice')).rejects.toMatchObject({ code: 'DEVICE_METHOD_UNKNOWN' });
   expect(pi.output.match(/shim started/g)).toHaveLength(1);
-}, 120_000);
+});
 
 it('fails a removal that leaves a switch on, until the operator or a program has turned it off [full]', async () => {
   const pi = await startPi();
@@ -190,7 +190,7 @@ it('fails a removal that leaves a switch on, until the operator or a program has
   await eventually(async () =>
     expect(JSON.stringify(await pi.site.ask(`/devices/${SITE}/pi/shadow`))).not.toContain(warning),
   );
-}, 120_000);
+});
 
 it('says why a trial does not pass, and ends it for a newer program [full]', async () => {
   const pi = await startPi();
@@ -204,7 +204,7 @@ it('says why a trial does not pass, and ends it for a newer program [full]', asy
   const { id } = await pi.deploy('greenhouse', 2, FILES);
   expect(await pi.site.ended(id)).toMatchObject({ phase: 'done', failures: [] });
   await pi.has({ metrics: { water: 6, app_status: 'ok' } });
-}, 120_000);
+});
 
 it('refuses a program that it does not trust, and resumes a trial after the shim is killed', async () => {
   const pi = await startPi();
@@ -229,7 +229,7 @@ it('refuses a program that it does not trust, and resumes a trial after the shim
   await pi.write('data/app/program.json', '');
   await pi.start({ brokers: [`mqtt://127.0.0.1:${(await freePorts(1))[0]}`], discovery: false });
   await eventually(() => expect(pi.output).toContain('started with 3'));
-}, 120_000);
+});
 
 it('runs a local program, and turns its switch off after it is killed [full]', async () => {
   const pi = await startPi(['--app=main.ts']);
@@ -244,7 +244,7 @@ it('runs a local program, and turns its switch off after it is killed [full]', a
   await pi.end('SIGTERM');
   await pi.start({ gpio: { outputs: { valve: 17 } } });
   await pi.has({ metrics: { app_status: expect.stringContaining('has a switch named valve, which the shim uses') } });
-}, 120_000);
+});
 
 it('keeps the program through an update of the shim, which a failing program does not fail [full]', async () => {
   const pi = await startPi();
@@ -259,7 +259,7 @@ it('keeps the program through an update of the shim, which a failing program doe
   await pi.has({ metrics: { water: 6, app_status: 'ok' } });
   // Those values may be from before the shim's last restart, and its rollout does not wait for the program.
   expect(await eventually(() => pi.call('twice', { n: 2 }))).toBe(4);
-}, 120_000);
+});
 
 it('passes the trial of a program on a Pi that publishes once an hour [full]', async () => {
   const pi = await startPi();
@@ -269,4 +269,4 @@ it('passes the trial of a program on a Pi that publishes once an hour [full]', a
   await pi.reports({ publishIntervalMs: 3_600_000 });
   const { id } = await pi.deploy('greenhouse', 1, FILES);
   expect(await pi.site.ended(id)).toMatchObject({ phase: 'done', failures: [] });
-}, 120_000);
+});

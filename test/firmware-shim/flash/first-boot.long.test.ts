@@ -22,6 +22,8 @@ import { BOOT_FILES } from './pi-image.ts';
 const PSK = 'f42c6fc52df0ebef9ebb4b90b38a5f902e83fe1b135a70e23aed762e9710a12e';
 /** The length of the simulated outage. `npm run evidence:shim` makes it five minutes. */
 const OUTAGE_S = Number(process.env['LATTICE_OUTAGE_S'] ?? 2);
+/** How long to wait for the shim. Under emulation on a busy machine, its startup alone can take over a minute. */
+const EMULATED_MS = 300_000;
 
 /** A fake mesh time that starts in 2001 and advances with this machine's monotonic clock. */
 const meshAt: MeshAt = (monotonicMs) => ({ ms: 1e12 + monotonicMs, uncertaintyMs: 0.5, kind: 'relative' });
@@ -76,7 +78,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
       read: (path) => BOOT_FILES['cloud-init'][path],
     });
     for (const { path, content } of files) writeFileSync(at('boot', path), content);
-  }, 240_000);
+  });
   afterAll(async () => {
     shim?.kill('SIGKILL');
     await time?.stop();
@@ -159,12 +161,12 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
           broker.received.some(({ kind }) => kind === 'time'),
           output.join(''),
         ).toBe(true),
-      100_000,
+      EMULATED_MS,
     );
     expect(states()).toEqual([]);
     const knownMs = meshNow();
     time = await MqttTimeServer.start(broker.url, meshAt);
-    await eventually(() => expect(states().length, output.join('')).toBeGreaterThan(5));
+    await eventually(() => expect(states().length, output.join('')).toBeGreaterThan(5), EMULATED_MS);
     // Any state message may carry these values: under emulation, the first one may be sent before all sensors have been read.
     const values = { temperature: 21.53, humidity: 40.217, cpu_temperature: 48.312 };
     await eventually(() => expect(states()).toContainEqual(expect.objectContaining(values)));
@@ -174,7 +176,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
     expect(timestamps[0]).toBeLessThan(knownMs);
     const meta = broker.received.find(({ kind }) => kind === 'meta');
     expect(JSON.parse(meta?.payload as string).model).toBe('linux arm64');
-  }, 200_000);
+  });
 
   it('says that a sensor is unavailable when it is pulled out', async () => {
     await sysfs.unplug('sys/bus/iio/devices/iio:device0');
@@ -207,15 +209,15 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
           .filter((x) => x !== undefined);
       await eventually(
         () => expect(arrived().length, running.output.join('')).toBeGreaterThanOrEqual(acknowledged),
-        100_000,
+        EMULATED_MS,
       );
       const numbers = arrived().sort((one, other) => one - other);
       expect(numbers.slice(0, acknowledged)).toEqual(Array.from({ length: acknowledged }, (_, x) => x));
       expect(new Set(numbers).size).toBe(numbers.length);
       // Under emulation, the rest of the start-up could outlast the deadline for stopping.
-      await eventually(() => expect(running.output.join('')).toContain('synchronized with the mesh'), 100_000);
+      await eventually(() => expect(running.output.join('')).toContain('synchronized with the mesh'), EMULATED_MS);
       expect(await running.end('SIGTERM'), running.output.join('')).toBe(0);
     },
-    200_000 + OUTAGE_S * 1_000,
+    2 * EMULATED_MS + OUTAGE_S * 1_000,
   );
 });

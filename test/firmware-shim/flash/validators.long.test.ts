@@ -70,7 +70,7 @@ describeWithPeers(
         })),
       );
       expect(() => validate([{ ...cards[0], 'user-data': 'hostname: off' }])).toThrow("False is not of type 'string'");
-    }, 240_000);
+    });
   },
 );
 

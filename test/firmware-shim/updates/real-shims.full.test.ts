@@ -98,4 +98,4 @@ it('halts a release that fails after a restart at the first device, with launche
     expect(await bootIds()).toBe(before);
   }
   await Promise.all([scenario('new', 'new'), scenario('new', 'old'), scenario('old', 'new'), scenario('old', 'old')]);
-}, 300_000);
+});

@@ -67,7 +67,7 @@ it('selects devices for shadows, rollouts and deploy', async () => {
     expect(JSON.parse(stdout).waves).toMatchObject([{ devices: 2 }]);
     await eventually(async () => expect((await node.json('shadow get pi-two')).state.desired).toHaveProperty(setting));
   }
-}, 120_000);
+});
 
 it('changes more shadows than fit one transaction [full]', async () => {
   const { node } = await startSite();
@@ -80,4 +80,4 @@ it('changes more shadows than fit one transaction [full]', async () => {
   expect(all.filter(({ shadow }) => shadow.version === 1)).toHaveLength(CHANGE_DEVICES_MAX + 1);
   // An audit entry repeats the settings for each device.
   expect(await node.cli('shadow set pi-* table', 'é'.repeat(3_000))).toContain(`${CHANGE_DEVICES_MAX + 1} devices`);
-}, 120_000);
+});

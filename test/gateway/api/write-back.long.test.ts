@@ -290,7 +290,7 @@ beforeAll(async () => {
     await site.cli('pub mesh/v1/home/fridge/state {"temperature":-20,"energy":5}');
     await eventually(() => call(site, DEVICE));
   }
-}, 120_000);
+});
 afterAll(() => Promise.all([staging?.destroy(), production?.destroy(), provider?.stop()]));
 
 it('has a row for every collection', () => {

@@ -16,7 +16,7 @@ import { lattice, TestMesh } from '../../support/mesh.ts';
 import { sweep } from '../../support/tier.ts';
 import { memoryLog } from './memory-log.ts';
 
-const POLL = { timeout: 30_000, interval: 100 };
+const POLL = { timeout: 60_000, interval: 100 };
 
 describe('three stores with two replicas', () => {
   it('edits a store that was offline, also after a backlog has brought the points back', async () => {

@@ -191,7 +191,7 @@ describe('settings on Raft', () => {
 });
 
 function engineTests(start: () => Promise<{ option: string; stop(): Promise<void> }>): void {
-  it('apply after a join, and after a restart without the engine', { timeout: 240_000 }, async () => {
+  it('apply after a join, and after a restart without the engine', async () => {
     const [site, engine] = [new Site(), await start()];
     onTestFinished(() => site.stop().finally(engine.stop));
     await site.start('up', engine.option);

@@ -13,7 +13,7 @@ import { automations, cli, Greenhouse, soon } from './greenhouse.ts';
 const prepareNode = async (): Promise<TestMesh> => Object.assign(await TestMesh.prepare(), { command: 'serve' });
 
 /* The steps share the nodes, and run in order. The devices know only the second node. */
-describe('a heater on several nodes', { timeout: 360_000 }, () => {
+describe('a heater on several nodes', () => {
   let [first, second, third] = [] as unknown as [TestMesh, TestMesh, TestMesh];
   let house: Greenhouse;
   let webhook: WebhookReceiver;

@@ -8,7 +8,7 @@ import { RESTLESS } from './scenario.ts';
 const SEEDS = Number(process.env['LATTICE_SIM_SEEDS'] ?? sweep(30, 150));
 
 describe('a simulated group of gateways', () => {
-  it(`keeps what it promises under ${SEEDS} schedules of faults`, { timeout: 600_000 }, () => {
+  it(`keeps what it promises under ${SEEDS} schedules of faults`, () => {
     const total = new Map<string, number>();
     for (let seed = 1; seed <= SEEDS; seed++) {
       const profile = profileOf(seed);
@@ -55,7 +55,7 @@ describe('a simulated group of gateways', () => {
     expect(outcomes).toEqual(new Set([0, 1]));
   });
 
-  it('keeps it while members come and go all the time', { timeout: 600_000 }, () => {
+  it('keeps it while members come and go all the time', () => {
     for (let seed = 1; seed <= SEEDS / 2; seed++) {
       const profile = profileOf(seed);
       const { violation } = simulate({ seed, profile, scenario: RESTLESS });

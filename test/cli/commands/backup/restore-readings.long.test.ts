@@ -105,7 +105,7 @@ it('undoes only the selected deletion, for good, on each node and at the hub [fu
   await holds(READINGS - 600);
   expect(await rowsOf(node, `SELECT *::field FROM reading WHERE device = 'cistern'`)).toEqual(before);
   expect((await fullStatus(node.dataDir)).storeDeleted).toEqual(storeDeleted);
-}, 420_000);
+});
 
 it('brings readings back once, at their corrected time, from a snapshot taken under a wrong clock', async () => {
   const [{ node }, folder] = [await startSite(), newFolder()];

@@ -6,9 +6,7 @@ import { tempFolder } from '../../../store/servers.ts';
 import { freePortBase } from '../../../support/free-port.ts';
 import { lattice } from '../../../support/mesh.ts';
 
-test('a drill injects every kind of fault, counts the readings, and leaves only its logs', {
-  timeout: 300_000,
-}, async () => {
+test('a drill injects every kind of fault, counts the readings, and leaves only its logs', async () => {
   const { path, remove } = tempFolder();
   onTestFinished(remove);
   const { code, stdout, stderr } = await lattice(
@@ -26,7 +24,7 @@ test('a drill injects every kind of fault, counts the readings, and leaves only 
   expect(readdirSync(join(path, 'logs'))).toContain('store.log');
 });
 
-test('with --ack replicated, a wiped broker loses nothing and leaves no gap', { timeout: 300_000 }, async () => {
+test('with --ack replicated, a wiped broker loses nothing and leaves no gap', async () => {
   const { path, remove } = tempFolder();
   onTestFinished(remove);
   const { code, stdout, stderr } = await lattice(

@@ -70,4 +70,4 @@ it('reports a refusal and a broken program, then deploys the fix and shows its o
   await run('pub mesh/v1/home/old/shadow/update {"state":{"reported":{"appUpdate":{"version":40,"state":"done"}}}}');
   await eventually(async () => expect((await run('shadow get old --json')).stdout).toContain('appUpdate'));
   expect((await deploy('pump', '', 'off-1')).stdout).toContain('pump@41');
-}, 120_000);
+});

@@ -216,7 +216,7 @@ it('leaves only the credentials that it names as exposed, and its remedies end t
   expect(await working(all)).toEqual(['ca']);
   expect(await first.json('audit verify')).toMatchObject({ ok: true });
   expect(await first.cli('audit list')).toMatch(/operator +key\.reset/);
-}, 240_000);
+});
 
 it('shows what will stop working, and changes nothing without a confirmation', async () => {
   const before = secretsOf(first);
@@ -245,7 +245,7 @@ it('can be repeated at once after a crash', async () => {
   const crashed = interruptedAt('after', join(first.dataDir, 'secrets.json'), () => first.cli('key reset --yes'));
   await expect(crashed).rejects.toThrow('power failure');
   expect(await hurried(first.json('key reset --yes'))).toMatchObject({ pending: [] });
-}, 240_000);
+});
 
 it('gives old credentials no new secret while the nodes restart, and finishes after a crash', async () => {
   const old = secretsOf(first);
@@ -276,7 +276,7 @@ it('gives old credentials no new secret while the nodes restart, and finishes af
   expect(files.some((file) => file.includes(secretsOf(first).siteKey))).toBe(false);
   for (const token of tokens) expect(await working({ token: (at) => at.token(token) })).toEqual([]);
   expect(await working({ old: ofPassword(old.operator), new: ofPassword(secretsOf(first).operator) })).toEqual(['new']);
-}, 120_000);
+});
 
 it('names an offline node, which takes the new key and passwords together, and keeps a removal and an ACL', async () => {
   await eventually(() => first.cli('user acl operator --deny tele/safe/#'));
@@ -299,7 +299,7 @@ it('names an offline node, which takes the new key and passwords together, and k
   ).toEqual(['new']);
   expect(await second.cli('user list')).not.toMatch(/^reader/m);
   expect(await second.cli('user acl operator')).toContain('tele/safe/#');
-}, 240_000);
+});
 
 it('names a user who was added under the name of the removed `reader`', async () => {
   await first.cli('user add reader');
@@ -316,4 +316,4 @@ it('works without a quorum, and defers its audit entry', async () => {
   expect(stdout).toMatch(/Not applied yet on node-1.*Still exposed.*offline node[^\n]*\n +node-1/s);
   expect(Object.values(await listeners[1].password(old.operator))).not.toContain(true);
   expect(Object.values(await listeners[1].password(secretsOf(second).operator))).not.toContain(false);
-}, 240_000);
+});

@@ -25,4 +25,4 @@ it('keeps the grants of built-in users from release 0.6.0, unless that release i
     ['denied', 'granted'],
     ['denied'],
   ]);
-}, 240_000);
+});

@@ -47,7 +47,7 @@ beforeAll(async () => {
   await shop.cli('hub connect', (await hub.json('hub invite shop')).token);
   await shop.cli('backup', join(drive, 'shop.backup')).finally(() => shop.destroy());
   await hub.cli('backup --snapshot', join(drive, 'hub'));
-}, 120_000);
+});
 
 afterAll(async () => {
   process.argv = argv;

@@ -23,7 +23,7 @@ it.each(
     [1, 'Europe/Berlin', '2054-03-26T00:00+01:00'],
     [2, 'America/New_York', '2054-10-29T00:00-04:00'],
   ]),
-)('agrees with the bill of seed %i in %s', { timeout: 180_000 }, async (seed, timeZone, start) => {
+)('agrees with the bill of seed %i in %s', async (seed, timeZone, start) => {
   const { dates, prices, readings, costs } = modelOf(seed, timeZone, start);
   const settings = { gateway: { uplink: { intervalMs: 2_000 } } };
   const { node: farm, clock } = await startSite({ at: `${dates[8]}T12:00Z`, settings });

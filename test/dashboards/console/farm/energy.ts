@@ -34,7 +34,7 @@ export default (farm: Farm): void => {
       const page = await farm.open('/energy', { width: 360 });
       const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
       const textOf = (name: string) =>
-        expect.poll(() => page.getByRole('list', { name }).textContent(), { timeout: 30_000 });
+        expect.poll(() => page.getByRole('list', { name }).textContent(), { timeout: 60_000 });
       await page.getByText('No meter has a role yet.').waitFor();
       await page.locator('[data-key="meter:energy"]').getByRole('button', { name: 'Assign' }).click();
       expect(await page.getByRole('dialog').getByLabel('Role').inputValue()).toBe('grid');
@@ -108,7 +108,7 @@ export default (farm: Farm): void => {
       for (const [device, role] of Object.entries(roles)) await must(`meter set ${device}:energy ${role}`);
       const date = new Date(lastMonthMs + 48 * HOUR_MS).toISOString().slice(0, 10);
       const page = await farm.open(`/energy?date=${date}`, { width: 360 });
-      await page.getByText('From the battery 6 kWh').waitFor({ timeout: 30_000 });
+      await page.getByText('From the battery 6 kWh').waitFor({ timeout: 60_000 });
       const overflows = await page
         .locator('.bars li > div')
         .evaluateAll((all) => all.map((bar) => bar.scrollWidth - bar.clientWidth));
@@ -131,7 +131,7 @@ export default (farm: Farm): void => {
         ['boiler', 'm³', 'gas'],
       ]) {
         await expect
-          .poll(() => run(`metric set shed ${metric} --unit ${unit} --kind total`), { timeout: 30_000 })
+          .poll(() => run(`metric set shed ${metric} --unit ${unit} --kind total`), { timeout: 60_000 })
           .toMatchObject({ code: 0 });
         onTestFinished(() => must(`metric clear shed ${metric}`));
         await must(`meter set shed:${metric} ${role}`);
@@ -141,7 +141,7 @@ export default (farm: Farm): void => {
       const date = new Date(lastMonthMs + 48 * HOUR_MS).toISOString().slice(0, 10);
       const page = await farm.open(`/energy?date=${date}`, { width: 360 });
       await expect
-        .poll(() => page.locator('.energy').allTextContents(), { timeout: 30_000 })
+        .poll(() => page.locator('.energy').allTextContents(), { timeout: 60_000 })
         .toEqual([
           expect.stringMatching(`${(24 * days) / 10} m³.*Costunknown.*Rest of shed: Well.*${(18 * days) / 10} m³`),
           expect.stringMatching(`${6 * days} m³.*Cost€${10 * days}.00`),

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { AUTOMATIONS } from '../../../../core/operations/automations.ts';
 import { type Farm, SWEPT_WIDTHS, WIDTHS } from '../../support/farm.ts';
 
-const POLL = { timeout: 30_000 };
+const POLL = { timeout: 60_000 };
 
 function controlsOf(page: Page) {
   const field = (label: string) => page.getByRole('dialog').getByLabel(label, { exact: true });

@@ -19,7 +19,7 @@ import type { Farm } from '../../support/farm.ts';
 import { choose } from '../../support/menus.ts';
 import { logIn } from '../../support/session.ts';
 
-const POLL = { timeout: 30_000, interval: 100 };
+const POLL = { timeout: 60_000, interval: 100 };
 const device = 'cold-room';
 
 export default (farm: Farm): void => {

@@ -6,7 +6,7 @@ import { connect } from '../../../server/served-node.ts';
 import { type Farm, WIDTHS } from '../../support/farm.ts';
 import { FARM_DEVICES } from '../../support/farm-history.ts';
 
-const POLL = { timeout: 20_000 };
+const POLL = { timeout: 60_000 };
 
 export default (farm: Farm): void => {
   const paramsOf = (device: string) => ({ site: farm.mesh.endpoints.site, device });

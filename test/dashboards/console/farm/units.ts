@@ -10,7 +10,7 @@ import { type Farm, WIDTHS } from '../../support/farm.ts';
 import { choose, openTab } from '../../support/menus.ts';
 import { logIn } from '../../support/session.ts';
 
-const POLL = { timeout: 20_000 };
+const POLL = { timeout: 60_000 };
 const shows = (page: Page, selector: string, text: RegExp) =>
   expect.poll(() => page.locator(selector).first().innerText(), POLL).toMatch(text);
 const press = (page: Page, name: string | RegExp) => page.getByRole('button', { name, exact: true }).last().click();

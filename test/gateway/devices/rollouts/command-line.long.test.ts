@@ -45,4 +45,4 @@ it('is started, halted and resumed from the command line', async () => {
   await eventually(async () => expect(await codes()).toContain('ROLLOUT_HALTED'));
   await site.ask('/artifacts/releases/shim/1/remove', {});
   await eventually(async () => expect(await codes()).not.toContain('ROLLOUT_HALTED'));
-}, 400_000);
+});

@@ -35,4 +35,4 @@ it('brings a release to a fleet in waves, although the leader is lost, and halts
   expect(waves[1]).toMatchObject({ devices: DEVICES - 2, updated: 0, failed: 0 });
   expect(reason).toContain('devices failed');
   expect(failures[0]?.reason).toContain('UPDATE_UNHEALTHY The release was started 3 times and never became healthy.');
-}, 300_000);
+});

@@ -12,73 +12,69 @@ const FILES = existsSync(FOLDER) ? readdirSync(FOLDER).filter((name) => name.end
 
 it.runIf(FILES.length > 0)('finds recordings (needs ../shared/traces)', () => expect(FILES).not.toEqual([]));
 
-it.each(FILES)(
-  'reports every long gap of %s, in few messages',
-  async (file) => {
-    const sensors = Object.entries<[number, object][]>(
-      JSON.parse(gunzipSync(readFileSync(join(FOLDER, file))).toString()),
-    );
-    const site = await Site.start(['gateway-1']);
-    onTestFinished(() => site.stop());
-    site.store.stop();
-    const pushed = vi.spyOn(globalThis, 'fetch').mockImplementation(async () => new Response());
-    onTestFinished(() => pushed.mockRestore());
-    const destinations = [{ channel: 'webhook', format: 'ntfy', url: 'http://127.0.0.1:1/topic' } as const];
-    await site.add({ when: 'any temperature > 60', destinations });
-    const readings = sensors
-      .flatMap(([device, rows]) => rows.map(([atS, values]) => ({ device, atMs: atS * 1_000, values })))
-      .sort((a, b) => a.atMs - b.atMs);
-    const shiftMs = site.clock.wallMs() - readings[0].atMs;
-    const phone = [];
-    let ranMs = readings[0].atMs;
-    const heardMs = new Map<string, number>();
-    // The service runs once for each step, so the steps are short only while it has something to find.
-    const stepMs = () => {
-      const silences = [...heardMs.values()].map((ms) => ranMs - ms);
-      if (silences.some((ms) => ms > 3.25 * HOUR && ms < 4 * HOUR)) return 3 * MINUTE;
-      return silences.some((ms) => ms > 15 * MINUTE && ms < 4 * HOUR) ? 10 * MINUTE : 30 * MINUTE;
-    };
-    for (const { device, atMs, values } of readings) {
-      while (ranMs + stepMs() < atMs) {
-        ranMs = Math.max(ranMs + stepMs(), site.clock.wallMs() - shiftMs + 1);
-        await site.pass(ranMs + shiftMs - site.clock.wallMs(), DAY);
-        for (const sent of site.sent.splice(0)) phone.push({ ...sent, sentMs: ranMs });
-      }
-      if ('temperature' in values) heardMs.set(device, atMs);
-      site.clock.advance(Math.max(0, atMs + shiftMs - site.clock.wallMs()));
-      site.send(device, { ...values });
+it.each(FILES)('reports every long gap of %s, in few messages', async (file) => {
+  const sensors = Object.entries<[number, object][]>(
+    JSON.parse(gunzipSync(readFileSync(join(FOLDER, file))).toString()),
+  );
+  const site = await Site.start(['gateway-1']);
+  onTestFinished(() => site.stop());
+  site.store.stop();
+  const pushed = vi.spyOn(globalThis, 'fetch').mockImplementation(async () => new Response());
+  onTestFinished(() => pushed.mockRestore());
+  const destinations = [{ channel: 'webhook', format: 'ntfy', url: 'http://127.0.0.1:1/topic' } as const];
+  await site.add({ when: 'any temperature > 60', destinations });
+  const readings = sensors
+    .flatMap(([device, rows]) => rows.map(([atS, values]) => ({ device, atMs: atS * 1_000, values })))
+    .sort((a, b) => a.atMs - b.atMs);
+  const shiftMs = site.clock.wallMs() - readings[0].atMs;
+  const phone = [];
+  let ranMs = readings[0].atMs;
+  const heardMs = new Map<string, number>();
+  // The service runs once for each step, so the steps are short only while it has something to find.
+  const stepMs = () => {
+    const silences = [...heardMs.values()].map((ms) => ranMs - ms);
+    if (silences.some((ms) => ms > 3.25 * HOUR && ms < 4 * HOUR)) return 3 * MINUTE;
+    return silences.some((ms) => ms > 15 * MINUTE && ms < 4 * HOUR) ? 10 * MINUTE : 30 * MINUTE;
+  };
+  for (const { device, atMs, values } of readings) {
+    while (ranMs + stepMs() < atMs) {
+      ranMs = Math.max(ranMs + stepMs(), site.clock.wallMs() - shiftMs + 1);
+      await site.pass(ranMs + shiftMs - site.clock.wallMs(), DAY);
+      for (const sent of site.sent.splice(0)) phone.push({ ...sent, sentMs: ranMs });
     }
+    if ('temperature' in values) heardMs.set(device, atMs);
+    site.clock.advance(Math.max(0, atMs + shiftMs - site.clock.wallMs()));
+    site.send(device, { ...values });
+  }
 
-    const unreported = [];
-    let [months, long] = [0, 0];
-    for (const [device, rows] of sensors) {
-      const times = rows.flatMap(([atS, values]) => ('temperature' in values ? atS * 1_000 : []));
-      const gaps = times.slice(1).map((ms, at) => ms - times[at]);
-      const ceilingMs = Math.max(4 * HOUR, 3.5 * gaps.toSorted((a, b) => a - b)[gaps.length >> 1]);
-      months += (times.at(-1) - times[0]) / (30 * DAY);
-      for (const [at, gapMs] of gaps.entries()) {
-        if (gapMs <= ceilingMs) continue;
-        long++;
-        for (const byMs of [times[at] + ceilingMs, times[at + 1] - 1]) {
-          const last = phone.findLast(({ sentMs, devices }) => sentMs <= byMs && devices.includes(device));
-          if (last?.state !== 'firing' || !last.isMissing) unreported.push(`${device} ${new Date(byMs).toISOString()}`);
-        }
+  const unreported = [];
+  let [months, long] = [0, 0];
+  for (const [device, rows] of sensors) {
+    const times = rows.flatMap(([atS, values]) => ('temperature' in values ? atS * 1_000 : []));
+    const gaps = times.slice(1).map((ms, at) => ms - times[at]);
+    const ceilingMs = Math.max(4 * HOUR, 3.5 * gaps.toSorted((a, b) => a - b)[gaps.length >> 1]);
+    months += (times.at(-1) - times[0]) / (30 * DAY);
+    for (const [at, gapMs] of gaps.entries()) {
+      if (gapMs <= ceilingMs) continue;
+      long++;
+      for (const byMs of [times[at] + ceilingMs, times[at + 1] - 1]) {
+        const last = phone.findLast(({ sentMs, devices }) => sentMs <= byMs && devices.includes(device));
+        if (last?.state !== 'firing' || !last.isMissing) unreported.push(`${device} ${new Date(byMs).toISOString()}`);
       }
     }
-    const night = phone.filter(
-      ({ sentMs }) => sentMs > Date.parse('2017-03-17T12:00Z') && sentMs < Date.parse('2017-03-19T00:00Z'),
-    );
-    console.info(
-      `${file}: ${long} long gaps, ${phone.length} messages (${pushed.mock.calls.length} on a phone), ${(phone.length / months).toFixed(2)} per sensor-month`,
-    );
-    expect(unreported).toEqual([]);
-    expect(phone.length / months).toBeLessThanOrEqual(4);
-    expect(pushed.mock.calls.length).toBeLessThanOrEqual(phone.length);
-    expect(phone.filter(({ summary }) => /stuck|failed/.test(summary))).toEqual([]);
-    expect(site.errors).toEqual([]);
-    if (file !== 'flat.json.gz') return;
-    expect(night[0].count).toBeGreaterThan(10);
-    expect(night.length).toBeLessThanOrEqual(4);
-  },
-  600_000,
-);
+  }
+  const night = phone.filter(
+    ({ sentMs }) => sentMs > Date.parse('2017-03-17T12:00Z') && sentMs < Date.parse('2017-03-19T00:00Z'),
+  );
+  console.info(
+    `${file}: ${long} long gaps, ${phone.length} messages (${pushed.mock.calls.length} on a phone), ${(phone.length / months).toFixed(2)} per sensor-month`,
+  );
+  expect(unreported).toEqual([]);
+  expect(phone.length / months).toBeLessThanOrEqual(4);
+  expect(pushed.mock.calls.length).toBeLessThanOrEqual(phone.length);
+  expect(phone.filter(({ summary }) => /stuck|failed/.test(summary))).toEqual([]);
+  expect(site.errors).toEqual([]);
+  if (file !== 'flat.json.gz') return;
+  expect(night[0].count).toBeGreaterThan(10);
+  expect(night.length).toBeLessThanOrEqual(4);
+});

@@ -42,30 +42,26 @@ it.each(
     ['old', 'freezer'],
     ['new', 'next'],
   ]),
-)(
-  'reports the rules that lose a metric in a merge that keeps the %s name, until it is back',
-  async (keep, name) => {
-    const { node, pass, firing } = await siteWithRules();
-    const next = { probe: 1, humidity: 50 };
-    await pass(1, { next });
-    await node.cli(`device merge freezer next --keep ${keep} --yes`);
-    await pass(2, { next });
-    const expected = ON_TEMPERATURE.map((rule) => `${rule} ${name} firing`);
-    expect(await firing()).toEqual(expected);
-    expect(await node.cli('alert history')).toContain('the new sensor does not report temperature.');
-    await node.cli('alert ack all');
-    await node.cli('alert edit pattern --when temperature>6');
-    await pass(1, { next });
-    await node.interrupt();
-    await node.up();
-    await pass(2, { next });
-    expect(await firing()).toEqual(expected.slice(1));
-    await node.cli(`metric add ${name} temperature --formula probe`);
-    await pass(3, { next });
-    expect(await firing()).toEqual([]);
-  },
-  300_000,
-);
+)('reports the rules that lose a metric in a merge that keeps the %s name, until it is back', async (keep, name) => {
+  const { node, pass, firing } = await siteWithRules();
+  const next = { probe: 1, humidity: 50 };
+  await pass(1, { next });
+  await node.cli(`device merge freezer next --keep ${keep} --yes`);
+  await pass(2, { next });
+  const expected = ON_TEMPERATURE.map((rule) => `${rule} ${name} firing`);
+  expect(await firing()).toEqual(expected);
+  expect(await node.cli('alert history')).toContain('the new sensor does not report temperature.');
+  await node.cli('alert ack all');
+  await node.cli('alert edit pattern --when temperature>6');
+  await pass(1, { next });
+  await node.interrupt();
+  await node.up();
+  await pass(2, { next });
+  expect(await firing()).toEqual(expected.slice(1));
+  await node.cli(`metric add ${name} temperature --formula probe`);
+  await pass(3, { next });
+  expect(await firing()).toEqual([]);
+});
 
 it.each(['old', 'new'])(
   'goes on reporting when a second replacement lacks the metric too (%s name) [full]',
@@ -86,7 +82,6 @@ it.each(['old', 'new'])(
     await pass(3, { fourth: { temperature: 1 } });
     expect(await firing()).toEqual([`either ${name} firing`, `humid ${name} firing`]);
   },
-  300_000,
 );
 
 it.each([
@@ -108,7 +103,6 @@ it.each([
     await pass(8, {});
     expect(await either()).toHaveLength(2);
   },
-  300_000,
 );
 
 it('reports a successor that has never reported, until it is removed [full]', async () => {
@@ -120,7 +114,7 @@ it('reports a successor that has never reported, until it is removed [full]', as
   await node.cli('device remove freezer --yes');
   await pass(2, {});
   expect(await firing()).toEqual([]);
-}, 300_000);
+});
 
 it("reports nothing for a sensor without a battery, which gets the old one's formulas with its next reading [full]", async () => {
   const { node, pass } = await siteWithRules();
@@ -131,7 +125,7 @@ it("reports nothing for a sensor without a battery, which gets the old one's for
   await node.cli('device merge freezer next --keep old --yes');
   await pass(2, {});
   expect(await node.cli('alert history')).not.toContain('new sensor');
-}, 300_000);
+});
 
 it.each(
   firstOf([
@@ -153,7 +147,6 @@ it.each(
     await pass(3, { next });
     expect(await firing()).toEqual(ON_TEMPERATURE.map((rule) => `${rule} ${name} firing`));
   },
-  300_000,
 );
 
 it('commits the alerts of a move and of a rule edit with that change, not from a queue in memory', async () => {
@@ -169,7 +162,7 @@ it('commits the alerts of a move and of a rule edit with that change, not from a
   expect(await firing()).toEqual(
     [...ON_TEMPERATURE.map((rule) => `${rule} next firing`), 'located freezer-2 firing'].sort(),
   );
-}, 300_000);
+});
 
 it("reports a successor whose own location takes it out of the old sensor's rule, until it is moved there [full]", async () => {
   const { node, pass, firing } = await siteWithRules();
@@ -188,7 +181,7 @@ it("reports a successor whose own location takes it out of the old sensor's rule
   await node.cli('device set next --location Kitchen');
   await pass(2, { third: OLD });
   expect(await firing()).toEqual([]);
-}, 300_000);
+});
 
 it('reports a lost metric on a disk that fills before the rules have followed, until a rule selects other devices [full]', async () => {
   const { node, clock, pass, firing } = await siteWithRules();
@@ -208,7 +201,7 @@ it('reports a lost metric on a disk that fills before the rules have followed, u
   await node.cli('alert edit pattern --when temperature>7');
   await pass(2, { next });
   expect(await firing()).toEqual(expected.filter((line) => !line.startsWith('located')));
-}, 300_000);
+});
 
 it('reports a metric that was lost while the sensor was in another location, and not a move that no longer matters [full]', async () => {
   const { node, pass, firing } = await siteWithRules();
@@ -226,7 +219,7 @@ it('reports a metric that was lost while the sensor was in another location, and
   expect(await located()).toEqual(['located freezer firing', 'located-either freezer firing']);
   await pass(2, { next: OLD });
   expect(await located()).toEqual([]);
-}, 300_000);
+});
 
 it.each(
   firstOf([

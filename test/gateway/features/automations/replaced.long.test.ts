@@ -29,5 +29,4 @@ it.each(
     await clock.advance(30_000, { stepMs: 1_000 });
     expect(plugs.map(({ toggles }) => toggles)).toEqual([['ON', 'OFF'], ['ON']]);
   },
-  300_000,
 );

@@ -18,7 +18,7 @@ it("stores under a renamed device's present name, and reports rejected lines", a
   expect(write.mock.calls).toEqual([['reading,device=cellar,site=home temperature=4 1767225600000000000']]);
   expect(result).toMatchObject({ series: [{ device: 'cellar', count: 1 }], isPartial: true });
   expect(result.notes[0]).toContain('too old');
-}, 60_000);
+});
 
 it('takes only readings from an export', async () => {
   const write = vi.fn(async () => undefined);
@@ -26,10 +26,10 @@ it('takes only readings from an export', async () => {
     '# DDL\nCREATE DATABASE x\n# DML\n# CONTEXT-DATABASE: x\nair,device=a temperature=4 1767225600000000000\n';
   await importUpload(upload('x.lp', text), write, signal);
   expect(write.mock.calls).toEqual([[expect.stringMatching(/^reading,device=\S+,site=home \S+=4 \d+$/)]]);
-}, 60_000);
+});
 
 it('ends when it is aborted while the store hangs', async () => {
   const stop = new AbortController();
   const write = () => new Promise<undefined>(() => stop.abort());
   await expect(importUpload(upload('a.csv', CSV), write, stop.signal)).rejects.toThrow('not read to its end');
-}, 60_000);
+});

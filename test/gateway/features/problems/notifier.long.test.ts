@@ -163,7 +163,7 @@ describeWithNtfy("the site's contact", () => {
     await node.up();
     await pass(4);
     expect((await unread()).map(({ title }) => title?.split(' (')[0])).toEqual(['Alarm: nodes', 'Over: nodes']);
-  }, 400_000);
+  });
 
   it("hears of another node's problem once, and of a lost leader without a quorum [full]", async () => {
     const { site, node, text } = await ownedSite(2);

@@ -164,7 +164,6 @@ it.each(IS_FULL ? [1, 2, 3, 4, 5, 6] : [2])(
     for (let step = 0; step < 20; step++) await change();
     expect(await records()).toEqual(before);
   },
-  240_000,
 );
 
 async function withAlarm(nodes = 1) {
@@ -217,7 +216,7 @@ it('keeps a month through a raised limit, 5,000 alerts and a restore [full]', as
   await node.cli('restore', file);
   await node.up();
   await until(async () => expect(await record('room')).toEqual(before));
-}, 240_000);
+});
 
 it('keeps the events that 0.4.0 dropped, after their raw points are gone and the sensor is replaced [full]', async () => {
   const { node, site, publish, until, record, edit, flood, trimmed, endMonth } = await withAlarm();
@@ -242,7 +241,7 @@ it('keeps the events that 0.4.0 dropped, after their raw points are gone and the
   await edit('device merge room probe --keep new --yes');
   const { alerts: events, rules, location } = before;
   expect(await record('probe')).toMatchObject({ alerts: events, rules, location });
-}, 240_000);
+});
 
 it('says what it cannot check: before a rule, across a restore, and before a change of unit', async () => {
   const { node, clock, site, service, pass, publish, record } = await start();
@@ -289,7 +288,7 @@ it('says what it cannot check: before a rule, across a restore, and before a cha
   const converted = await record('room');
   expect(converted.sections[0]?.unknownLimits?.[0]?.[0]).toBeLessThan(backupMs);
   expect(reportHtml(converted)).toContain('the unit was changed');
-}, 240_000);
+});
 
 it('keeps archived events when the leader is lost, and hides them from scoped queries [full]', async () => {
   const { node, all, site, until, record, flood, trimmed } = await withAlarm(3);
@@ -305,4 +304,4 @@ it('keeps archived events when the leader is lost, and hides them from scoped qu
   await flood(1_100);
   await trimmed();
   await until(async () => expect((await record('room')).alerts).toEqual(before));
-}, 240_000);
+});

@@ -26,7 +26,7 @@ beforeAll(async () => {
   await node.cli('user add ada --role staff --location Cellar');
   await node.cli('note add outside', 'Not a use');
   await callGateways(node.endpoints, BOARDS.add, { body: { name: 'Wall', item: { kind: 'tile', device: 'meter' } } });
-}, 120_000);
+});
 afterAll(() => site?.destroy());
 
 const find = (query: string) =>

@@ -16,7 +16,7 @@ let site: TestSite;
 
 beforeAll(async () => {
   site = await TestSite.start();
-}, 120_000);
+});
 afterEach(() => void vi.restoreAllMocks());
 afterAll(() => site?.destroy());
 
@@ -111,7 +111,7 @@ it('keeps the devices of every rule and scope, and its alerts, through seeded re
     111,
   );
   expect(await node.cli('audit list')).toContain('location.rename');
-}, 240_000);
+});
 
 it('moves a device that reports its own location, but into a scope only in a merge', async () => {
   const { node } = site;

@@ -13,7 +13,7 @@ const ROUND = 10 * DEVICES;
 const WAIT = { timeout: 90_000, interval: 500 };
 
 describeWithPeers('a mesh on VictoriaMetrics', ['victoria-metrics', 'mosquitto_pub'], () => {
-  it('has every reading once after SIGKILLs of the store, alone and with a gateway', { timeout: 300_000 }, async () => {
+  it('has every reading once after SIGKILLs of the store, alone and with a gateway', async () => {
     const victoria = await startCrashableVictoria();
     onTestFinished(() => victoria.stop());
     const [mesh, killed] = [await TestNode.prepare(), await TestMesh.prepare()];

@@ -11,7 +11,7 @@ import { mqttLogin } from '../../served-node.ts';
 
 type Login = { username: string; password: string };
 
-it('issues no credential that works on the real site', { timeout: 300_000 }, async () => {
+it('issues no credential that works on the real site', async () => {
   const real = await TestNode.start();
   onTestFinished(() => real.destroy());
   const sensor: Login = await real.json('device add bed');
@@ -45,7 +45,7 @@ it('issues no credential that works on the real site', { timeout: 300_000 }, asy
   await trial.cli('audit verify');
 });
 
-it('gives a trial copy of an earlier release its own key at the next start', { timeout: 300_000 }, async () => {
+it('gives a trial copy of an earlier release its own key at the next start', async () => {
   const node = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
   onTestFinished(() => node.destroy());
   extractData('0.6.0', node.dataDir, 'trial.tar.gz');

@@ -177,7 +177,7 @@ describeWithPeers('an outdated sheet [full]', ['rclone'], () => {
 });
 
 describeWithPeers('a bucket that refuses version ids [full]', ['rclone'], () => {
-  it('takes snapshots, and an old sheet points to the newer folder', { timeout: 300_000 }, async () => {
+  it('takes snapshots, and an old sheet points to the newer folder', async () => {
     const { login, objects, state } = await startR2Mock();
     const node = Object.assign(await TestMesh.prepare(), { command: 'serve' });
     onTestFinished(() => node.destroy());

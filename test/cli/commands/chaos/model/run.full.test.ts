@@ -4,7 +4,7 @@ import { tempFolder } from '../../../../store/servers.ts';
 import { freePortBase } from '../../../../support/free-port.ts';
 import { lattice } from '../../../../support/mesh.ts';
 
-test('a site matches the model through a join and edits under a wrong clock', { timeout: 600_000 }, async () => {
+test('a site matches the model through a join and edits under a wrong clock', async () => {
   const { path, remove } = tempFolder();
   onTestFinished(remove);
   const { code, stdout, stderr } = await lattice(

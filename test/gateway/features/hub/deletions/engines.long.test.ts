@@ -202,7 +202,7 @@ describeWithPeers('on InfluxDB [full]', ['influxd'], () => {
 });
 
 describeWithPeers('on VictoriaMetrics', ['victoria-metrics'], () => {
-  it('undoes every kind of removal, and keeps the result [full]', { timeout: 240_000 }, async () => {
+  it('undoes every kind of removal, and keeps the result [full]', async () => {
     const server = await startVictoriaMetrics();
     // Forces VictoriaMetrics to flush often, so that the test need not wait for its periodic flush after each change to the data.
     const timer = setInterval(() => fetch(`${server.url}/internal/force_flush`).catch(() => {}), 300);

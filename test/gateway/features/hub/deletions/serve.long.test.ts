@@ -8,7 +8,7 @@ import { TestNode } from '../../../../support/in-process/index.ts';
 import { sweep } from '../../../../support/tier.ts';
 import { START_MS } from '../history/pair.ts';
 
-it("audits a site's deletion, waits for disk space, and undoes it from a backup", { timeout: 240_000 }, async () => {
+it("audits a site's deletion, waits for disk space, and undoes it from a backup", async () => {
   const [hub, shop, restored] = [await TestNode.prepare(), await TestNode.prepare(), await TestNode.prepare()];
   onTestFinished(async () => void (await Promise.all([hub, shop, restored].map((node) => node.destroy()))));
   shop.configure({ gateway: { uplink: { intervalMs: 500 } } });

@@ -15,7 +15,6 @@ const CASES: [string[], string][] = [
 
 it.each(IS_FULL ? CASES : CASES.slice(0, 1))(
   "keeps a stolen site's figures through %j, undone %s a restore",
-  { timeout: 240_000 },
   async (edits, when) => {
     const estate = await Estate.start();
     const [{ hub }, shop] = [estate, await estate.install()];

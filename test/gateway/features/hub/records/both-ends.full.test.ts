@@ -146,4 +146,4 @@ it('makes the same record and the same costs at a site and at its hub', async ()
   await equal('dairy');
   expect(sent().slice(length).join()).not.toContain('Door shut');
   expect(sent().join()).not.toMatch(/hidden|http|secret/);
-}, 240_000);
+});

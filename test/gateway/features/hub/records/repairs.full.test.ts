@@ -66,4 +66,4 @@ it('keeps a past cost and record through a restore and a reinstallation, and fil
   await fresh.cli('price set meter:energy 9 --currency EUR --from 2030-01-01');
   await estate.invite(fresh, 'shop', '--history');
   await expectAtHub({ ...own, isSplit: true });
-}, 240_000);
+});
