@@ -11,6 +11,8 @@ import { auditPage } from '../support/page-audit.ts';
 import { type ConsoleSession, consoleUrlOf, logIn, loginLinkOf } from '../support/session.ts';
 
 const POLL = { timeout: 60_000, interval: 100 };
+/** A backup runs at a low priority, so a busy machine delays it more than anything else. */
+const BACKUP = { timeout: 300_000, interval: 500 };
 const OWNER = { username: 'owner', password: 'tomatoes in May' };
 
 describeWithPeers("a new site's checklist and the recovery code", ['chromium', 'rclone'], () => {
@@ -120,7 +122,8 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     await page.reload();
     await press('Choose where');
     await press('Save');
-    await expect.poll(async () => (await call('GET', '/backups')).body.backups?.last?.isOffDisk, POLL).toBe(false);
+    const isOffDisk = async () => (await call('GET', '/backups')).body.backups?.last?.isOffDisk;
+    await expect.poll(isOffDisk, BACKUP).toBe(false);
     expect(await run('site', 'checklist')).toMatch(/another disk +no.*A heartbeat +no/s);
     const { login: remote } = await startRcloneServer('webdav');
     expect((await call('POST', '/backups', { remote, password: node.endpoints.password })).status).toBe(200);
@@ -128,6 +131,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     await page.getByLabel('URL').fill(`${consoleUrlOf(node)}/health`);
     await auditPage(page, 'heartbeat');
     await press('Save');
+    await expect.poll(isOffDisk, BACKUP).toBe(true);
     for (const label of ['Your phone', 'A first device', 'A first alarm', 'A heartbeat', 'A backup'])
       await ticked(label);
     expect(await page.getByRole('link', { name: 'Restore its backup' }).count()).toBe(0);

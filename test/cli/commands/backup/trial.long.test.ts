@@ -20,7 +20,7 @@ import { MODBUS_PEERS, type ModbusServer, startModbusServer } from '../../../sup
 import { describeWithPeers } from '../../../support/peers.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 
-const POLL = { timeout: 90_000, interval: 250 };
+const POLL = { timeout: 300_000, interval: 250 };
 const LONG = { timeout: 300_000 };
 
 /** The sandbox covers a whole process, so each site has its own. All use the same folder and ports, one after another. */

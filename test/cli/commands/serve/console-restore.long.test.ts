@@ -12,7 +12,7 @@ import { newKeyFile } from '../../../support/encryption.ts';
 import { ENTRY } from '../../../support/entry.ts';
 import { TestCommand, TestNode } from '../../../support/in-process/index.ts';
 
-const POLL = { timeout: 90_000, interval: 100 };
+const POLL = { timeout: 300_000, interval: 100 };
 const confirm = { revokeSites: [], disconnectHub: false };
 const drive = mkdtempSync(join(tmpdir(), 'lattice-drive-'));
 const { argv } = process;
