@@ -8,7 +8,6 @@ import { describeWithPeers } from '../support/peers.ts';
 import { IS_FULL, sweep } from '../support/tier.ts';
 import { storedPoints, TimedDevices } from '../support/timed-devices.ts';
 
-const SLOW = { timeout: 240_000 };
 const BEHIND_MS = -3 * HOUR_MS;
 
 const BEHIND = { '3 hours behind': BEHIND_MS };
@@ -40,7 +39,7 @@ function correction(wrongMs: number): void {
       await node.up(...(count === 0 ? [] : ['--join', await token()]));
     }
     await patiently(async () => expect((await fullStatus(first.dataDir)).gateways).toHaveLength(3), 120_000, 500);
-  }, SLOW.timeout);
+  });
   afterAll(async () => {
     await Promise.all(nodes.map((node) => node.destroy()));
     for (const clock of clocks) clock.destroy();
@@ -63,7 +62,7 @@ function correction(wrongMs: number): void {
     );
   }
 
-  it('move the readings of every broker in every store once the clocks are corrected', SLOW, async () => {
+  it('move the readings of every broker in every store once the clocks are corrected', async () => {
     const brokerOf = ({ endpoints, pid }: TestMesh) => endpoints.brokers.find((broker) => broker.pid === pid)!;
     const stops = await Promise.all(nodes.map((node, at) => devices.publish(node, brokerOf(node), `-${at}`)));
     await storedAt(wrongMs);

@@ -22,8 +22,6 @@ import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { sweep } from '../support/tier.ts';
 
-const SLOW = { timeout: 300_000 };
-
 /**
  * Leaves a reading in the buffer of the demo's shim, the device-side agent that publishes readings. Call it while the brokers are stopped,
  * so that the shim cannot send the reading.
@@ -38,7 +36,7 @@ async function bufferInShim(data: string, values: object): Promise<void> {
   await shim.stop();
 }
 
-it('takes over a 0.3.0 folder with queued readings, after a first attempt was killed', SLOW, async () => {
+it('takes over a 0.3.0 folder with queued readings, after a first attempt was killed', async () => {
   const mesh = await TestMesh.prepare();
   onTestFinished(() => mesh.destroy());
   const data = mesh.dataDir;
@@ -65,7 +63,7 @@ it('takes over a 0.3.0 folder with queued readings, after a first attempt was ki
   expect(await callSite({ data }, DELIVERY.gaps)).toEqual({ gaps: [] });
 });
 
-it("takes over the demo after Ctrl-C, and removes only the demo's devices and rules, when asked", SLOW, async () => {
+it("takes over the demo after Ctrl-C, and removes only the demo's devices and rules, when asked", async () => {
   const mesh = await TestMesh.start('--devices', '1', '--gateways', sweep('2', '3'));
   onTestFinished(() => mesh.destroy());
   const site = { data: mesh.dataDir };

@@ -23,7 +23,6 @@ import { consoleUrlOf, loginLinkOf } from '../support/session.ts';
 
 const POLL = { timeout: 90_000, interval: 100 };
 const DAY_MS = 86_400_000;
-const LONG = { timeout: 300_000 };
 
 /** The tests share one site. Each wipes it, as if its SD card had died, and restores it. */
 describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
@@ -160,17 +159,17 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
     await node?.destroy();
   });
 
-  it('is told on Home that a month of readings has no copy', LONG, async () => {
+  it('is told on Home that a month of readings has no copy', async () => {
     await page.getByRole('link', { name: /no recent backup/ }).click();
     await expect.poll(text, POLL).toContain('No backups are scheduled.');
   });
 
-  it('restores from `rclone serve` with the sheet alone, after a kill and flipped bits', LONG, async () => {
+  it('restores from `rclone serve` with the sheet alone, after a kill and flipped bits', async () => {
     const { login, port } = await startRcloneServer('webdav');
     await surviveWith(login, { Address: `http://127.0.0.1:${port}/`, User: login.user, Password: login.password });
   });
 
-  it('previews and brings back deleted readings from the scheduled server', LONG, async () => {
+  it('previews and brings back deleted readings from the scheduled server', async () => {
     const { login, port } = await startRcloneServer('webdav');
     await callGateways(node.endpoints, BACKUPS.set, { body: { remote: login } });
     await node.cli('backups --sheet');
@@ -192,13 +191,13 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
     await click('Done');
   });
 
-  it.runIf(hasCondaPeer('weed'))('does so from an S3 server', LONG, async () => {
+  it.runIf(hasCondaPeer('weed'))('does so from an S3 server', async () => {
     const { login, port } = await startS3Server();
     const place = { Endpoint: `http://127.0.0.1:${port}`, Bucket: 'backups', Folder: 'farm' };
     await surviveWith(login, { ...place, 'Access key ID': login.user, 'Secret access key': login.password });
   });
 
-  it('downloads an encrypted file, and uploads it in parts', LONG, async () => {
+  it('downloads an encrypted file, and uploads it in parts', async () => {
     const client = await connect(node, node.endpoints);
     for (let at = 0; at < 8; at++)
       await client.publishAsync(`photos/${at}`, randomBytes(120_000), { qos: 1, retain: true });

@@ -21,7 +21,6 @@ import { describeWithPeers } from '../../../support/peers.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 
 const POLL = { timeout: 300_000, interval: 250 };
-const LONG = { timeout: 300_000 };
 
 /** The sandbox covers a whole process, so each site has its own. All use the same folder and ports, one after another. */
 describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'], () => {
@@ -86,7 +85,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     await vi.waitFor(async () => expect(await report(2).then(() => heater.get(1, 'coil', 0))).toEqual([1]), POLL);
     await node.cli('backups --schedule daily --kind files');
     await node.cli('backup --snapshot', drive);
-  }, LONG.timeout);
+  });
 
   afterAll(async () => {
     await node?.destroy();
@@ -95,7 +94,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it('reaches nothing and accepts no readings as a trial, also after a restart', LONG, async () => {
+  it('reaches nothing and accepts no readings as a trial, also after a restart', async () => {
     const before = await wipe();
     expect(await node.cli('restore --trial', drive)).toContain(TRIAL_NOTICE);
     expect((await attempt(`up --port-base ${node.portBase}`)).stderr).toContain('TRIAL_COPY');
@@ -119,7 +118,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     expect([await traffic(), await heater.get(1, 'coil', 0)]).toEqual([before, [1]]);
   });
 
-  it('does all of that after a real restore', LONG, async () => {
+  it('does all of that after a real restore', async () => {
     const before: Record<string, number> = await wipe();
     await node.cli('restore', drive);
     await node.up();
@@ -143,7 +142,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     expect(existsSync(data) ? isTrialFolder(data) : undefined).toBe(isTrial);
   });
 
-  it('sends no command to the real site, once that has taken over its ports [full]', LONG, async () => {
+  it('sends no command to the real site, once that has taken over its ports [full]', async () => {
     await node.interrupt();
     const trial = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
     onTestFinished(() => trial.destroy());
@@ -171,7 +170,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     expect([sections, engines?.zookeeper]).toEqual([{ 'gateway-1': { retention: {} } }, undefined]);
   });
 
-  it('asks in the browser which site and which kind, and marks every page [full]', LONG, async () => {
+  it('asks in the browser which site and which kind, and marks every page [full]', async () => {
     const [{ username, password }, before] = [node.endpoints, await wipe()];
     await node.up();
     await node.cli('backup --snapshot', drive);

@@ -14,8 +14,6 @@ import { patiently } from '../../../support/patiently.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { storedPoints, TimedDevices } from '../../../support/timed-devices.ts';
 
-const SLOW = { timeout: 180_000 };
-
 describeWithPeers('a node that boots with a wrong clock, which is then corrected', ['faketime'], () => {
   const devices = new TimedDevices();
   let clock: FakeClock;
@@ -81,7 +79,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
       500,
     );
 
-  it('3 hours behind: moves the readings, also those of a shim, out of the earlier history', SLOW, async () => {
+  it('3 hours behind: moves the readings, also those of a shim, out of the earlier history', async () => {
     const offsetMs = -3 * HOUR_MS;
     await boot(offsetMs);
     // Existing history that differs from the readings only in its values, and covers the wrong clock's whole range.
@@ -111,7 +109,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     });
   });
 
-  it('in 1970, with retention: loses none, although it is killed right after the correction [full]', SLOW, async () => {
+  it('in 1970, with retention: loses none, although it is killed right after the correction [full]', async () => {
     node.configure({ gateway: { retention: { readingsDays: 30 } } });
     const offsetMs = offsetTo1970Ms();
     await boot(offsetMs);
@@ -130,7 +128,7 @@ describeWithPeers('a node that boots with a wrong clock, which is then corrected
     await allAtTrueTime();
   });
 
-  it('a year ahead, with retention: keeps the history, and moves the readings of a shim too [full]', SLOW, async () => {
+  it('a year ahead, with retention: keeps the history, and moves the readings of a shim too [full]', async () => {
     await boot(YEAR_MS);
     const stops = await Promise.all([devices.publish(node, node.broker(0)), devices.runShim(node, 'other-shim')]);
     await storedAt(YEAR_MS, 'plain', 'numbered', 'other-shim');
