@@ -66,6 +66,13 @@ export class DeviceNames {
     return this.#names.get(own);
   }
 
+  /** The name that the device that publishes as `own` had at `atMs`. */
+  nameAt(own: string, atMs: number): string {
+    this.#refresh();
+    const moves = this.#names.has(own) ? this.#moves.filter((move) => move.atMs <= atMs) : [];
+    return moves.flatMap(({ names }) => names).findLast(([each]) => each === own)?.[1] ?? own;
+  }
+
   /** The last rename or merge that moved the readings recorded under `name` at `atMs`; undefined if they are still under that name. */
   moveSince(name: string, atMs: number): Move | undefined {
     this.#refresh();

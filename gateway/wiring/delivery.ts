@@ -40,7 +40,7 @@ export class Delivery {
       const { site, device, outcome, code, lastMs } = each;
       // A message that could not be decoded is counted under the name that its device publishes under.
       const isOwnName = site === config.site && outcome === 'rejected' && code !== 'STORE_REJECTED';
-      return { ...each, device: (isOwnName && names?.nameOf(device)) || present(lastMs, site, device) };
+      return { ...each, device: present(lastMs, site, (isOwnName && names?.nameAt(device, lastMs)) || device) };
     });
     const gaps = status.gaps.map((gap) => ({
       ...gap,

@@ -11,6 +11,7 @@ it('follows a swap of two names, also for what was recorded before it', () => {
   });
   expect([names.nameOf('a'), names.nameOf('b')]).toEqual(['b', 'a']);
   expect([5, 25].map((atMs) => names.moveSince('a', atMs)?.to)).toEqual(['b', undefined]);
+  expect([5, 10, 25, 30].map((atMs) => names.nameAt('a', atMs))).toEqual(['a', 'x', 'x', 'b']);
   expect([names.ownName('a'), names.ownName('b'), names.ownName('c')]).toEqual(['b', 'a', 'c']);
   expect([names.nameOf('x'), names.nameOf('c'), names.nameOf('__proto__')]).toEqual([undefined, undefined, undefined]);
 });
