@@ -137,7 +137,12 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
       .replace('/etc/lattice/shim.yaml', at('shim.yaml'))
       .split(' ');
     const command = ['-L', arm64NodeRoot(), node, '--import', at('in-1970.mjs'), ...rest];
-    const child = spawn('qemu-aarch64-static', command, { stdio: ['ignore', 'pipe', 'pipe'] });
+    // Beside other tests, the emulator would get too little CPU time for the shim's own deadlines. Linux shares the CPU among sessions
+    // first, if autogroups are on, and then by priority. Without root, `nice` only warns.
+    const child = spawn('nice', ['-n-10', 'qemu-aarch64-static', ...command], {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      detached: true,
+    });
     shim = child;
     const output: string[] = [];
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => output.push(String(chunk)));
@@ -169,7 +174,7 @@ describeWithPeers('the first boot', ['qemu-aarch64-static'], () => {
     await eventually(() => expect(states().length, output.join('')).toBeGreaterThan(5), EMULATED_MS);
     // Any state message may carry these values: under emulation, the first one may be sent before all sensors have been read.
     const values = { temperature: 21.53, humidity: 40.217, cpu_temperature: 48.312 };
-    await eventually(() => expect(states()).toContainEqual(expect.objectContaining(values)));
+    await eventually(() => expect(states(), output.join('')).toContainEqual(expect.objectContaining(values)));
     const timestamps = states().map(({ ts }) => ts as number);
     expect(timestamps).toEqual(timestamps.toSorted((one, other) => one - other));
     expect(timestamps[0]).toBeGreaterThan(bootMs);
