@@ -120,8 +120,11 @@ describe('a shared subscription', () => {
       await publish(site.at('a'), 't/x', numbers(300));
       if (source === 'copy') await site.kill();
       await site.boot('b');
-      const member = await connect(site.at('b').port, KEPT);
-      await eventually(() => expect(new Set(member.payloads()).size).toBe(300));
+      // On a busy machine, b's copies fall behind, and it disconnects its clients until they have caught up. The same client must return,
+      // since it holds the QoS 2 messages that await their PUBREL.
+      const options = { ...KEPT, reconnectPeriod: 200, reconnectOnConnackError: true };
+      const member = await connect(site.at('b').port, options);
+      await eventually(() => expect(new Set(member.payloads()).size).toBe(300), 180_000);
     },
   );
 
