@@ -320,7 +320,7 @@ it("keeps each of a rule's webhooks through an edit", async () => {
   const receiver = await WebhookReceiver.start();
   onTestFinished(() => receiver.stop());
   const destinations = ['a', 'b'].map((end) => webhook(receiver.url + end));
-  const record = await call(staging, '/alerts/rules', { name: 'two', when: 'silent', destinations });
+  const record = await call(staging, '/alerts/rules', { name: 'two', when: 'temperature > 90', destinations });
   await expect(call(staging, '/alerts/rules', { ...record, forMs: 9_000 })).rejects.toThrow('ALERT_RULE_EXISTS');
   expect(await call(staging, '/alerts/rules', { ...record, forMs: 9_000, replace: true })).toMatchObject({
     forMs: 9_000,
