@@ -29,6 +29,8 @@ export type FieldNote = Pick<NormalReading, 'units' | 'convertedFrom' | 'labels'
 interface Leaves {
   get: (key: string, leaf: string) => unknown;
   set: (key: string, leaf: string, value: StateValue) => void;
+  /** Whether another gateway wrote the value, or this one before it restarted. */
+  isInherited: (key: string, leaf: string) => boolean;
 }
 
 interface Pending {
@@ -44,12 +46,14 @@ export class FieldNotes {
   /** The number of fields since startup that were not stored as they were sent. */
   issueCount = 0;
   readonly #leaves: Leaves;
+  readonly #nowMs: () => number;
   readonly #pending = new Map<string, Pending>();
   /** Unwritten counts, by device and metric. */
   readonly #outOfRange = new Map<string, Map<string, CountedIssue>>();
 
-  constructor(leaves: Leaves) {
+  constructor(leaves: Leaves, nowMs: () => number) {
     this.#leaves = leaves;
+    this.#nowMs = nowMs;
   }
 
   /** `key`: site/device. */
@@ -71,6 +75,7 @@ export class FieldNotes {
     for (const issue of issues.slice(0, ISSUES_MAX)) {
       const field = issue.field.slice(0, TEXT_LENGTH_MAX);
       const known = pending.issues ?? issuesOf(this.#leaves.get(key, ISSUES_LEAF)) ?? [];
+      if (pending.issues === undefined && this.#isCounted(key, ISSUES_LEAF, known[0], lastMs)) break;
       const count = (known.find((each) => each.field === field)?.count ?? 0) + 1;
       const others = known.filter((each) => each.field !== field).slice(0, ISSUES_MAX - 1);
       pending.issues = [{ field, reason: issue.reason.slice(0, TEXT_LENGTH_MAX), count, lastMs }, ...others];
@@ -84,11 +89,13 @@ export class FieldNotes {
   }
 
   noteOutOfRange(key: string, field: string, raw: number, lastMs: number): void {
+    this.issueCount++;
     const counts = this.#outOfRange.get(key) ?? new Map<string, CountedIssue>();
-    const known = counts.get(field) ?? outOfRangeOf(this.#leaves.get(key, OUT_OF_RANGE_PREFIX + field));
+    const leaf = OUT_OF_RANGE_PREFIX + field;
+    const known = counts.get(field) ?? outOfRangeOf(this.#leaves.get(key, leaf));
+    if (!counts.has(field) && this.#isCounted(key, leaf, known, lastMs)) return;
     const reason = `was outside its valid range (raw value ${raw}), so it is unavailable`;
     this.#outOfRange.set(key, counts.set(field, { field, reason, count: (known?.count ?? 0) + 1, lastMs }));
-    this.issueCount++;
   }
 
   flush(): void {
@@ -110,6 +117,15 @@ export class FieldNotes {
       if (issues !== undefined) this.#leaves.set(key, ISSUES_LEAF, issues);
     }
     this.#pending.clear();
+  }
+
+  /**
+   * Whether a saved count already includes the message received at `atMs`, since messages are read again after a restart or failover. A
+   * count from the future says nothing, as the clock was set back.
+   */
+  #isCounted(key: string, leaf: string, saved: CountedIssue | undefined, atMs: number): boolean {
+    if (saved === undefined || atMs > saved.lastMs) return false;
+    return saved.lastMs <= this.#nowMs() && this.#leaves.isInherited(key, leaf);
   }
 
   /** Writes each metric's unit, label or role, except for metrics that the limit on metric names refused. */

@@ -85,10 +85,7 @@ export class FleetState {
   });
   readonly #options: FleetStateOptions;
   readonly #lastValues: LastValues;
-  readonly #fieldNotes = new FieldNotes({
-    get: (key, leaf) => this.#get(key, leaf),
-    set: (key, leaf, value) => this.#set(key, leaf, value),
-  });
+  readonly #fieldNotes: FieldNotes;
   readonly #link: GatewayLink | undefined;
   readonly #stops: (() => void)[] = [];
   #members: string[] = [];
@@ -100,6 +97,18 @@ export class FleetState {
     this.#options = options;
     this.shared = shared;
     this.#link = link;
+    const atStart = shared.state.vector();
+    this.#fieldNotes = new FieldNotes(
+      {
+        get: (key, leaf) => this.#get(key, leaf),
+        set: (key, leaf, value) => this.#set(key, leaf, value),
+        isInherited: (key, leaf) => {
+          const entry = shared.state.leaf({ collection: DEVICES, key, leaf });
+          return entry?.replica !== shared.state.replica || entry.counter <= (atStart.get(entry.replica) ?? 0);
+        },
+      },
+      () => options.stamps.clock.wallMs(),
+    );
     this.budget = new MetricBudget({
       state: shared.state,
       clock: options.stamps.clock,
