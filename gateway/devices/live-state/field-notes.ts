@@ -22,6 +22,8 @@ const ISSUES_MAX = 20;
 const TEXT_LENGTH_MAX = 200;
 /** Pending units, labels and issues are written to the CRDT state immediately once this many devices have some. */
 const PENDING_MAX = 10_000;
+/** How far a broker's receive times may run ahead of this gateway's clock. */
+const AHEAD_MS_MAX = 5_000;
 const issuesSchema = countedIssueSchema.array();
 
 export type FieldNote = Pick<NormalReading, 'units' | 'convertedFrom' | 'labels' | 'roles' | 'states' | 'issues'>;
@@ -72,10 +74,12 @@ export class FieldNotes {
     Object.assign(pending.roles, roles);
     Object.assign(pending.states, states);
     this.issueCount += issues.length;
+    const isInherited = issues.length > 0 && this.#leaves.isInherited(key, ISSUES_LEAF);
+    const inherited = isInherited ? issuesOf(this.#leaves.get(key, ISSUES_LEAF)) : undefined;
     for (const issue of issues.slice(0, ISSUES_MAX)) {
       const field = issue.field.slice(0, TEXT_LENGTH_MAX);
+      if (inherited?.some((each) => each.field === field && this.#includes(each, lastMs))) continue;
       const known = pending.issues ?? issuesOf(this.#leaves.get(key, ISSUES_LEAF)) ?? [];
-      if (pending.issues === undefined && this.#isCounted(key, ISSUES_LEAF, known[0], lastMs)) break;
       const count = (known.find((each) => each.field === field)?.count ?? 0) + 1;
       const others = known.filter((each) => each.field !== field).slice(0, ISSUES_MAX - 1);
       pending.issues = [{ field, reason: issue.reason.slice(0, TEXT_LENGTH_MAX), count, lastMs }, ...others];
@@ -93,7 +97,7 @@ export class FieldNotes {
     const counts = this.#outOfRange.get(key) ?? new Map<string, CountedIssue>();
     const leaf = OUT_OF_RANGE_PREFIX + field;
     const known = counts.get(field) ?? outOfRangeOf(this.#leaves.get(key, leaf));
-    if (!counts.has(field) && this.#isCounted(key, leaf, known, lastMs)) return;
+    if (known && !counts.has(field) && this.#leaves.isInherited(key, leaf) && this.#includes(known, lastMs)) return;
     const reason = `was outside its valid range (raw value ${raw}), so it is unavailable`;
     this.#outOfRange.set(key, counts.set(field, { field, reason, count: (known?.count ?? 0) + 1, lastMs }));
   }
@@ -120,12 +124,12 @@ export class FieldNotes {
   }
 
   /**
-   * Whether a saved count already includes the message received at `atMs`, since messages are read again after a restart or failover. A
-   * count from the future says nothing, as the clock was set back.
+   * Whether an inherited count includes the message received at `atMs`, which may be read again after a restart or failover. An unread
+   * older message from another broker also passes for counted. This process's own counts are not checked, since messages can share a
+   * receive time. A saved timestamp in the future means that the clock was set back, so the message is new.
    */
-  #isCounted(key: string, leaf: string, saved: CountedIssue | undefined, atMs: number): boolean {
-    if (saved === undefined || atMs > saved.lastMs) return false;
-    return saved.lastMs <= this.#nowMs() && this.#leaves.isInherited(key, leaf);
+  #includes({ lastMs }: CountedIssue, atMs: number): boolean {
+    return atMs <= lastMs && lastMs <= this.#nowMs() + AHEAD_MS_MAX;
   }
 
   /** Writes each metric's unit, label or role, except for metrics that the limit on metric names refused. */

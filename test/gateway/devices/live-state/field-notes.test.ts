@@ -24,9 +24,9 @@ function open(name: string, dataDir: string): Promise<FleetState> {
   });
 }
 
-/** Takes one message for each receive time, with two dropped fields and a value outside its valid range. */
-function read(state: FleetState, times: number[]): void {
-  const issues = ['a', 'b'].map((field) => ({ field, reason: 'is not a number' }));
+/** Takes one message for each receive time, with dropped fields and a value outside its valid range. */
+function read(state: FleetState, times: number[], fields = ['a', 'b']): void {
+  const issues = fields.map((field) => ({ field, reason: 'is not a number' }));
   for (const atMs of times) {
     state.admit('home', 'probe', { level: 1 }, atMs, 'probe');
     state.noteFields('home', 'probe', { issues }, atMs);
@@ -40,14 +40,14 @@ const countsOf = (state: FleetState) => state.devices.get('home', 'probe')?.issu
 
 describe.each(['a restart', 'a failover'])('after %s', (event) => {
   /** The counts after one gateway has read the messages `before`, and its successor the messages `after`. */
-  async function counted(before: number[], after: number[]) {
+  async function counted(before: number[], after: number[], fieldsAfter?: string[]) {
     const dataDir = await folder();
     const first = await open('g1', dataDir);
     read(first, before);
     await first.stop();
     const second = await (event === 'a restart' ? open('g1', dataDir) : open('g2', await folder()));
     second.shared.state.join(first.shared.state.since(second.shared.state.vector()));
-    read(second, after);
+    read(second, after, fieldsAfter);
     await second.stop();
     return countsOf(second);
   }
@@ -61,6 +61,15 @@ describe.each(['a restart', 'a failover'])('after %s', (event) => {
       expect(await counted(before.flat(), after.flat())).toEqual(Array(3).fill(times.flat().length));
     });
     await fc.assert(property, { seed: 1, numRuns: 15 });
+  });
+
+  it("lists a new field from another broker's older messages", async () => {
+    expect(await counted([START_MS + 1], [START_MS], ['c'])).toEqual([1, 1, 1, 1]);
+  });
+
+  it('allows for receive times that run slightly ahead of the clock', async () => {
+    const times = [Date.now() + 2_000];
+    expect(await counted(times, times)).toEqual([1, 1, 1]);
   });
 
   it('goes on counting if the clock was set back', async () => {
