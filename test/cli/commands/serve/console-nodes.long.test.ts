@@ -61,7 +61,13 @@ it('obeys admin.localOnly, also on the API of each node, with or without a gatew
   for (const { endpoints } of [node, await site.addNode('--roles', 'broker')]) {
     const { url, keyPin } = endpoints.nodes![0]!;
     const request = { ca, ...pinnedTo(keyPin), headers, body: { ttlMs: 1_000 }, schema: tokenResponseSchema };
-    await expect(nodeRequest(`${url}/v1/tokens`, request)).rejects.toThrow('localOnly');
+    // A node that has just joined defers all logins until it has received the accounts.
+    const answer = await eventually(async () => {
+      const text = await nodeRequest(`${url}/v1/tokens`, request).then(() => 'a token', String);
+      expect(text).not.toContain('rate-limited');
+      return text;
+    });
+    expect(answer).toContain('localOnly');
   }
 });
 
