@@ -16,14 +16,27 @@ export interface StateFile<T> {
 
 export function stateFile<T>(
   path: string,
-  schema: { parse(json: unknown): T },
+  /** `migrate` converts an old form before it is parsed, and returns its argument otherwise. The file is then rewritten at once. */
+  schema: { parse(json: unknown): T; migrate?(json: unknown): unknown },
   options: MirrorOptions = {},
 ): StateFile<T> {
   const warn = (error: unknown): undefined =>
     void options.log?.warn({ file: path, reason: messageOf(error) }, 'ignoring an unreadable file');
+  const save = (state: unknown): Promise<void> =>
+    writeMirrored(path, typeof state === 'string' ? state : JSON.stringify(state), options);
+  const parse = (bytes: Buffer): { state: T; migrated: unknown } => {
+    const stored: unknown = JSON.parse(String(bytes));
+    const current = schema.migrate ? schema.migrate(stored) : stored;
+    return { state: schema.parse(current), migrated: current !== stored && JSON.stringify(current) };
+  };
   return {
-    load: () => loadMirrored(path, (bytes) => schema.parse(JSON.parse(String(bytes))), options).catch(warn),
-    save: (state) => writeMirrored(path, typeof state === 'string' ? state : JSON.stringify(state), options),
+    save,
+    async load() {
+      const loaded = await loadMirrored(path, parse, options).catch(warn);
+      // A failed write is harmless, since the next start migrates the file again.
+      if (loaded?.migrated) await save(loaded.migrated).catch(() => {});
+      return loaded?.state;
+    },
   };
 }
 

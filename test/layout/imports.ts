@@ -9,7 +9,8 @@ export interface Import {
   to: string;
 }
 
-const SOURCES = '{broker,cli,core,dashboards,device-sim,firmware-shim,gateway,library,server,store}/**/*.{ts,tsx}';
+const SOURCES =
+  '{broker,cli,core,dashboards,device-sim,firmware-shim,gateway,library,migrations,server,store}/**/*.{ts,tsx}';
 const RELATIVE_IMPORT = /\b(?:from|import)[\s(]+'(\.[^']*)'/g;
 
 /** The relative imports of one file: static, type-only, dynamic and re-exports. */
@@ -30,8 +31,10 @@ export function siblingsOf({ from, to }: Import): { parent: string; importer: st
 
 /** The imports that form a cycle between sibling folders or files, at any depth. */
 export function cyclicImports(imports: readonly Import[]): Import[] {
+  // Parts of core/ decode old data with migrations, which use lower parts of core/. So each migration is checked as a sibling of those.
+  const placed = (path: string): string => path.replace(/^migrations\//, 'core/migrations-');
   const edges = imports.map((original) => {
-    const { parent, importer, imported } = siblingsOf(original);
+    const { parent, importer, imported } = siblingsOf({ from: placed(original.from), to: placed(original.to) });
     return { original, tail: posix.join(parent, importer), head: posix.join(parent, imported) };
   });
   const outgoing = Map.groupBy(edges, ({ tail }) => tail);

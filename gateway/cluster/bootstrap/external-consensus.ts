@@ -8,6 +8,7 @@ import type { ExternalConsensusConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { watchMembers } from './engine-members.ts';
 import { Leadership } from './leadership.ts';
+import { migrateWhileLeading, withMigratedReads } from './migrated-kv.ts';
 import type { Consensus, ConsensusOptions } from './types.ts';
 
 const ELECTION = 'site-leader';
@@ -30,7 +31,8 @@ export class ExternalConsensus implements Consensus {
 
   constructor(coordinator: Coordinator, config: ExternalConsensusConfig, options: ConsensusOptions) {
     this.driver = config.driver;
-    this.coordinator = coordinator;
+    this.coordinator = withMigratedReads(coordinator);
+    this.#leadership.listen(migrateWhileLeading(coordinator, options));
     this.transport = connectionsOf(config, options);
     this.#addresses = new AdvertisedAddresses({
       ...options,

@@ -9,6 +9,7 @@ import type { ConsensusConfig, ExternalConsensusConfig } from './config.ts';
 import { ExternalConsensus } from './external-consensus.ts';
 import { seedEtcd, seedZooKeeper } from './external-seed.ts';
 import { guardEngine } from './guarded-engine.ts';
+import { withMigratedReads } from './migrated-kv.ts';
 import { RaftConsensus } from './raft-consensus.ts';
 import { progressSchema, RollbackDetector } from './rollback-detector.ts';
 import { withSavedSettings } from './saved-settings.ts';
@@ -49,7 +50,7 @@ async function openGuarded(config: ExternalConsensusConfig, options: ConsensusOp
       log.error({ code: 'COORDINATION_ROLLED_BACK' }, lost);
       await recordDamage(dataDir, { code: 'COORDINATION_ROLLED_BACK', file: '', lost });
       await markRollback(engine, floor, options.clock.wallMs());
-      await options.onRollback?.(engine, floor);
+      await options.onRollback?.(withMigratedReads(engine), floor);
     },
   });
   return guardEngine(engine, detector, options);

@@ -7,10 +7,12 @@ import { consensusCauseOf } from '../../../core/protocol/status/consensus-status
 import { delay } from '../../../core/time/index.ts';
 import { GroupNode, type MemberChange, type ReplicaStatus } from '../consensus/index.ts';
 import { GroupMachine, RaftCoordinator } from '../coordination/drivers/raft/index.ts';
+import type { Coordinator } from '../coordination/index.ts';
 import type { TcpTransport, Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
+import { migrateWhileLeading, withMigratedReads } from './migrated-kv.ts';
 import { DISKS_PREFIX, salvageConsensus } from './salvage.ts';
 import { readSeed, removeSeed } from './seed.ts';
 import type { Consensus, ConsensusOptions } from './types.ts';
@@ -20,7 +22,7 @@ const RETRY_MS = 1_000;
 /** Consensus through a Raft group among the site's gateways, over a dedicated transport. */
 export class RaftConsensus implements Consensus {
   readonly driver = 'raft';
-  readonly coordinator: RaftCoordinator;
+  readonly coordinator: Coordinator;
   readonly #options: ConsensusOptions;
   readonly #transport: TcpTransport;
   readonly #machine: GroupMachine;
@@ -69,12 +71,14 @@ export class RaftConsensus implements Consensus {
           }),
       },
     );
-    this.coordinator = new RaftCoordinator({
+    const store = new RaftCoordinator({
       group: this.#group,
       machine: this.#machine,
       clock,
       random: random.fork('requests'),
     });
+    this.coordinator = withMigratedReads(store);
+    this.#leadership.listen(migrateWhileLeading(store, options));
     this.#group.on('role', (status) => this.#onRole(status));
     this.#group.on('failed', (error) => this.#onFailed(error));
     this.#group.on('outside', (error) => this.#onFailed(error));

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { syncDirectory } from '../../../core/files/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import { migratedEntries } from '../../../migrations/kv.ts';
 import { replayStorage } from '../consensus/index.ts';
 import { GroupMachine } from '../coordination/drivers/raft/index.ts';
 import type { Coordinator, KeyValue } from '../coordination/index.ts';
@@ -33,7 +34,7 @@ export async function openOfflineKv(dataDir: string, usesRaft: boolean, clock: C
     machine.restore(seed);
   }
   return {
-    entries: () => state.query({ prefix: '' }).keyValues,
+    entries: () => migratedEntries(state.query({ prefix: '' }).keyValues),
     get: async (key) => state.query({ key }).keyValues[0],
     async transaction(transaction) {
       const request = encodeRequest({ id: machine.nextId(), command: { type: 'transaction', ...transaction } });

@@ -1,0 +1,10 @@
+import { type KvMigration, migratedEntry } from './kv-migration.ts';
+
+/** Applied in this order. */
+export const KV_MIGRATIONS: readonly KvMigration[] = [];
+
+/** Migrates the entries of a whole KV store, such as a backup's. */
+export function migratedEntries<Entry extends { key: string; value: string }>(entries: readonly Entry[]): Entry[] {
+  const stored = new Map(entries.map(({ key, value }) => [key, value]));
+  return entries.flatMap((entry) => migratedEntry(KV_MIGRATIONS, entry, (key) => stored.get(key)) ?? []);
+}
