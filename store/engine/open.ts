@@ -12,7 +12,6 @@ import { ExpiryClock } from './expiry-clock.ts';
 import type { IngestLimits, SeriesLimits } from './ingest/index.ts';
 import { decodeRecord, unknownRecordFormat } from './journal/record.ts';
 import { chunkFileId, chunkPath, type JobRunner, JobThread, type Places, placesOf } from './maintenance/index.ts';
-import { migrateSqliteRows } from './migrate-sqlite.ts';
 import { openFile } from './points.ts';
 import { Reserve } from './reserve.ts';
 import { ALL_TIME } from './rollup-backlog.ts';
@@ -124,7 +123,6 @@ export async function openEngine(options: EngineOptions): Promise<Engine> {
       catalogueFile,
       writeQueueBytesMax,
     });
-    await migrateSqliteRows(dataDir, engine);
     compactor.rest();
     return engine;
   } catch (error) {
