@@ -1,7 +1,8 @@
+import { BACKUP_MIGRATIONS } from './backups.ts';
 import { type KvMigration, migratedEntry } from './kv-migration.ts';
 
 /** Applied in this order. */
-export const KV_MIGRATIONS: readonly KvMigration[] = [];
+export const KV_MIGRATIONS: readonly KvMigration[] = [...BACKUP_MIGRATIONS];
 
 /** Migrates the entries of a whole KV store, such as a backup's. */
 export function migratedEntries<Entry extends { key: string; value: string }>(entries: readonly Entry[]): Entry[] {

@@ -30,7 +30,7 @@ export type BackupsChange = z.output<typeof changeSchema>;
 
 /**
  * The backup setting and the outcome of its runs, as stored in the KV store. For backups to a remote server, `folder` holds the server's
- * address. Do not add top-level fields: clients of release 0.4.0 reject unknown ones.
+ * address.
  */
 export const backupsSchema = settingSchema.required().extend({
   /** Part of each file's name, so that sites can share a folder. */
@@ -52,7 +52,7 @@ export const backupsSchema = settingSchema.required().extend({
       durationMs: z.number(),
       file: z.string(),
       bytes: z.number(),
-      isOffDisk: z.boolean().optional(),
+      isOffDisk: z.boolean(),
       warnings: z.array(z.string()).optional(),
     })
     .optional(),

@@ -15,10 +15,13 @@ import {
 } from '../../core/files/index.ts';
 import type { SpaceGuard } from '../../core/local-mesh/index.ts';
 import { snapshotRecordSchema } from '../../gateway/admin/index.ts';
+import { migratedEntries } from '../../migrations/kv.ts';
 import { readMedium } from './medium.ts';
 
 /* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
-const FORMAT = { format: 'lattice-backup', version: 1 } as const;
+const FORMAT = { format: 'lattice-backup', version: 2 } as const;
+/** Version 1 has the same records, but its accounts and KV records need migrations. */
+const VERSIONS_READ: readonly number[] = [1, FORMAT.version];
 /** Chunks are large, because each one costs a round trip to zlib's thread. */
 const CHUNKS = { chunkSize: 256 * 1024 };
 
@@ -78,10 +81,26 @@ export function archiveOf(records: AsyncIterable<BackupRecord>): AsyncIterable<B
 }
 
 /** The records are verified only once the iteration ends. Throws BACKUP_DAMAGED, FORMAT_UNSUPPORTED, USAGE for an unreadable file, and for a wrong or missing key. */
-export async function* readArchive(
+export function readArchive(
   file: string,
   keyOf: () => EncryptionKey | undefined = () => undefined,
 ): AsyncGenerator<BackupRecord> {
+  return migratedRecords(storedRecords(file, keyOf));
+}
+
+/** Passes a backup's records on, with its KV records in today's form. Those wait until all are read, since a migration may need two. */
+export async function* migratedRecords(records: AsyncIterable<BackupRecord>): AsyncGenerator<BackupRecord> {
+  const keys: Extract<BackupRecord, { type: 'key' }>[] = [];
+  for await (const record of records) {
+    // The store's records come last, and a caller may stop at them.
+    if (record.type === 'database') yield* migratedEntries(keys.splice(0));
+    if (record.type === 'key') keys.push(record);
+    else yield record;
+  }
+  yield* migratedEntries(keys);
+}
+
+async function* storedRecords(file: string, keyOf: () => EncryptionKey | undefined): AsyncGenerator<BackupRecord> {
   // Lets the heap grow faster. With the launcher's small heap, every few records would cause a full garbage collection.
   setFlagsFromString('--heap-growing-percent=200');
   const hash = createHash('sha256');
@@ -91,7 +110,7 @@ export async function* readArchive(
     if (version === undefined) {
       version = tryParseJson(line, z.object({ format: z.literal(FORMAT.format), version: z.number() }))?.version;
       if (version === undefined) throw damaged(file, 'it has no backup header');
-    } else if (version === FORMAT.version) {
+    } else if (VERSIONS_READ.includes(version)) {
       const record = tryParseJson(line, recordSchema);
       isComplete = record === undefined && line === JSON.stringify({ sha256: hash.copy().digest('hex') });
       if (record !== undefined) yield record;
@@ -100,8 +119,11 @@ export async function* readArchive(
     hash.update(`${line}\n`);
   }
   // Reported after gzip's checksum, so that corruption is not mistaken for a later version.
-  if (version !== undefined && version !== FORMAT.version) {
-    throw new LatticeError('FORMAT_UNSUPPORTED', `${file} has version ${version} (supported: ${FORMAT.version}).`);
+  if (version !== undefined && !VERSIONS_READ.includes(version)) {
+    throw new LatticeError(
+      'FORMAT_UNSUPPORTED',
+      `${file} has version ${version} (supported: ${VERSIONS_READ.join(', ')}).`,
+    );
   }
   if (!isComplete) throw damaged(file, 'it is truncated');
 }

@@ -23,7 +23,7 @@ export async function changeDestination(
   { meshDir, keys, clock }: { clock: Clock; meshDir: string; keys: SiteKeyRing },
 ): Promise<{ place?: Pick<Setting, 'folder' | 'isMounted'> | undefined; snapshots: Setting['snapshots'] }> {
   const { remote, resume, newKey } = change;
-  // An unchanged folder is not normalized: the console of 0.4.0 sends a remote's address back in this field, and its `//` must survive.
+  // An unchanged folder is not normalized: `adoptBackups` sends a remote's address back in this field, and its `//` must survive.
   const given = change.folder === old?.folder ? change.folder : change.folder && normalize(change.folder);
   const folder = remote ? addressOf(remote) : (given ?? old?.folder ?? join(meshDir, 'backups'));
   const isRemote = isRemoteAddress(folder);

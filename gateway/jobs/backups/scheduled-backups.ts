@@ -131,7 +131,7 @@ export class ScheduledBackups {
     const [setting, damage] = [settingIn(keyValues), damageIn(inventoryIn(keyValues))?.reason];
     const hasDamage = damage !== undefined || undefined;
     const last = setting?.last;
-    const hasCopy = last && (last.isOffDisk ?? setting.isMounted) && clock.wallMs() - last.atMs < COPY_AGE_MS_MAX;
+    const hasCopy = last?.isOffDisk && clock.wallMs() - last.atMs < COPY_AGE_MS_MAX;
     const lacksCopy = (!hasCopy && (await needsCopy?.())) || undefined;
     if (setting === undefined) return { lacksCopy, problem: damage, hasDamage };
     const [{ snapshots, ...backups }, kind] = [setting, kindOf(setting)];
@@ -253,7 +253,7 @@ export class ScheduledBackups {
   #sheetProblem(setting: Setting | undefined): Finding | undefined {
     if (!setting?.snapshots.needsSheet || setting.schedule === 'off' || !isRemoteAddress(setting.folder))
       return undefined;
-    if (this.#options.clock.wallMs() < (setting.snapshots.sheetDueMs ?? Infinity)) return undefined;
+    if (this.#options.clock.wallMs() < (setting.snapshots.sheetDueMs ?? 0)) return undefined;
     return findingOf('BACKUP_FAILED', { aspect: 'backup-sheet' });
   }
 
@@ -263,10 +263,8 @@ export class ScheduledBackups {
     if (this.#isPaused(setting)) return RESTORED;
     if ((withError || setting.snapshots.isRestored) && this.#predatesRotation(setting)) return ROTATED;
     // A failure and the delay that other gateways see are one problem, so the aspect is not part of the subject.
-    if (error !== undefined && withError) {
-      const { cause = error } = setting.snapshots;
-      return findingOf('BACKUP_FAILED', {}, { aspect: 'backup-failed', cause: error.includes(cause) ? cause : error });
-    }
+    if (error !== undefined && withError)
+      return findingOf('BACKUP_FAILED', {}, { aspect: 'backup-failed', cause: setting.snapshots.cause ?? error });
     // A backup that is making progress is not overdue, since a first upload can take hours.
     if (this.#progress && this.#options.clock.monotonicMs() - this.#progress.atMs < OVERDUE_MS) return undefined;
     const lateMs = this.#options.clock.wallMs() - dueMs;
@@ -326,7 +324,6 @@ export class ScheduledBackups {
         return { ...now, error, snapshots: { ...now.snapshots, cause }, failures: now.failures + 1 };
       }
       const snapshots = { ...now.snapshots, isRestored: undefined, adoptsKeep: undefined };
-      if (snapshots.needsSheet) snapshots.sheetDueMs ??= clock.wallMs() + DAY_MS;
       const keep = Math.min(1_000, (now.snapshots.adoptsKeep && outcome.keep) || now.keep);
       return {
         ...now,

@@ -6,7 +6,7 @@ import { type Backups, backupsSchema } from '../../../core/operations/backups.ts
 import type { KeyValue } from '../../cluster/coordination/index.ts';
 
 export const KEY = 'lattice/backups';
-/** Snapshot settings have their own KV key, because release 0.4.0 drops unknown fields when it rewrites KEY. */
+/** KEY holds the record that the API shows. This key holds the rest, including the secrets. */
 export const SNAPSHOTS_KEY = `${KEY}/snapshots`;
 
 const snapshotsSchema = z.looseObject({
@@ -17,12 +17,12 @@ const snapshotsSchema = z.looseObject({
   /** `Secrets`, encrypted. */
   secret: z.string().optional(),
   needsSheet: z.boolean().optional(),
-  /** When `needsSheet` becomes a problem. Release 0.5.0 sets none, so the next backup does. */
+  /** When `needsSheet` becomes a problem. */
   sheetDueMs: z.number().optional(),
   /** The destination was chosen without `keep`, so its first run takes the folder's own if that is higher. */
   adoptsKeep: z.boolean().optional(),
   isRestored: z.boolean().optional(),
-  /** The part of `error` that an owner reads. Release 0.6.0 replaces `error` without it, so it counts only while `error` contains it. */
+  /** The part of `error` that an owner reads. */
   cause: z.string().optional(),
 });
 export type Setting = Backups & { snapshots: z.output<typeof snapshotsSchema> };

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 
-export const MANIFEST_VERSION = 1;
+/** Version 1 has the same fields, but its accounts and KV records need migrations. */
+export const MANIFEST_VERSION = 2;
 
 /** A reference to a stored object. `hash` is the only text in a manifest that becomes part of a path, so it must be hexadecimal. */
 const ref = z.object({ hash: z.string().regex(/^[0-9a-f]{32}$/), bytes: z.int().min(0) });
@@ -19,7 +20,7 @@ const file = z.object({
 });
 
 export const manifestSchema = z.object({
-  version: z.literal(MANIFEST_VERSION),
+  version: z.literal([1, MANIFEST_VERSION]),
   /** Orders the snapshots, since a clock can be wrong. */
   number: z.int().min(1),
   createdMs: z.number(),
@@ -50,7 +51,7 @@ export const manifestSchema = z.object({
   rereadTo: z.string(),
   /** The damaged objects of earlier snapshots that this run could not replace. */
   damaged: z.array(z.string()),
-  /** This run's retention, which is the next run's default. Release 0.5.0 writes neither it nor the fields below. */
+  /** This run's retention, which is the next run's default. A manifest of version 1 may lack it and the fields below. */
   retention: z.object({ keep: z.int().min(1), history: z.boolean() }).optional(),
   /** The numbers of the earlier snapshots that are exempt from thinning; see holds.ts. */
   held: z.array(z.int()).optional(),

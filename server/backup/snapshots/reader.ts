@@ -6,7 +6,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Engine, mergeStore, openEngine, restoreFiles, type Series } from '../../../store/engine/index.ts';
 import { Completeness } from '../../../store/group/completeness.ts';
-import { type BackupRecord, recordSchema } from '../archive.ts';
+import { type BackupRecord, migratedRecords, recordSchema } from '../archive.ts';
 import { isDamaged } from './copy.ts';
 import { bytesOf, type Manifest, type Ref, refsOf } from './manifest.ts';
 import { type Repository, unzip } from './repository.ts';
@@ -36,7 +36,11 @@ export class SnapshotReader {
     this.missing = [...manifest.missing];
   }
 
-  async *records(): AsyncGenerator<BackupRecord> {
+  records(): AsyncGenerator<BackupRecord> {
+    return migratedRecords(this.#storedRecords());
+  }
+
+  async *#storedRecords(): AsyncGenerator<BackupRecord> {
     for (const ref of this.#manifest.state)
       for (const line of unzip(await this.#require(ref)).split('\n'))
         if (line) yield recordSchema.parse(JSON.parse(line));

@@ -50,7 +50,7 @@ export class Repository {
     this.#key = key;
   }
 
-  /** Reads the snapshots' manifests from the target. Rejects with FORMAT_UNSUPPORTED if one has another format version. */
+  /** Reads the snapshots' manifests from the target. Rejects with FORMAT_UNSUPPORTED if one has an unknown format version. */
   async load(): Promise<this> {
     this.#sizes = await this.target.list();
     for (const hash of new Set(
@@ -63,7 +63,7 @@ export class Repository {
         continue;
       }
       const { data } = manifestSchema.safeParse(JSON.parse(unzip(bytes)));
-      if (!data) throw unsupportedFormat(this.target.title, `a snapshot of another version than ${MANIFEST_VERSION}`);
+      if (!data) throw unsupportedFormat(this.target.title, `a snapshot of a version above ${MANIFEST_VERSION}`);
       this.#hashes.set(data, hash);
       for (const [at, kind] of COPIES.entries()) if (!copies[at]) this.#repairs.set(this.#name(hash, kind), bytes);
     }

@@ -65,7 +65,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
     const number = (repository.snapshots[0]?.number ?? 0) + 1 + repository.unreadable.length;
     const createdMs = source.clock.wallMs();
     const run = { taking: idOf({ number, createdMs }), present: local.map(idOf) };
-    // The backup goes on without the inventory, which a gateway of release 0.5.0 lacks.
+    // The backup goes on without the inventory, which needs a quorum.
     const known = await report?.(run).catch(() => undefined);
     const heldFor = (next: Manifest): number[] =>
       heldOf(
@@ -144,7 +144,7 @@ function retentionOf(
 ) {
   if (keep !== undefined) return { keep, history };
   const last = local[0]?.retention ?? { keep: scheduledKeep ?? 7, history: true };
-  // Release 0.5.0 recorded none, but a snapshot that this retention would have removed shows that its `keep` was higher.
+  // If the last run recorded no retention, a snapshot that this one would have removed shows that its `keep` was higher.
   const oldest = local[0] && !local[0].retention && surplusOf(repository, local[0], last).at(-1);
   if (oldest) return scheduledKeep ? { keep: local.indexOf(oldest) + 2, history } : undefined;
   return { keep: Math.max(last.keep, scheduledKeep ?? 0), history: history && (last.history || !!scheduledKeep) };

@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { factsOf, LatticeError } from '../../../core/errors/index.ts';
 import { type EncryptionKey, findKeyNote } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -54,14 +53,7 @@ export async function snapshotSite(
 function sourceOf(store: StoreRemote): SourceStore {
   return {
     name: store.id,
-    list: () =>
-      store.ask('POST', '/store/snapshot').catch((error: unknown) => {
-        if (factsOf(error).facts?.values?.['status'] !== 404) throw error;
-        throw new LatticeError(
-          'BACKUP_FAILED',
-          `${store.id} runs a release without snapshots. Upgrade it, or back up to a file.`,
-        );
-      }) as Promise<StoreListing>,
+    list: () => store.ask('POST', '/store/snapshot') as Promise<StoreListing>,
     async read(id, version) {
       const response = await store.open('GET', '/store/snapshot', { file: String(id), version });
       const piece = Buffer.concat(await response.toArray());

@@ -9,6 +9,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { repeat, type Timer, VirtualClock } from '../../../core/time/index.ts';
+import { withMigratedReads } from '../../../gateway/cluster/bootstrap/migrated-kv.ts';
 import { monthOfReadings, ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
 import { cronSchedule } from '../../../gateway/jobs/scheduler/index.ts';
 import { nodeFile } from '../../../server/folder.ts';
@@ -39,7 +40,7 @@ async function bench() {
       host: 'pi',
       timeZone: () => 'Europe/Berlin',
       meshDir,
-      group,
+      group: withMigratedReads(group),
       clock,
       random: seededRandom(1),
       log: pino({ level: 'error' }, { write: (line) => disk.logged.push(line) }),
@@ -122,7 +123,7 @@ it('backs up on the chosen gateway, and rotates only its own files after a succe
 });
 
 it("keeps a failed command's code and warnings in the log and `lattice backups`, not in the problem", async () => {
-  const { group, folder, disk, start, run } = await bench();
+  const { folder, disk, start, run } = await bench();
   const [own, output] = [start('g1'), 'A warning. DISK_FULL: No space.'];
   disk.onWrite = () => {
     throw new LatticeError('BACKUP_FAILED', 'No space.', { facts: { values: { output } } });
@@ -133,11 +134,6 @@ it("keeps a failed command's code and warnings in the log and `lattice backups`,
   expect([view.problem, view.backups?.error]).toEqual([expect.stringMatching(/^[^_]*No space\.$/), output]);
   expect(backupsText(view)).toContain(`Details   ${output}`);
   expect(disk.logged.map((line) => JSON.parse(line))).toMatchObject([{ msg: 'backup failed', reason: output }]);
-
-  // Release 0.6.0 records another failure.
-  const value = JSON.stringify({ ...view.backups, error: 'No drive.' });
-  await group.transaction({ compare: [], success: [{ op: 'put', key: 'lattice/backups', value }], failure: [] });
-  expect((await own.view()).problem).toContain('No drive.');
 });
 
 it('deletes only the surplus backups when a new one does not fit', async () => {
@@ -208,7 +204,7 @@ it('names the systemd setting for a read-only folder', async ({ skip }) => {
   await expect(start('g1').change({ folder })).rejects.toThrow(`ReadWritePaths=-${folder} `);
 });
 
-it("keeps the files of release 0.4.0's schedule until it is changed, and stays readable for that release", async () => {
+it("keeps the files of release 0.4.0's schedule until it is changed", async () => {
   const { group, folder, disk, start, run } = await bench();
   const last = { atMs: 0, durationMs: 1, file: 'old.backup', bytes: 700e6 };
   const place = { folder, gateway: 'g1', host: 'pi', timeZone: 'UTC', isMounted: false };
@@ -222,9 +218,7 @@ it("keeps the files of release 0.4.0's schedule until it is changed, and stays r
   expect(disk.args).toEqual(['--snapshot', folder, '--keep', '14', '--force']);
   const view = JSON.parse(JSON.stringify(await own.view()));
   expect(view).toMatchObject({ lacksCopy: true, backups: { last: { file: folder, isOffDisk: false } } });
-  expect(Object.keys(view.backups).sort()).toEqual(Object.keys(old).sort());
-  await group.put('lattice/backups', JSON.stringify({ ...old, keep: 3 }));
-  expect((await own.view()).kind).toBe('snapshots');
+  expect(view.kind).toBe('snapshots');
 });
 
 it('does not take the mount point of a drive that dropped out for a folder', async ({ skip }) => {
@@ -286,14 +280,14 @@ it.for([
   expect([password, recoveryKey === 'old']).toEqual(['secret', choice === 'resume']);
 });
 
-it('gives a sheet that 0.5.0 asked for a day after the upgrade', async () => {
-  const { group, start, run } = await bench();
+it('gives a sheet that 0.5.0 asked for a day from the next backup', async () => {
+  const { clock, group, start, run } = await bench();
   const place = { folder: 'sftp://ada@nas.example/', gateway: 'g1', host: 'pi', timeZone: 'UTC', isMounted: false };
   const login = { type: 'sftp', host: 'nas.example', port: 22, path: '', user: 'ada', password: 'secret' };
   const secret = encryptSecret('backups', { login, recoveryKey: 'old' }, KEYS);
   await group.put(
     'lattice/backups',
-    JSON.stringify({ ...place, id: 'a', schedule: 'hourly', keep: 7, dueMs: 0, failures: 0 }),
+    JSON.stringify({ ...place, id: 'a', schedule: 'hourly', keep: 7, dueMs: clock.wallMs(), failures: 0 }),
   );
   await group.put('lattice/backups/snapshots', JSON.stringify({ secret, needsSheet: true }));
   const own = start('g1');
