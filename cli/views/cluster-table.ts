@@ -1,7 +1,6 @@
 import { count, duration, table } from '../../core/command/output.ts';
 import { shellQuote } from '../../core/command/shell-quote.ts';
 import type { ConsensusStatus } from '../../core/protocol/index.ts';
-import { consensusCauseIn } from '../../core/protocol/wording/released-sentences.ts';
 
 /** The most informed status: the leader's, or else the one with the newest term. */
 export function bestConsensusStatus<T extends ConsensusStatus>(statuses: readonly T[]): T | undefined {
@@ -76,7 +75,7 @@ export function consensusWarnings(
   return gateways.flatMap(({ id, agreement }) => {
     if (agreement?.role === 'failed') {
       const reason = (agreement.reason ?? 'unknown failure').replace(/\.$/, '');
-      const { cause = consensusCauseIn(reason) } = agreement;
+      const { cause } = agreement;
       if (cause === 'disk') return [`${id} is out of the cluster until its disk works: ${reason}.`];
       if (cause === 'rollback')
         return [`${id} is out of the cluster: ${reason}. It rejoins by itself once the other gateways are online.`];

@@ -57,7 +57,7 @@ function replayLines(name: string, seen: readonly StoreStatus[]): string[] {
 
 function faultLine({ name, fault }: StoreStatus): string[] {
   if (fault === undefined) return [];
-  // The lookup may fail, since a newer gateway can report a code that this version does not know.
+  // The status schema allows any text as a code.
   const remedy = Object.hasOwn(ERROR_CODES, fault.code) ? fullRemedyOf(fault.code as ErrorCode) : '';
   return [`${name} is down (${fault.code}): ${fault.reason} ${remedy}`.trimEnd()];
 }

@@ -9,7 +9,7 @@ export type SettledLosses = z.infer<typeof settledLossesSchema>;
 /** The response of GET /store/damage: a sentence for each loss, with the next step for the operator. */
 export const storeDamageSchema = z.object({ problems: z.array(z.string()), settled: settledLossesSchema.optional() });
 
-/** An embedded store's losses to damaged files. Empty if it is offline (reported elsewhere) or an older version. */
+/** An embedded store's losses to damaged files. Empty if it is offline, which is reported elsewhere. */
 export async function readStoreDamage(http: HttpClient, signal?: AbortSignal): Promise<string[]> {
   const answer = await http.send({ method: 'GET', path: '/store/damage' }, signal).catch(() => undefined);
   return (answer?.status === 200 && tryParseJson(answer.body, storeDamageSchema)?.problems) || [];

@@ -102,9 +102,10 @@ export class LeaderTasks {
     });
     // Also requires `meshDir`, since a hand-written configuration can use the `embedded` store driver with the URL of an InfluxDB server.
     const isEmbedded = config.admin?.meshDir !== undefined && outputOf(config.store).isEmbedded;
-    this.#reporter = this.#rollsUp
-      ? new TouchReporter({ touched, coordinator, gateway: config.id, isEmbedded, clock: meshClock, log })
-      : undefined;
+    this.#reporter =
+      this.#rollsUp && !isEmbedded
+        ? new TouchReporter({ touched, coordinator, gateway: config.id, clock: meshClock, log })
+        : undefined;
     const meshDir = config.admin?.meshDir;
     if (meshDir !== undefined) {
       const [{ site }, timeZone] = [config, () => options.settings.current.timeZone];

@@ -16,8 +16,6 @@ export async function checkStoreFormats(places: Places): Promise<void> {
 export async function encryptStoreFiles(places: Places): Promise<void> {
   if (keyFor(places.catalogue) === undefined) return;
   try {
-    // Encrypts the catalogue first: a Lattice version without encryption refuses it, but would mistake encrypted chunks for
-    // damage.
     encryptCatalogue(places.catalogue);
     for (const path of chunkFilesOf(places).filter(isPlainChunkFile)) {
       rmSync(daysPath(places.catalogue), { force: true });

@@ -1,6 +1,7 @@
 import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../core/protocol/index.ts';
 import type { SettledLosses } from '../../core/store-client/index.ts';
 import { bucketStart, HOUR_MS, inBuckets, MINUTE_MS, minus, type Span, union, without } from '../../core/time/index.ts';
+import { migrateBacklog } from '../../migrations/store.ts';
 import type { SiteTime } from './site-time.ts';
 
 /** Whole hours that enclose every 64-bit timestamp. */
@@ -10,19 +11,17 @@ const NOTED_MAX = 1_024;
 
 /** The form stored in the log and the catalogue. */
 export interface StoredBacklog {
-  /** The union of `stale` and `unwritten`. Release 0.4.0 reads only this field, and so writes the minute rollups of both. */
-  spans: Span[];
-  stale?: Span[];
-  unwritten?: Span[];
-  unmatched?: Record<RollupLevel, Span[]>;
-  damaged?: Span[];
-  lost?: Span[];
-  doubted?: Span[];
+  stale: Span[];
+  unwritten: Span[];
+  unmatched: Record<RollupLevel, Span[]>;
+  damaged: Span[];
+  lost: Span[];
+  doubted: Span[];
   settled?: SettledLosses | undefined;
-  knowsLosses?: boolean;
+  knowsLosses: boolean;
   time: SiteTime;
   /** Readings before this time may have expired, possibly under a previous retention setting. */
-  expiredBeforeMs?: number | undefined;
+  expiredBeforeMs: number;
   /** Suspends expiry from `fromMs` on, for `leftMs` of trusted time, so that readings with wrong timestamps can be corrected. */
   hold?: { fromMs: number; leftMs: number } | undefined;
 }
@@ -38,7 +37,7 @@ export interface TakenBacklog {
 
 /**
  * The minutes of a database whose rollups may be stale; their points do not expire. The backlog initially covers all time, so
- * that data from older versions gets rolled up.
+ * that a database without a saved backlog is rolled up in full.
  */
 export class RollupBacklog {
   time: SiteTime = { disputedMs: 0 };
@@ -58,7 +57,7 @@ export class RollupBacklog {
    */
   doubted: Span[] = [];
   settled: SettledLosses | undefined;
-  /** False for a store of a release up to 0.5.0, which kept no record of an accepted loss, until its first check. */
+  /** False while `lost` may lack losses that were accepted before the backlog recorded them. The next check finds those. */
   knowsLosses = true;
   /** Counts device renames and retention policy changes, so that a rollup run can detect one that happened while it ran. */
   edits = 0;
@@ -171,10 +170,8 @@ export class RollupBacklog {
 
   snapshot(): StoredBacklog {
     this.#fold();
-    const stale = union(this.#spans, this.#taken);
     return {
-      spans: union(stale, this.unwritten),
-      stale,
+      stale: union(this.#spans, this.#taken),
       unwritten: this.unwritten,
       unmatched: { ...this.unmatched },
       damaged: this.damaged,
@@ -195,21 +192,21 @@ export class RollupBacklog {
     return now === before ? undefined : now;
   }
 
-  restore(stored: StoredBacklog): void {
-    const { stale: spans = stored.spans, time, hold, expiredBeforeMs = ALL_TIME[0] } = stored;
-    this.unwritten = stored.unwritten ?? [];
-    this.unmatched = { '1m': [ALL_TIME], '1h': [ALL_TIME], ...stored.unmatched };
+  restore(saved: unknown): void {
+    const stored: StoredBacklog = migrateBacklog(saved);
     this.#fold();
-    this.#shared &&= union(this.#shared, minus(spans, this.#spans));
-    this.#spans = spans;
-    this.damaged = stored.damaged ?? [];
-    this.lost = stored.lost ?? [];
-    this.doubted = stored.doubted ?? this.lost;
+    this.#shared &&= union(this.#shared, minus(stored.stale, this.#spans));
+    this.#spans = stored.stale;
+    this.unwritten = stored.unwritten;
+    this.unmatched = stored.unmatched;
+    this.damaged = stored.damaged;
+    this.lost = stored.lost;
+    this.doubted = stored.doubted;
     this.settled = stored.settled;
-    this.knowsLosses = stored.knowsLosses ?? false;
-    this.time = time;
-    this.hold = hold;
-    this.expiredBeforeMs = expiredBeforeMs;
+    this.knowsLosses = stored.knowsLosses;
+    this.time = stored.time;
+    this.hold = stored.hold;
+    this.expiredBeforeMs = stored.expiredBeforeMs;
   }
 
   #fold(): void {

@@ -164,9 +164,7 @@ export class GroupEngine implements Engine {
     const found = [...grouped(members, ({ measurements }) => measurements)].map(([measurement, schemas]) => {
       const whole = { ...place, measurement };
       const shared = new SharedMeasurement(whole, mergeFields(schemas), reading);
-      shared.matched = Array.from(schemas.values(), ({ matched = [] }) => matched).reduce((a, b) =>
-        minus(a, minus(a, b)),
-      );
+      shared.matched = Array.from(schemas.values(), ({ matched }) => matched).reduce((a, b) => minus(a, minus(a, b)));
       const versions = new Map([...schemas].map(([member, { version }]) => [member, version]));
       this.measurements.push({ place: whole, shared, versions });
       return shared;

@@ -28,8 +28,8 @@ export interface MeasurementSchema {
   fields: [name: string, type: FieldType][];
   /** Changes when series are added or dropped. */
   version: string;
-  /** The hours whose rollups are known to match the readings; see `matchedHours`. A member on release 0.4.0 omits this field. */
-  matched?: Span[] | undefined;
+  /** The hours whose rollups are known to match the readings; see `matchedHours`. */
+  matched: Span[];
 }
 
 /** Sorted by key. The ids are local to the responding store. */

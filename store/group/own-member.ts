@@ -78,7 +78,7 @@ export class OwnMember implements Member {
       })),
     }));
     const { rank: completeness, uptimeMs, behind } = this.#completeness;
-    // A damaged store lists itself as behind, so that every coordinator, even an older version, prefers another replica.
+    // A damaged store lists itself as behind, so that every coordinator prefers another replica.
     const isDamaged = this.#engine.damage.losses().length > 0;
     return { databases, completeness, uptimeMs, behind: isDamaged ? [...behind, this.name] : behind };
   }

@@ -54,7 +54,7 @@ const policySchema = z.object({
       name,
       fields: z.array(z.tuple([name, fieldType])),
       version: z.string(),
-      matched: z.array(z.tuple([z.number(), z.number()])).optional(),
+      matched: z.array(z.tuple([z.number(), z.number()])),
     }),
   ),
 });
@@ -62,8 +62,7 @@ export const schemaSchema = z.object({
   databases: z.array(z.object({ name, policies: z.array(policySchema) })),
   completeness: z.int(),
   uptimeMs: z.number(),
-  // Defaults to empty, since earlier Lattice versions omit this field.
-  behind: z.array(name).default([]),
+  behind: z.array(name),
 });
 export const behindSchema = z.object({ members: z.array(name) });
 export const seriesSchema = z.object({ ids, keys: z.array(name) });

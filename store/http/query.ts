@@ -54,8 +54,7 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
         policy: parameters.get('rp') || undefined,
         isOwn: parameters.get('own') === 'true',
         allowsParts: parameters.get('partial') === 'true',
-        // A client without a User-Agent may be the job that copies missed data between stores. In release 0.4.0 that job copies every
-        // listed measurement, so this flag keeps views (computed measurements) out of a plain SHOW MEASUREMENTS.
+        // The repair job sends no User-Agent, and copies the measurements that SHOW MEASUREMENTS lists, so it must not see the views.
         mayCopy: request.headers['user-agent'] === undefined,
         isGrafanaPanel: request.headers['user-agent']?.startsWith('Grafana/') && !request.headers['fromalert'],
         encoder: encoderFor(request, parameters),

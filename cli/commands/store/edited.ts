@@ -14,10 +14,7 @@ import { listedEdits } from '../../clients/device-names.ts';
  */
 const REFRESH_MS = 250;
 
-/**
- * Fetches the site's log of data deletions and device renames, oldest first. Undefined if no gateway returns it; gateways of release 0.3.0
- * lack this API route.
- */
+/** Fetches the site's log of data deletions and device renames, oldest first. Undefined if no gateway responds. */
 async function editLog(endpoints: Endpoints) {
   const requests = endpoints.gateways.map((at) => callGateways(endpoints, EDITS.log, { at }));
   const log = await Promise.any(requests).catch(() => undefined);

@@ -47,9 +47,8 @@ export function storeCheck({ data, json }: StoreOptions): Promise<number> {
 
 async function storeProblems(stores: Stores): Promise<string[]> {
   const online = stores.filter(({ isOffline }) => !isOffline);
-  // Ignores failures, since an older store has no such route.
-  const answers = await Promise.all(online.map((store) => store.ask('GET', '/store/damage').catch(() => undefined)));
-  return answers.flatMap((answer) => storeDamageSchema.safeParse(answer).data?.problems ?? []);
+  const answers = await Promise.all(online.map((store) => store.ask('GET', '/store/damage')));
+  return answers.flatMap((answer) => storeDamageSchema.parse(answer).problems);
 }
 
 export function storeBackup({ data, json }: StoreOptions, folder: string): Promise<number> {

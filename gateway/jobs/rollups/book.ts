@@ -46,7 +46,7 @@ export async function addTouched(
   }
 }
 
-/** Reads the leader's backlog of time spans to roll up; undefined if there is no record yet, or this version cannot read it. */
+/** Reads the leader's backlog of time spans to roll up; undefined if there is no record yet, or it is damaged. */
 export async function readPending(group: Group, options: CallOptions): Promise<Pending | undefined> {
   const found = await group.get(PENDING_KEY, options);
   return found && tryParseJson(found.value, pendingSchema);

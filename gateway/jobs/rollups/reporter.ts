@@ -6,8 +6,6 @@ import { addTouched } from './book.ts';
 import type { TouchedMinutes } from './touched.ts';
 
 const INTERVAL_MS = 10_000;
-/** The longer report interval for embedded stores. They track their own changes, so only a store of release 0.2.0 needs the reports. */
-const EMBEDDED_INTERVAL_MS = 600_000;
 /**
  * Delay after a minute ends before it is reported for rollup. Most of its readings are stored by then; later ones cause a
  * recomputation.
@@ -19,12 +17,14 @@ export interface TouchReporterOptions {
   coordinator: Pick<Coordinator, 'get' | 'range' | 'transaction'>;
   /** Name of this gateway. */
   gateway: string;
-  isEmbedded?: boolean | undefined;
   clock: Clock;
   log: Logger;
 }
 
-/** Reports the minutes for which this gateway has stored readings, with at most one replicated write a minute. */
+/**
+ * Reports the minutes for which this gateway has stored readings, with at most one replicated write a minute. An embedded store tracks its
+ * own changes, and needs no reports.
+ */
 export class TouchReporter {
   readonly #options: TouchReporterOptions;
   readonly #stopped = new AbortController();
@@ -36,7 +36,7 @@ export class TouchReporter {
   }
 
   start(): void {
-    this.#timer ??= repeat(this.#options.clock, this.#options.isEmbedded ? EMBEDDED_INTERVAL_MS : INTERVAL_MS, () => {
+    this.#timer ??= repeat(this.#options.clock, INTERVAL_MS, () => {
       this.#reporting = this.#report();
       return this.#reporting;
     });

@@ -1,9 +1,8 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { retentionDaysIn } from '../../../core/protocol/wording/released-sentences.ts';
-import { DAY_MS } from '../../../core/time/units.ts';
+import { retentionInJobRecord } from '../../../migrations/store.ts';
 import { type Coordinator, fencedTransaction } from '../../cluster/coordination/index.ts';
-import { type JobContext, readJobRecords } from '../scheduler/index.ts';
+import { type JobContext, jobKey } from '../scheduler/index.ts';
 
 /*
  * KV key of the durations, in whole seconds, that Lattice has set on the readings' retention policy. The TSDB does not record
@@ -21,9 +20,10 @@ export const secondsOf = (keepMs: number): number => Math.round(keepMs / 1_000);
  * Rejects with FENCED.
  */
 export async function claimDuration(group: Group, keepMs: number | undefined, context: JobContext): Promise<number[]> {
-  const found = await group.get(KEY, { signal: context.signal });
-  const known = found && tryParseJson(found.value, recordSchema)?.durationsS;
-  const before = known ?? (await setByVersion02(group, context));
+  const textAt = async (key: string): Promise<string> =>
+    (await group.get(key, { signal: context.signal }))?.value ?? '';
+  const known = tryParseJson(await textAt(KEY), recordSchema)?.durationsS;
+  const before = known ?? retentionInJobRecord(await textAt(jobKey('retention')));
   const all = [...new Set([...before, ...(keepMs === undefined ? [] : [secondsOf(keepMs)])])];
   if (all.length !== (known?.length ?? 0)) await saveDurations(group, all, context);
   return all;
@@ -31,11 +31,4 @@ export async function claimDuration(group: Group, keepMs: number | undefined, co
 
 export async function saveDurations(group: Group, durationsS: number[], { fence, signal }: JobContext): Promise<void> {
   await fencedTransaction(group, fence, [{ op: 'put', key: KEY, value: JSON.stringify({ durationsS }) }], { signal });
-}
-
-/** The retention that version 0.2.0 set, parsed from the retention job's last result, which is the only record that it left. */
-async function setByVersion02(group: Group, { signal }: JobContext): Promise<number[]> {
-  const detail = (await readJobRecords(group, { signal })).get('retention')?.last?.detail ?? '';
-  const days = retentionDaysIn(detail);
-  return days === undefined ? [] : [secondsOf(days * DAY_MS)];
 }

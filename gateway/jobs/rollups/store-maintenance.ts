@@ -43,7 +43,7 @@ interface Visit {
 
 /**
  * The `rollups` and `retention` jobs. An embedded store computes its own rollups on request, and expires only data that is rolled
- * up. For InfluxDB, and for embedded stores of version 0.2.0, the leader computes them with queries.
+ * up. For InfluxDB, the leader computes them with queries.
  */
 export class StoreMaintenance {
   readonly #options: StoreMaintenanceOptions;

@@ -1,7 +1,7 @@
 export { auditVerifyJob } from './audit-verify.ts';
 export { jobsConfigSchema } from './config.ts';
 export { fillJobMetrics } from './metrics.ts';
-export { readJobRecords } from './record.ts';
+export { jobKey, readJobRecords } from './record.ts';
 export { JobRunner } from './runner.ts';
 export { cronSchedule, isCronExpression, type Schedule } from './schedule.ts';
 export { StoreRepairs } from './store-repair.ts';

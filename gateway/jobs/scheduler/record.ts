@@ -6,7 +6,7 @@ const JOBS_PREFIX = 'lattice/jobs/';
 
 export const jobKey = (name: string): string => `${JOBS_PREFIX}${name}`;
 
-/** Undefined if the record is missing or this version cannot read it. */
+/** Undefined if the record is missing or damaged. */
 export function jobRecordIn(found: KeyValue | undefined): JobRecord | undefined {
   if (found === undefined) return undefined;
   return tryParseJson(found.value, jobRecordSchema);

@@ -175,7 +175,7 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     return startedMsIn(await this.#http.send({ method: 'GET', path: '/health' }, signal));
   }
 
-  /** Makes the store compute its own rollups. Undefined if it cannot, as with InfluxDB or version 0.2.0. */
+  /** Makes the store compute its own rollups. Undefined if it cannot, as with InfluxDB. */
   async rollUp(
     request: () => RollupRequest,
     signal?: AbortSignal,
@@ -198,11 +198,10 @@ export class EmbeddedStoreClient implements FencedStore, RepairSide {
     const answer = await this.#http.send({ method: 'POST', path: ERASE_PATH, body }, signal);
     const response = answer.status === 200 ? tryParseJson(answer.body, eraseResponseSchema) : undefined;
     if (response !== undefined) return response;
-    const fault = answer.status === 404 ? 'must be upgraded first' : `returned HTTP ${answer.status}`;
-    throw new LatticeError('STORE_UNREACHABLE', `${this.name} ${fault}.`);
+    throw new LatticeError('STORE_UNREACHABLE', `${this.name} returned HTTP ${answer.status}.`);
   }
 
-  /** Undefined if the store cannot move this history itself, as in version 0.4.0. */
+  /** Undefined if the store cannot move this history itself: it is InfluxDB, or it refuses the new name. */
   async move(request: Omit<MoveStepRequest, 'database'>, signal?: AbortSignal): Promise<MoveStep | undefined> {
     if (!outputOf(this.#config).isEmbedded) return undefined;
     const sent = JSON.stringify({ ...request, database: this.database });

@@ -47,7 +47,7 @@ export function digestStatement(
       ? [count, `sum(${field}) AS s${at}`, `min(${field}) AS l${at}`, `max(${field}) AS h${at}`]
       : [count];
   });
-  // Rollups cannot answer `first`, so a store of any version then reads the points themselves, which may be damaged or outlive damaged rollups.
+  // Rollups cannot answer `first`, so the store then reads the points themselves, which may be damaged or outlive damaged rollups.
   if (fields[0]?.type === 'float') calls.push(`first(${quoteIdentifier(fields[0].name)}) AS f`);
   return (
     `SELECT ${calls.join(', ')} FROM ${sourceOf(policy, measurement)} ` +

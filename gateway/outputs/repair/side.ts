@@ -25,8 +25,8 @@ export interface RepairSide extends Pick<TimeSeriesStore, 'name' | 'query' | 'cl
   /** The store's start time by its own clock; undefined if it does not report one, like InfluxDB. */
   startedMs(signal?: AbortSignal): Promise<number | undefined>;
   /**
-   * Reads or updates the store's record of where a meter's readings have changed. Rejects with STORE_NOT_FOUND if the store's version lacks
-   * this endpoint, the database is missing, or the login is not a gateway's.
+   * Reads or updates the store's record of where a meter's readings have changed. Rejects with STORE_NOT_FOUND if the store is
+   * InfluxDB, the database is missing, or the login is not a gateway's.
    */
   watch?(request: Omit<WatchRequest, 'database'>, signal?: AbortSignal): Promise<WatchResponse>;
   /** Notifies a group member that it has caught up with the others. */

@@ -70,7 +70,7 @@ const SCHEMA = `
 `;
 /**
  * The store's format version. Format 1 had no rollups. Format 3 has the same tables as format 2, but allows more compact forms of minute
- * rollups and chunk data, which older releases would misread.
+ * rollups and chunk data.
  */
 const FORM = 3;
 const USER_VERSION_OFFSET = 60;
@@ -310,10 +310,7 @@ function read(path: string, inMemory?: DatabaseSync): StoredCatalogue {
   }
 }
 
-/**
- * Raises the catalogue's format version, so that older releases refuse to open the store. Call it before writing to the write-ahead log,
- * whose new records they would misread.
- */
+/** Raises the catalogue's format version. Call it before writing to the write-ahead log, since that version covers the log's records too. */
 export function upgradeCatalogue(path: string, stored: StoredCatalogue): void {
   try {
     if (stored.format[0]?.version !== FORM) changeCatalogue(path, [['putState', VERSION, versionOf(stored)]]);

@@ -20,7 +20,7 @@ export function distrust(database: DatabaseRecord): void {
   for (const span of backlog.damaged) watches.invalidate(watches.all, span);
 }
 
-/** Looks once for losses that an older release accepted. The next rollup run then reads all readings, so an upgrade alone does not do this. */
+/** Looks once for accepted losses that the backlog lacks. The next rollup run then reads all readings, so only a check does this. */
 export function seekOldLosses(database: DatabaseRecord): void {
   const { backlog } = database;
   if (backlog.knowsLosses) return;

@@ -32,8 +32,8 @@ export interface IngestLimits {
 
 export interface IngestContext {
   /**
-   * Allows creating a measurement whose name is reserved for a view, such as `lattice_value`. Set for log replay and repair, whose data may
-   * come from a release that did not reserve the name.
+   * Allows creating a measurement whose name is reserved for a view, such as `lattice_value`. Set for log replay and repair, since a
+   * measurement that already has such a name keeps it.
    */
   allowsViewNames?: boolean;
   catalogue: Catalogue;
@@ -52,7 +52,7 @@ export interface IngestContext {
   rows?: BodyRows | undefined;
   /** Stop after about 10 ms of work; the caller then passes the rest of the body. */
   isInTurns: boolean;
-  /** False for log replay: 0.2.0 acknowledged lines with invalid UTF-8. */
+  /** False for log replay: a logged line was acknowledged, even if it has invalid UTF-8. */
   requiresUtf8: boolean;
   tableOf(measurement: MeasurementRecord, era: number): HeadTable;
 }

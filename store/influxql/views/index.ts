@@ -24,7 +24,7 @@ export async function openViews(
   const views = new Map<string, View[]>();
   for (const { name, database = context.database ?? '' } of viewsIn(statement)) {
     const [home, opened] = [context.engine.database(database), views.get(database) ?? []];
-    // A measurement that an earlier version stored under a view's name stays readable.
+    // A stored measurement with a view's name stays readable.
     if (!home || home.policies.some((one) => one.measurement(name)) || opened.some((one) => one.name === name))
       continue;
     // Building a view may read history, so skip one that has none of the wanted tags.

@@ -73,7 +73,7 @@ export async function readList(stored: Stored, nowNs: bigint): Promise<SensorLis
       label: String(label ?? device),
       location: String(location ?? '-'),
       title: String(title ?? metric),
-      // A list from 0.4.0 has no unit conversions. Omit a quantity that may need one, or a probe in °F would be charted as °C.
+      // A row without `scale` has no unit conversion. Omit a quantity that may need one, or a probe in °F would be charted as °C.
       quantity: scale !== null || isState || quantity === metric ? String(quantity) : '-',
       unit: String(symbol ?? plain.unit),
       isState,

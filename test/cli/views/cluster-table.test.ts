@@ -83,10 +83,8 @@ describe('the consensus table', () => {
     onTestFinished(() => rmSync(folder, { recursive: true }));
     await markRolledBack(folder, nodeLogFs);
     const error = await openRaftStorage(folder, { clock: systemClock }).catch((thrown) => thrown);
-    expect(consensusCauseOf(error)).toBe('rollback');
-    // Release 0.6.0 sends no cause.
-    const reason = 'Its data folder was rolled back to an earlier copy.';
-    const [warning] = consensusWarnings([{ id: 'g2', agreement: { ...candidate, role: 'failed', reason } }]);
+    const failure = { reason: error.message, cause: consensusCauseOf(error) };
+    const [warning] = consensusWarnings([{ id: 'g2', agreement: { ...candidate, role: 'failed', ...failure } }]);
     expect(warning).toContain('It rejoins by itself');
   });
 });
