@@ -1,26 +1,26 @@
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import {
   ADDED_RULES_MAX,
   type AddedRule,
   addedRuleSchema,
   createInputRouter,
-  fromStored,
   type InputRouter,
   type InputsConfig,
   RuleHistory,
   type RuleSpan,
   ruleSpansSchema,
-  toStored,
   UnreadTopics,
   unreadTest,
   withRules,
 } from '../../core/inputs/index.ts';
 import { compilePattern, patternFault } from '../../core/inputs/pattern.ts';
-import { jsonBytes, needsUpgrade, rejecting, sourceOf, withoutSource } from '../../core/inputs/sources.ts';
+import { jsonBytes, rejecting, sourceOf, withoutSource } from '../../core/inputs/sources.ts';
 import { type FeedResult, fnv1a, type InputsQuery } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
+import { migrateRule, migrateSpans } from '../../migrations/input-rules.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { sequenceOf } from '../persistence/state/index.ts';
 import { recentMessages } from './recent-messages.ts';
@@ -39,6 +39,9 @@ const ENDED_BYTES_MAX = 1_024 * 1_024;
 const REPLACED = 'The codec was replaced too often while this message waited. Replay it to apply the present one.';
 const RETRY_MS = 1_000;
 
+const savedRuleSchema = z.preprocess(migrateRule, addedRuleSchema);
+const savedSpansSchema = z.preprocess(migrateSpans, ruleSpansSchema);
+
 const spansTopic = ({ site, id }: { site: string; id: string }): string => `lattice/v1/${site}/input-spans/${id}`;
 
 export const spansVersion = (spans: RuleSpan[]): string =>
@@ -51,7 +54,7 @@ export function savedSpans(
   nextPosition: number,
 ): RuleSpan[] | undefined {
   const [saved] = retained.matching(spansTopic(broker));
-  const spans = (saved && tryParseJson(saved.payload, ruleSpansSchema)) ?? [];
+  const spans = (saved && tryParseJson(saved.payload, savedSpansSchema)) ?? [];
   return spans.some(({ from, until }) => (until ?? from) > sequenceOf({ position: nextPosition })) ? undefined : spans;
 }
 
@@ -98,7 +101,7 @@ export class InputRules {
     const permissions = this.#options.permissionsOf(user);
     const visible = topics.filter(({ topic }) => permissions.mayRead(topic));
     const rules = this.#added().map((each) => (withSources ? each : { ...each, rule: withoutSource(each.rule) }));
-    const result = { type: 'inputs', rules, topics: visible, omitted, knowsCodecs: true } as const;
+    const result = { type: 'inputs', rules, topics: visible, omitted } as const;
     if (!sampled || !pattern || patternFault(pattern) || user.role !== 'operator') return result;
     const wanted = compilePattern(pattern);
     const isWanted = (topic: string): boolean => wanted.test(topic) && permissions.mayRead(topic);
@@ -108,7 +111,7 @@ export class InputRules {
 
   #added(): AddedRule[] {
     const messages = [...this.#options.store.state.retained.matching(`${this.#prefix}+`)];
-    return messages.flatMap(({ payload }) => tryParseJson(payload, addedRuleSchema) ?? []);
+    return messages.flatMap(({ payload }) => tryParseJson(payload, savedRuleSchema) ?? []);
   }
 
   async #change({ filter, added }: NonNullable<InputsQuery['change']>): Promise<void> {
@@ -126,10 +129,10 @@ export class InputRules {
   #update(mustSave = false): void {
     if (this.#isStopped) return;
     const { store } = this.#options;
-    const rules = this.#added().map(fromStored);
+    const rules = this.#added().map(({ rule }) => rule);
     const open = this.spans.filter(({ until }) => until === undefined);
-    const ended = open.filter((span) => !rules.some((each) => isDeepStrictEqual(each, fromStored(span))));
-    const begun = rules.filter((each) => !open.some((span) => isDeepStrictEqual(each, fromStored(span))));
+    const ended = open.filter((span) => !rules.some((each) => isDeepStrictEqual(each, span.rule)));
+    const begun = rules.filter((each) => !open.some((span) => isDeepStrictEqual(each, span.rule)));
     if (ended.length + begun.length === 0 && !mustSave) return;
     // Flush the messages routed by the old rules first, so that the new rules' journal range starts exactly after them.
     store.appendWaiting();
@@ -139,7 +142,7 @@ export class InputRules {
     this.#use([
       ...this.#stillNeeded(past),
       ...open.filter((span) => !ended.includes(span)),
-      ...begun.map((rule) => ({ ...toStored(rule), from: now })),
+      ...begun.map((rule) => ({ rule, from: now })),
     ]);
     this.#save();
   }
@@ -149,7 +152,7 @@ export class InputRules {
     const { log, state } = this.#options.store;
     const oldest = sequenceOf({ position: log.firstPosition });
     const unstored = Math.max(oldest, sequenceOf({ position: state.feed.neededFrom(state.position + 1) }));
-    const kept = spans.filter(({ rule, until = 0 }) => until > (needsUpgrade(rule) ? unstored : oldest));
+    const kept = spans.filter(({ rule, until = 0 }) => until > (sourceOf(rule) ? unstored : oldest));
     let room = ENDED_BYTES_MAX;
     for (const span of kept.toReversed()) {
       room -= jsonBytes(sourceOf(span.rule));

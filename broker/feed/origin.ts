@@ -98,7 +98,7 @@ export class FeedOrigin {
       }
       const isOwn = consumer.isGateway && consumer.site === this.#options.site;
       if (request.type === 'state' && request.inputs !== undefined)
-        return isOwn ? await this.#options.inputs.answer(request.inputs) : { type: 'otherSite', knowsCodecs: true };
+        return isOwn ? await this.#options.inputs.answer(request.inputs) : { type: 'otherSite' };
       if (request.type === 'state' && request.clients !== undefined)
         return isOwn ? { type: 'clients', ...this.#options.listClients(request.clients) } : { type: 'otherSite' };
       if (request.type === 'state') return await this.#withEras(await this.#state(consumer));

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { callGateways } from '../../core/gateway-client/index.ts';
-import { fromStored, type InputRule, sourceOf } from '../../core/inputs/index.ts';
+import { type InputRule, sourceOf } from '../../core/inputs/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { INPUTS, type InputsView } from '../../core/operations/inputs.ts';
 
@@ -12,7 +12,7 @@ export function inputsIfKnown(site: Endpoints): Promise<InputsView | undefined> 
 /** The input rules added at runtime, which only a running site knows; with sources for an operator. Throws as loadEndpoints does. */
 export async function addedRules(dataDir: string): Promise<InputRule[]> {
   const site = loadEndpoints(resolve(dataDir));
-  const rulesOf = (view?: InputsView): InputRule[] => view?.rules.map(fromStored) ?? [];
+  const rulesOf = (view?: InputsView): InputRule[] => view?.rules.map(({ rule }) => rule) ?? [];
   const rules = rulesOf(await inputsIfKnown(site));
   return rules.some(sourceOf) ? callGateways(site, INPUTS.sources, {}).then(rulesOf, () => rules) : rules;
 }

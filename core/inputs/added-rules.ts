@@ -16,20 +16,15 @@ export interface RuledMessage extends InputMessage {
   addedRules?: readonly InputRule[] | undefined;
 }
 
-/** A rule as nodes store and send it. `yields` is kept beside the rule, where release 0.6.0 ignores it instead of rejecting the rule. */
-const storedRuleSchema = z.object({ rule: ruleSchema, yields: ruleSchema.shape.yields });
-type StoredRule = z.output<typeof storedRuleSchema>;
-export const toStored = ({ yields, ...rule }: InputRule): StoredRule => (yields ? { rule, yields } : { rule });
-export const fromStored = ({ rule, yields }: StoredRule): InputRule => (yields ? { ...rule, yields } : rule);
-
-export const addedRuleSchema = storedRuleSchema.extend({
+export const addedRuleSchema = z.object({
+  rule: ruleSchema,
   addedMs: z.number().describe('Mesh time in Unix ms.'),
   by: z.string().describe('The operator.'),
 });
 export type AddedRule = z.output<typeof addedRuleSchema>;
 
 /** The range of one broker's feed sequence numbers in which each rule was in force: `from` is included, `until` is not. */
-export const ruleSpansSchema = z.array(storedRuleSchema.extend({ from: z.number(), until: z.number().optional() }));
+export const ruleSpansSchema = z.array(z.object({ rule: ruleSchema, from: z.number(), until: z.number().optional() }));
 export type RuleSpan = z.output<typeof ruleSpansSchema>[number];
 
 /** Converts a rule's topic to an MQTT filter, with `+` for each capture. There is at most one added rule per filter. */
@@ -91,6 +86,6 @@ export class RuleHistory {
 
   #rulesAt(sequence: number): readonly InputRule[] {
     const spans = this.#spans.filter(({ from, until = Infinity }) => from <= sequence && sequence < until);
-    return spans.length === 0 ? NO_RULES : spans.map(fromStored).sort(bySpecificity);
+    return spans.length === 0 ? NO_RULES : spans.map(({ rule }) => rule).sort(bySpecificity);
   }
 }

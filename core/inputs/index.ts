@@ -5,13 +5,11 @@ export {
   bySpecificity,
   filterOf,
   forAddedRules,
-  fromStored,
   NO_RULES,
   type RuledMessage,
   RuleHistory,
   type RuleSpan,
   ruleSpansSchema,
-  toStored,
   withRules,
 } from './added-rules.ts';
 export { BINARY_FORMATS, type InputRule, type InputsConfig, inputsSchema, ruleSchema } from './config.ts';

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { objectOf, operation } from '../gateway-client/index.ts';
 import { addedRuleSchema, type Explanation, ruleSchema, unreadTopicSchema } from '../inputs/index.ts';
 
-const unreachable = z.array(z.string()).describe('Brokers that did not respond, or are too old.');
+const unreachable = z.array(z.string()).describe('Brokers that did not respond.');
 const inputsViewSchema = z.object({
   configured: z.array(ruleSchema).describe('The rules of the settings, which come first.'),
   rules: z.array(addedRuleSchema).describe('By precedence. A `codec` or `proto` is given as `sha256:DIGEST`.'),

@@ -1,4 +1,4 @@
-import { addedRuleSchema, bySpecificity, createInputRouter, fromStored, withRules } from '../../core/inputs/index.ts';
+import { addedRuleSchema, bySpecificity, createInputRouter, withRules } from '../../core/inputs/index.ts';
 import { type DeliveryGap, type DeliveryStatus, type ReadingAccount, sumAccounts } from '../../core/protocol/index.ts';
 import { wholeAccount } from '../pipeline/accounting/index.ts';
 import { isCounted, type Readable } from '../pipeline/buffer/index.ts';
@@ -124,10 +124,7 @@ export class Delivery {
     const inputs = { user: { username: config.id, role: 'reader' }, withSources: true };
     const result = origin ? await feedClient.request({ type: 'state', origin, inputs }, RULES_TIMEOUT_MS) : listed;
     if (result.type !== 'inputs') return undefined;
-    return result.rules
-      .flatMap((each) => addedRuleSchema.safeParse(each).data ?? [])
-      .map(fromStored)
-      .sort(bySpecificity);
+    return result.rules.flatMap((each) => addedRuleSchema.safeParse(each).data?.rule ?? []).sort(bySpecificity);
   }
 
   discardLetters(choice: Choice): Promise<number> {

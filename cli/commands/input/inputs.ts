@@ -61,7 +61,7 @@ export async function removeInput(topic: string, options: Options): Promise<numb
 }
 
 function laterLines({ unreachable }: { unreachable: string[] }): string[] {
-  return unreachable.map((broker) => `${broker} is offline or not yet upgraded, and applies this once it is back.`);
+  return unreachable.map((broker) => `${broker} is offline, and applies this once it is back.`);
 }
 
 function print({ json }: Options, result: object, sections: string[]): number {

@@ -176,12 +176,12 @@ export type FeedResult = { isStreamed?: true; streamed?: string[] } & (
       /** The input rules added at run time, and when each was in force; see core/inputs/added-rules.ts. */
       rules?: { version: string; spans: unknown[] };
     }
-  | { type: 'inputs'; rules: unknown[]; topics: unknown[]; omitted: number; recent?: unknown[]; knowsCodecs?: true }
+  | { type: 'inputs'; rules: unknown[]; topics: unknown[]; omitted: number; recent?: unknown[] }
   | ({ type: 'clients' } & ClientList)
   | { type: 'committed' }
   | { type: 'findings'; findings: BrokerFindings }
   /** Refuses an `inspect` request, because only a broker's own site may inspect it. */
-  | { type: 'otherSite'; knowsCodecs?: true }
+  | { type: 'otherSite' }
   /** `epoch`: request the state again. `unreachable` and `failed`: retry later. */
   | { type: 'error'; reason: 'epoch' | 'unreachable' | 'failed'; detail: string }
 );

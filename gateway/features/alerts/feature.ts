@@ -139,7 +139,6 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     latest: site.latest,
     labels: site.devices.labels,
     descriptions: { of: site.devices.factsOf, onChange: (listener) => state.devices.onMeta(config.site, listener) },
-    olderGateways: () => site.inspector.without('codecs'),
     names: site.fleet.names,
     limitsOf: (entry) => state.devices.limitsOf(entry),
     leastLimitMs: (device) => state.devices.leastLimitMs(config.site, device),

@@ -67,7 +67,6 @@ function serve(route: Route, site: Site): void {
     clock,
     feed: site.broker.feed,
     unreadAtGateways: (sampled) => site.inspector.unread(sampled),
-    olderGateways: async () => (site.cluster.agreement ? site.inspector.without('codecs') : []),
     fieldsOf: (own) => {
       const device = site.devices.entry(site.devices.nameOf(own));
       return device?.input === 'rule' ? [] : Object.keys(device?.metrics ?? {});
@@ -95,7 +94,7 @@ function serve(route: Route, site: Site): void {
       (await inputs.list(userOf(request), rule && !hasDigest(rule))).rules.find(
         (each) => each.rule.topic === rule?.topic,
       ),
-    bodyOf: (body, { rule, yields }) => ({ exact: true, ...body, rule: { yields, ...rule } }),
+    bodyOf: (body, { rule }) => ({ exact: true, ...body, rule }),
   });
   route(
     INPUTS.add,

@@ -9,12 +9,10 @@ import {
   draftRule,
   type Explanation,
   filterOf,
-  fromStored,
   type InputRule,
   type InputsConfig,
   sampleOf,
   sampleText,
-  toStored,
   UNREAD_LIMITS,
   type UnreadList,
   type UnreadTopic,
@@ -22,7 +20,7 @@ import {
   unreadTopicSchema,
   withRules,
 } from '../../../core/inputs/index.ts';
-import { jsonBytes, needsUpgrade, sourceOf, withoutSource } from '../../../core/inputs/sources.ts';
+import { jsonBytes, sourceOf, withoutSource } from '../../../core/inputs/sources.ts';
 import type { AddRequest, AddResult, InputsView } from '../../../core/operations/inputs.ts';
 import { filterMatches, type InputMessage, type InputsQuery } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -39,8 +37,6 @@ export interface SiteInputsOptions {
    * discovery.
    */
   unreadAtGateways: (sampled: string | undefined) => Promise<UnreadList[]>;
-  /** The gateways that are offline, or cannot parse a rule with a codec. */
-  olderGateways: () => Promise<string[]>;
   fieldsOf: DraftContext['fieldsOf'];
   explain: (message: InputMessage, added: readonly InputRule[]) => Explanation;
 }
@@ -65,7 +61,7 @@ export class SiteInputs {
 
   async list(user: User, withSources = false): Promise<InputsView> {
     const { config } = this.#options;
-    const { seen, recent, older, ...view } = await this.#gather({ user, withSources });
+    const { seen, recent, ...view } = await this.#gather({ user, withSources });
     const isUnread = unreadTest(withRules(config, rulesOf(view)));
     const unread = seen.flatMap((each) =>
       isUnread(each.topic) ? { ...each, ...(each.sampleBase64 && { sample: sampleText(each) }) } : [],
@@ -103,11 +99,6 @@ export class SiteInputs {
         seen = [...messages, ...seen.filter((each) => !isSampled(each))];
     }
     const rule = draftRule(request.rule, { config, added: rulesOf(site), seen, fieldsOf }, request.exact);
-    // A site that has such a rule was upgraded before, so a node that is offline need not prevent a correction.
-    const isFirst = needsUpgrade(rule) && !rulesOf(site).some(needsUpgrade);
-    const older = isFirst ? [...site.older, ...(await this.#options.olderGateways())].join(', ') : '';
-    if (older)
-      throw new LatticeError('USAGE', `Every node needs release 0.7.0 for this rule. Upgrade or start ${older}.`);
     if (others.length >= ADDED_RULES_MAX)
       throw new LatticeError('USAGE', `There are ${ADDED_RULES_MAX} rules. One with {device} can replace several.`);
     const added = [...others, rule].sort(bySpecificity);
@@ -131,7 +122,7 @@ export class SiteInputs {
     }
     if (rule.pick && checked.length > 0 && checked.every(({ result }) => !result.devices.some(({ fields }) => fields)))
       throw new LatticeError('USAGE', `The latest message has none of the fields ${rule.pick.join(', ')}.`);
-    const change = { filter, added: { ...toStored(rule), addedMs: Math.round(clock.wallMs()), by: user.username } };
+    const change = { filter, added: { rule, addedMs: Math.round(clock.wallMs()), by: user.username } };
     const { unreachable } = await audited(shown, () => this.#ask({ user, change }));
     return { ...result, unreachable };
   }
@@ -177,12 +168,12 @@ export class SiteInputs {
     if ((relayed === inputs ? answers[0] : results[0])?.type !== 'inputs')
       throw new LatticeError('UNREACHABLE', 'No broker responded.');
     const unreachable = ids.filter((_, at) => !['inputs', 'otherSite'].includes(results[at]?.type ?? ''));
-    return { answers, unreachable, older: ids.filter((_, at) => !('knowsCodecs' in results[at]!)) };
+    return { answers, unreachable };
   }
 }
 
 function rulesOf({ rules }: { rules: AddedRule[] }): InputRule[] {
-  return rules.map(fromStored);
+  return rules.map(({ rule }) => rule);
 }
 
 function bytesOf({ sample = '', sampleBase64 }: Pick<AddRequest, 'sample' | 'sampleBase64'>): Buffer {

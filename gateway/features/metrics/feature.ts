@@ -30,11 +30,7 @@ function start(parts: Site): RunningMetrics {
     storedFields: (device) => fieldsOf({ site, store, clock: admin.clock }, device),
     imported: () => importedAmong(parts),
     storedMetric: (...name) => storedMetric({ site, store, clock: admin.clock }, ...name),
-    warnings: async () =>
-      (await inspector.without('metric settings')).map(
-        (name) =>
-          `${name} is offline or not yet upgraded. A gateway of 0.2.0 ignores metric settings and stores raw values.`,
-      ),
+    offlineGateways: () => inspector.offline,
   });
   const forget = (device: string, metric: string): void => {
     const live = devices.live(device);

@@ -35,8 +35,7 @@ export interface SiteMetricsOptions {
   /** The devices that have only stored history. */
   imported?: () => Promise<string[]>;
   storedMetric?: (device: string, typed: string, live: object) => Promise<string>;
-  /** Warnings about gateways that do not apply a change yet. */
-  warnings: () => Promise<string[]>;
+  offlineGateways?: () => string[];
 }
 
 export type Audit = <T>(change: () => Promise<T>) => Promise<T>;
@@ -127,11 +126,9 @@ export class SiteMetrics {
 
   /** Audits and makes a change that the caller has checked. */
   async change(device: string, metric: string, change: MetricChange, audit: Audit): Promise<MetricChanged> {
-    const { site, settings, warnings } = this.#options;
-    const [{ isOnTime }, known] = await Promise.all([
-      audit(() => settings.change([[deviceKey(site, device), metric, change]])),
-      warnings(),
-    ]);
+    const { site, settings, offlineGateways } = this.#options;
+    const { isOnTime } = await audit(() => settings.change([[deviceKey(site, device), metric, change]]));
+    const known = (offlineGateways?.() ?? []).map((name) => `${name} is offline, and applies this once it is back.`);
     return { ...this.#view(this.#entryOrBlank(device), metric), warnings: isOnTime ? known : [...known, LATE] };
   }
 

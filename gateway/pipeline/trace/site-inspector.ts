@@ -39,10 +39,6 @@ const BROKER_TIMEOUT_MS = 2_000;
 const GATEWAY_TIMEOUT_MS = 2 * BROKER_TIMEOUT_MS + 500;
 const ARM = defineMethod({ name: 'trace.arm', request: inquirySchema, reply: z.null() });
 const UNREAD = defineMethod({ name: 'inputs.unread', request: z.string().nullable(), reply: unreadListSchema });
-/** Gateways of 0.2.0 lack this method. */
-const METRICS = defineMethod({ name: 'metrics.supported', request: z.null(), reply: z.string() });
-/** Gateways of 0.6.0 lack this method. */
-const CODECS = defineMethod({ name: 'codecs.supported', request: z.null(), reply: z.string() });
 const INSPECT = defineMethod({ name: 'trace.inspect', request: inquirySchema, reply: findingsSchema });
 
 /**
@@ -67,7 +63,6 @@ export class SiteInspector {
     this.#rpc = agreement && new Rpc({ ...options, limits, transport: agreement.transport, channel: 'trace' });
     this.#rpc?.handle(INSPECT, (inquiry) => this.#findings(inquiry));
     this.#rpc?.handle(UNREAD, async (sampled) => options.unread(sampled ?? undefined));
-    for (const method of [METRICS, CODECS]) this.#rpc?.handle(method, async () => config.id);
     this.#rpc?.handle(ARM, async (inquiry) => {
       watch.inspect(inquiry);
       return null;
@@ -99,11 +94,10 @@ export class SiteInspector {
     return [this.#options.unread(sampled), ...others];
   }
 
-  /** The other gateways that do not confirm that they support a feature: they are offline, or too old. */
-  async without(feature: 'metric settings' | 'codecs'): Promise<string[]> {
-    const method = feature === 'codecs' ? CODECS : METRICS;
-    const able = await this.#askPeers((rpc, peer) => rpc.call(peer, method, null, { deadlineMs: BROKER_TIMEOUT_MS }));
-    return this.#members.filter((name) => name !== this.#options.config.id && !able.includes(name));
+  /** The other gateways that this one cannot reach. */
+  get offline(): string[] {
+    const { config, agreement } = this.#options;
+    return this.#members.filter((name) => name !== config.id && !agreement?.transport.isUp(name));
   }
 
   stop(): void {

@@ -4,18 +4,17 @@ import type { FeedResult } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { SiteInputs } from '../../../gateway/features/inputs/site-inputs.ts';
 
-const UPGRADED: FeedResult = { type: 'inputs', rules: [], topics: [], omitted: 0, knowsCodecs: true };
-const RELEASED: FeedResult = { type: 'inputs', rules: [], topics: [], omitted: 0 };
+const EMPTY: FeedResult = { type: 'inputs', rules: [], topics: [], omitted: 0 };
 const OFFLINE: FeedResult = { type: 'error', reason: 'unreachable', detail: '' };
 const CBOR = { topic: 'a/b', device: 'a', format: 'cbor' };
 const having = (...rules: object[]): FeedResult => ({
-  ...UPGRADED,
+  ...EMPTY,
   rules: rules.map((rule) => ({ rule, addedMs: 1, by: 'olga' })),
 });
 
-let sent = { yields: false, rule: {} };
+let sent = { rule: {} };
 
-function add(rule: { topic: string }, brokers: Record<string, FeedResult>, olderGateways: string[] = []) {
+function add(rule: { topic: string }, brokers: Record<string, FeedResult>) {
   const origins = Object.keys(brokers).map((id) => ({ id, isReachable: true }));
   const inputs = new SiteInputs({
     config: inputsSchema.parse({}),
@@ -27,24 +26,19 @@ function add(rule: { topic: string }, brokers: Record<string, FeedResult>, older
     },
     clock: systemClock,
     unreadAtGateways: async () => [],
-    olderGateways: async () => olderGateways,
     fieldsOf: () => [],
     explain: () => ({ outcome: 'accepted', input: '', devices: [] }),
   });
   return inputs.add({ username: 'olga', role: 'operator' }, { rule }, (_, change) => change());
 }
 
-test('refuses a rule that would stall a node of 0.6.0, until every node confirms its upgrade', async () => {
-  const brokers = { b1: UPGRADED, b2: RELEASED, b3: OFFLINE, far: { type: 'otherSite' } as const };
-  await expect(add(CBOR, brokers, ['g2'])).rejects.toThrow('Upgrade or start b2, b3, far, g2.');
-  await expect(add(CBOR, { b1: UPGRADED })).resolves.toMatchObject({ rule: CBOR });
-  await expect(add(CBOR, { b1: having(CBOR), b2: OFFLINE })).resolves.toMatchObject({ unreachable: ['b2'] });
+test('adds a rule while a broker is offline, and names that broker', async () => {
+  await expect(add(CBOR, { b1: EMPTY, b2: OFFLINE })).resolves.toMatchObject({ rule: CBOR, unreachable: ['b2'] });
 });
 
-test('lets a rule yield while a node is older or offline, with only the keys that an older one knows', async () => {
-  await add({ topic: '{device}/{metric}' }, { b1: UPGRADED, b2: RELEASED, b3: OFFLINE });
-  expect(sent.yields).toBe(true);
-  expect(Object.keys(sent.rule).sort()).toEqual(['device', 'format', 'offset', 'rename', 'scale', 'topic', 'units']);
+test('lets a rule for any topic yield to the decoders', async () => {
+  await add({ topic: '{device}/{metric}' }, { b1: EMPTY });
+  expect(sent.rule).toMatchObject({ yields: true });
 });
 
 test("limits the total size of a site's codecs", async () => {

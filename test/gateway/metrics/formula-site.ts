@@ -37,7 +37,6 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
     device,
     devices,
     statedUnit: () => undefined,
-    warnings: async () => [],
   });
   const timers = new VirtualClock();
   const published: unknown[] = [];

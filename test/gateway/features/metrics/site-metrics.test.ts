@@ -23,7 +23,6 @@ async function site() {
     devices: () => [...devices.entries()],
     statedUnit: (device, metric) => devices.statedUnit('home', device, metric),
     storedFields: async (device) => new Map(device === 'utility' ? [['energy', true]] : []),
-    warnings: async () => [],
   });
   const set = async (body: SetRequest, device = 'cellar') =>
     metrics.set(device, METRIC_SETTINGS.set.body.parse(body), (change) => change());
