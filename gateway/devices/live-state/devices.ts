@@ -13,6 +13,7 @@ import {
   statedKindOf,
   unicodeForms,
 } from '../../../core/protocol/index.ts';
+import { migrateFreshness } from '../../../migrations/freshness.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 import type { BatteryScale } from '../../series/index.ts';
@@ -30,7 +31,6 @@ import {
   FRESHNESS_LEAF,
   INPUT_LEAF,
   ISSUES_LEAF,
-  KIND_PREFIX,
   LABEL_PREFIX,
   META_LEAF,
   metricLeaf,
@@ -125,8 +125,7 @@ export class SharedDevices {
         if (typeof value !== 'string') continue;
         const measured = leaf.startsWith(UNIT_PREFIX) && leaf.slice(UNIT_PREFIX.length);
         if (measured) note(measured, { kind: guessedKindOf(measured, value) });
-        const prefix = leaf.startsWith(ROLE_PREFIX) ? ROLE_PREFIX : KIND_PREFIX;
-        if (leaf.startsWith(prefix)) note(leaf.slice(prefix.length), undefined, value as FieldRole);
+        if (leaf.startsWith(ROLE_PREFIX)) note(leaf.slice(ROLE_PREFIX.length), undefined, value as FieldRole);
       }
     }
     for (const key of this.#settings.keys())
@@ -324,8 +323,8 @@ function notesOf(
     else if (leaf === ADDRESS_LEAF) notes.address = value;
     else if (leaf === ROUTE_LEAF) notes.route = JSON.parse(value);
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
-    else if (leaf.startsWith(ROLE_PREFIX)) roles[leaf.slice(ROLE_PREFIX.length)] = value as FieldRole;
-    else if (leaf.startsWith(KIND_PREFIX)) kinds[leaf.slice(KIND_PREFIX.length)] = value as FieldRole;
+    else if (leaf.startsWith(ROLE_PREFIX))
+      (isNumberKind(value) ? kinds : roles)[leaf.slice(ROLE_PREFIX.length)] = value as FieldRole;
     else if (leaf.startsWith(BATTERY_PREFIX))
       notes.batteries = { ...notes.batteries, [leaf.slice(BATTERY_PREFIX.length)]: value as BatteryScale };
     else if (leaf.startsWith(STATES_PREFIX))
@@ -371,20 +370,16 @@ function seenMsOf(doc: Doc): number | undefined {
 }
 
 function savedIn(doc: Doc | undefined): SavedDevice {
-  const freshness = doc?.leaf(FRESHNESS_LEAF)?.value;
-  return {
-    metrics() {
-      const names: string[] = [];
-      for (const { leaf, value } of doc?.leaves() ?? []) {
-        const name = value !== undefined && metricOf(leaf);
-        if (name) names.push(name);
-      }
-      return names;
-    },
-    seenMs: doc && seenMsOf(doc),
-    freshness: Array.isArray(freshness) ? (freshness as unknown as Freshness) : undefined,
-    reporting: doc?.leaf(REPORTING_LEAF)?.value as SavedDevice['reporting'],
+  const metrics = (): string[] => {
+    const names: string[] = [];
+    for (const { leaf, value } of doc?.leaves() ?? []) {
+      const name = value !== undefined && metricOf(leaf);
+      if (name) names.push(name);
+    }
+    return names;
   };
+  const freshness = migrateFreshness(doc?.leaf(FRESHNESS_LEAF)?.value, doc?.leaf(REPORTING_LEAF)?.value, metrics);
+  return { metrics, seenMs: doc && seenMsOf(doc), freshness };
 }
 
 function metaOf(value: unknown): DeviceMeta | undefined {

@@ -1,13 +1,7 @@
-import {
-  type CountedIssue,
-  countedIssueSchema,
-  isNumberKind,
-  type NormalReading,
-} from '../../../core/protocol/index.ts';
+import { type CountedIssue, countedIssueSchema, type NormalReading } from '../../../core/protocol/index.ts';
 import type { StateValue } from '../../cluster/crdt/index.ts';
 import {
   ISSUES_LEAF,
-  KIND_PREFIX,
   LABEL_PREFIX,
   metricLeaf,
   OUT_OF_RANGE_PREFIX,
@@ -111,13 +105,7 @@ export class FieldNotes {
       this.#describe(key, SENT_UNIT_PREFIX, sent);
       this.#describe(key, LABEL_PREFIX, labels);
       this.#describe(key, STATES_PREFIX, states);
-      for (const [name, role] of Object.entries(roles)) {
-        if (!isNumberKind(role)) this.#describe(key, ROLE_PREFIX, { [name]: role });
-        // Readers prefer a field's KIND_PREFIX leaf to its ROLE_PREFIX leaf. So once the former exists, every new role is written to it, or
-        // its outdated value would stay in effect.
-        if (isNumberKind(role) || this.#leaves.get(key, KIND_PREFIX + name) !== undefined)
-          this.#describe(key, KIND_PREFIX, { [name]: role });
-      }
+      this.#describe(key, ROLE_PREFIX, roles);
       if (issues !== undefined) this.#leaves.set(key, ISSUES_LEAF, issues);
     }
     this.#pending.clear();

@@ -27,11 +27,6 @@ export const SENT_UNIT_PREFIX = '=su.';
 export const LABEL_PREFIX = '=l.';
 export const STATES_PREFIX = '=st.';
 export const ROLE_PREFIX = '=r.';
-/**
- * A field's declared role if it is a NumberKind, such as `total` or `daily`. It is kept apart from ROLE_PREFIX, because the console of
- * release 0.3.0 rejects a role that it does not know.
- */
-export const KIND_PREFIX = '=k.';
 /** `boolean` or `string`: the type that a metric had when it became unavailable. Absent for a number. */
 export const TYPE_PREFIX = '=t.';
 /** A metric's latest value before calibration and the range check. */

@@ -23,8 +23,6 @@ export interface Reader {
   quantity?: string | undefined;
   type?: 'number' | 'text' | undefined;
   role?: FieldRole | undefined;
-  /** The field's role if `role` is unset. It is separate because gateways of release 0.3.0 also read `role`, and know fewer roles. */
-  kind?: FieldRole | undefined;
   offDelayMs?: number | undefined;
   /** Whether the device is online only while all of its availability topics say so. */
   needsAll?: boolean | undefined;
@@ -58,7 +56,8 @@ const METRIC_OF_CLASS = new Map([
   ['precipitation', 'rain'],
   ['precipitation_intensity', 'rain_rate'],
 ]);
-const KIND_OF_CLASS = new Map<unknown, FieldRole>([
+const ROLE_OF_CLASS = new Map<unknown, FieldRole>([
+  ['total_increasing', 'counter'],
   ['total', 'net'],
   ['measurement', 'measurement'],
   ['measurement_angle', 'measurement'],
@@ -177,13 +176,10 @@ function stateOf(config: JsonObject, device: string, object: string, deviceClass
     unit,
     quantity: isKnown && isMain ? metric : undefined,
     type: (unit ?? stateClass) || platform === 'number' ? 'number' : undefined,
-    role: marked ?? (stateClass === 'total_increasing' ? 'counter' : undefined),
     // The state class `total` normally means a net meter, whose value can fall. If the sensor reports its last reset, a fall means a reset,
     // so it is a counter.
-    kind: marked
-      ? undefined
-      : stateClass === 'total' && config['last_reset_value_template']
-        ? 'counter'
-        : KIND_OF_CLASS.get(stateClass),
+    role:
+      marked ??
+      (stateClass === 'total' && config['last_reset_value_template'] ? 'counter' : ROLE_OF_CLASS.get(stateClass)),
   };
 }

@@ -7,7 +7,7 @@ import { entitiesOf, type Reader } from './config.ts';
 /*
  * An account's declarations. Each is small and written once, since a boiler announces hundreds of values on one topic.
  *   N/TOPIC                    the Nth reader of a topic, or false for a free slot
- *   config/PATH                the topics that a discovery message has readers on, and last (except from release 0.3.0) their slots
+ *   config/PATH                the topics that a discovery message has readers on, and last their slots
  *   meta/DEVICE                the device's name and model
  *   quantity/QUANTITY/DEVICE   the device's first field of that quantity, and whether it is the only one
  *   node/FIELD/DEVICE          the first node to use that field, since object ids are unique only within a node
@@ -73,7 +73,8 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
 
 /**
  * Replaces the readers that the discovery message at `path` declared, each stored in a numbered slot of its topic. The slot numbers are
- * saved under `config/PATH` to avoid a scan, since an availability topic that many devices share may have hundreds of slots.
+ * saved under `config/PATH` to avoid a scan, since an availability topic that many devices share may have hundreds of slots. A
+ * saved list without slot numbers still needs that scan.
  */
 function replaceSlots(path: string, readers: Map<string, Slot[]>, declared: Declarations): void {
   const before = declared.get<(string | number[][])[]>(`config/${path}`) ?? [];

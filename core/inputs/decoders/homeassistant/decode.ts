@@ -27,7 +27,7 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
     const fields: Field[] = [];
     const report: Report = { device };
     for (const slot of readers) {
-      const { steps, field, unit, quantity, role = slot.kind, label, offDelayMs } = slot;
+      const { steps, field, unit, quantity, role, label, offDelayMs } = slot;
       const raw = steps === null ? null : extract(steps, text, json);
       if (raw === undefined) continue;
       const value = raw === null ? null : typedValue(raw, slot);

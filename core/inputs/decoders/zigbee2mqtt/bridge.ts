@@ -9,8 +9,7 @@ import { ieeeAddressOf, withIdentity } from './sender.ts';
 
 /*
  * The hub here is a Zigbee2MQTT bridge, and its members are the devices whose messages have been decoded. The device list that the hub
- * publishes can be longer, since it includes devices that an input rule ignores. Each member has its own `isOffline` declaration. State
- * written by release 0.3.0 has `isMember` instead, with the offline states in the hub's `members` declaration.
+ * publishes can be longer, since it includes devices that an input rule ignores. Each member has its own `isOffline` declaration.
  */
 
 interface Listed {
@@ -24,17 +23,13 @@ const LISTED_MAX = 4_096;
 const DEVICES_PER_SLICE = 200;
 /** Once this many devices have stored state, new ones outside the hub's device list are not tracked, and so do not go offline with it. */
 const DECLARED_MAX = 2 * LISTED_MAX;
-const MEMBERSHIP = ['isOffline', 'isMember'];
-const DECLARATIONS = [...MEMBERSHIP, 'properties', 'description', 'states'];
+const DECLARATIONS = ['isOffline', 'properties', 'description', 'states'];
 /** How long a device's stored state is kept after it leaves Zigbee2MQTT's device list, so that its replayed messages still decode. */
 const REPLAY_MS = 3_600_000;
 
-/**
- * The devices that have stored decoder state. The result is capped, because state from release 0.3.0 also includes every device that has
- * left Zigbee2MQTT's device list.
- */
+/** The devices that have stored decoder state. The result is capped, because it can include any number that have left the hub's list. */
 const devicesOf = ({ devices }: Declarations): string[] => [...devices].slice(0, DECLARED_MAX + LISTED_MAX);
-export const isMember = (own: Declarations): boolean => (own.get('isOffline') ?? own.get('isMember')) !== undefined;
+export const isMember = (own: Declarations): boolean => own.get('isOffline') !== undefined;
 const unlessEmpty = (value: object): object | undefined => (Object.keys(value).length > 0 ? value : undefined);
 
 /** Adds a device to the hub's members; call it with each of its messages. Returns the device's metadata the first time. */
@@ -55,9 +50,8 @@ export function hubReports(declared: Declarations, state: unknown): Report[] {
   const availability = availabilityReport('', state)[0]?.availability;
   if (availability === undefined || (availability === 'online' && !declared.get('isOffline'))) return [];
   declared.set('isOffline', availability === 'offline' || undefined);
-  const earlier = new Map(declared.get<[string, boolean][]>('members'));
-  return [...new Set([...earlier.keys(), ...devicesOf(declared)])].flatMap((device) =>
-    (declared.of(device).get('isOffline') ?? earlier.get(device)) === false ? { device, availability } : [],
+  return devicesOf(declared).flatMap((device) =>
+    declared.of(device).get('isOffline') === false ? { device, availability } : [],
   );
 }
 
@@ -141,14 +135,12 @@ export function* declareDevices(message: RoutedMessage, names?: JsonObject[]): G
   // Forget the devices that are no longer in the hub's list. A group is never in it, and has no description.
   for (const device of devicesOf(declared).filter((each) => !listed.has(each))) {
     const own = declared.of(device);
-    const keepMs = own.isKnown('isOffline') || own.isKnown('isMember') ? REPLAY_MS : 0;
+    const keepMs = own.isKnown('isOffline') ? REPLAY_MS : 0;
     const isGone =
       keepMs > 0 && (own.previous('description') !== undefined || own.get('description') || strays.has(device));
-    for (const name of names ? MEMBERSHIP : DECLARATIONS) own.delete(name, keepMs);
+    for (const name of names ? ['isOffline'] : DECLARATIONS) own.delete(name, keepMs);
     yield isGone ? [{ device, availability: 'offline', isOnlyIfKnown: true }] : [];
   }
-  const members = declared.get<[string, boolean][]>('members')?.filter(([device]) => listed.has(device));
-  declared.set('members', members);
   for (const [device, { properties, description, identity }] of listed) {
     const own = declared.of(device);
     try {
@@ -164,7 +156,7 @@ export function* declareDevices(message: RoutedMessage, names?: JsonObject[]): G
 }
 
 /**
- * Release 0.5.0 kept no addresses, and the first list after an upgrade may be the one that announces a rename. zigbee2mqtt sends a list
+ * The first list with addresses may announce the rename of a device that is known only by its name so far. zigbee2mqtt sends a list
  * for each change, so a rename is one name that went and one that came, of the same model if the list has models.
  */
 function* firstRename(

@@ -1,3 +1,4 @@
+import { migrateMembers } from '../../../../migrations/zigbee2mqtt.ts';
 import { isObject, type PayloadRules, parsePayload, parseTimestamp, READING_LIMITS } from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import { asObject, type JsonObject, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
@@ -14,6 +15,7 @@ export const ZIGBEE2MQTT_RULES: PayloadRules = { constant: /^(?:voltage|last_see
 
 export function decodeZigbee2mqtt(message: RoutedMessage): Report[] {
   const { path, payload, declared } = message;
+  migrateMembers(declared);
   if (path === 'bridge/devices') return inSlices(message, declareDevices);
   if (path === 'bridge/groups') return inSlices(message, declareGroups);
   if (path === 'bridge/info') return inSlices(message, declareNames);

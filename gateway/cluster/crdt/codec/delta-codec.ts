@@ -3,6 +3,7 @@ import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { unknownVersion } from '../../../../core/files/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import { HLC_COUNTS } from '../../../../core/time/index.ts';
+import { migrateEntry } from '../../../../migrations/shared-state.ts';
 import type { Delta, DeltaEntry } from '../core/delta.ts';
 import { isLeafName, NAME_BYTES_MAX } from '../core/path.ts';
 import { covers, type Dot, dominates, type ReplicaId, type VersionVector } from '../core/version-vector.ts';
@@ -183,7 +184,7 @@ export function readEntries(reader: ByteReader, from: VersionVector, to: Version
   const tags = column(() => reader.byte());
   return tags.map((tag, i) => {
     const doc = docColumn[i] as { collection: string; key: string };
-    return {
+    return migrateEntry({
       collection: doc.collection,
       key: doc.key,
       leaf: leafColumn[i] as string,
@@ -193,7 +194,7 @@ export function readEntries(reader: ByteReader, from: VersionVector, to: Version
       epoch: epochs.get(i) ?? 0,
       value: readValue(reader, tag, fault),
       beside: besides.get(i) ?? NONE,
-    };
+    });
   });
 }
 

@@ -4,7 +4,7 @@ import type { Doc } from './doc.ts';
 import { type ChangeListener, Entries } from './entries.ts';
 import { Entry, type History } from './entry.ts';
 import { type Floor, isAbove, joinFloors, NO_FLOOR, type Rank } from './floor.ts';
-import { joinEntry } from './join-entry.ts';
+import { isLater, joinEntry } from './join-entry.ts';
 import { bucketOfDoc, type LiveDigest } from './live-digest.ts';
 import { keepsSiblings, type Place, type StateValue } from './path.ts';
 import { areDisjoint, covers, dominates, meetVectors, type ReplicaId, type VersionVector } from './version-vector.ts';
@@ -256,7 +256,11 @@ export class State {
   /** Loads our own checkpoint into an empty state. */
   restore({ vector, floor, entries }: { vector: VersionVector; floor: Floor; entries: readonly DeltaEntry[] }): void {
     const inOrder = [...entries].sort((one, other) => one.counter - other.counter);
-    for (const entry of inOrder) this.#entries.insert(entry, undefined);
+    for (const entry of inOrder) {
+      // A register has two entries if a migration has given two fields one name.
+      const rival = keepsSiblings(entry.leaf) ? undefined : this.leaf(entry);
+      if (rival === undefined || isLater(entry, rival)) this.#entries.insert(entry, rival);
+    }
     this.#entries.advance(vector);
     this.#floor = floor;
   }

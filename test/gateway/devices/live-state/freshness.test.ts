@@ -79,15 +79,3 @@ it('learns a daily interval although the gateway restarts every day', () => {
   for (const day of [0, 1, 2]) gateway()(1_440 * day, 'a');
   expect(expiry('a') / 1_440).toBe(5.5);
 });
-
-it.each([
-  ['a steady sensor', 30, 10, 35],
-  ['a daily sensor', 180, 1_441, 5_040],
-  ['a lossy link', 60, 450, 210],
-  ['a sensor that has just had an outage', 180, 1_170, 210],
-])('caps what 0.5.0 had learned of %s', (_, staleMin, gapMin, limitMin) => {
-  const reporting = { gapMs: gapMin * MINUTE_MS, evidence: 20, pause: { count: 9, lengthMs: 4e7, endMs: 4e7 } };
-  const saved = { metrics: () => ['temperature'], seenMs: 0, freshness: [staleMin * MINUTE_MS, {}], reporting };
-  const { whole } = new DeviceLimits({ metrics: { temperature: 4 }, lastSeenMs: 0 }, savedArrivals(saved), undefined);
-  expect(whole.limitMs).toBe(limitMin * MINUTE_MS);
-});
