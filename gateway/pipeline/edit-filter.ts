@@ -44,7 +44,7 @@ export class EditFilter {
   orderIn(era: string, limitMs = Number.POSITIVE_INFINITY): (receivedMs: number) => string | undefined {
     const { edits } = this.log;
     const lastDeletion = edits.findLastIndex(({ kind }) => kind === 'delete');
-    // Edits made by release 0.3.0 lack `eras`, and have only their gateway's time, which may differ from the broker's. That time is used
+    // An edit without `eras` has only its gateway's time, which may differ from the broker's. That time is used
     // only for edits after the last deletion, so that a clock error can at worst rename a reading's device, not delete the reading.
     const times = edits
       .map(({ eras, atMs }, at) => (eras === undefined && at > lastDeletion ? atMs : eras?.[era]?.[0]))
@@ -93,7 +93,7 @@ export class EditFilter {
 
   /**
    * Adds a receipt (the last edit and the device's name on arrival) to a buffered reading that has none. Such a reading arrived before
-   * every edit that concerns it, or ingestion would have added one. Edits made by release 0.3.0 are ignored, since it added no receipts.
+   * every edit that concerns it, or ingestion would have added one. An edit without `eras` is ignored, since no receipts were added for it.
    */
   withReceipt(reading: StampedReading): StampedReading {
     const { device, tsMs } = reading;

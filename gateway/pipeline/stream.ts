@@ -96,7 +96,6 @@ export class ReadingStream {
     const { isSubscribed, publish } = this.#options;
     const isWanted = isSubscribed();
     const window = isWanted === undefined ? [] : this.#queue.slice(0, WINDOW);
-    // Publishes only at the broker's request: an older broker disconnects a client that publishes to the stream.
     for (const entry of window)
       entry.outcome ??= isWanted
         ? publish(entry.topic, entry.payload).then(

@@ -5,8 +5,8 @@ import type { Site } from './site.ts';
 
 /** The CRDT document that records, for each gateway, since when it can distinguish messages sent over an MQTT bridge from local ones. */
 const MARKED = { collection: 'bridges', key: 'marked-since' };
-/** The time allowed for upgrading brokers that run apart from a gateway. Until upgraded, they do not mark messages as bridged. */
-const UPGRADE_MS = 7 * 86_400_000;
+/** A broker that runs apart from a gateway may have journaled bridged messages without a mark for this long after `noteMarkedSince`. */
+const UNMARKED_MS = 7 * 86_400_000;
 
 export function noteMarkedSince({ config: { id, machines }, clock, state: { shared, devices } }: Site): void {
   const place = { ...MARKED, leaf: `=${id}` };
@@ -14,7 +14,7 @@ export function noteMarkedSince({ config: { id, machines }, clock, state: { shar
   const newestMs = [...devices.known()].reduce((ms, { lastSeenMs = 0 }) => Math.max(ms, lastSeenMs), 0);
   const isPaired = machines && Object.keys(machines).every((part) => part.replace('broker', 'gateway') in machines);
   // Existing readings may have come over a bridge unmarked, so `sinceMs` must be later than all of them, even if the clock is behind.
-  const sinceMs = Math.max(clock.wallMs(), newestMs + 1) + (newestMs > 0 && !isPaired ? UPGRADE_MS : 0);
+  const sinceMs = Math.max(clock.wallMs(), newestMs + 1) + (newestMs > 0 && !isPaired ? UNMARKED_MS : 0);
   try {
     shared.write(place, Math.round(sinceMs));
   } catch {

@@ -107,8 +107,8 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       // renamed device would then go to the sender.
       if (input !== undefined && (ownName || !devices.names?.isBorrowed(device)))
         devices.state?.noteInput(site, device, input, address, route);
-      // The sender was renamed from a plain name to `ACCOUNT.NAME`. Release 0.3.0 may have saved the command address of ACCOUNT's own
-      // device under that name, so clear the address.
+      // The sender was renamed from a plain name to `ACCOUNT.NAME`. A command address saved under that name may be that of ACCOUNT's own
+      // device, so clear it.
       else if (ownName && device.includes('.') && !ownName.includes('.')) devices.state?.clearInput(site, device);
       if (meta ?? label) describe(site, device, { name: label ?? device }, meta);
       if (availability !== undefined) sink.noteAvailability(site, device, availability);

@@ -3,6 +3,7 @@ import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { versioned } from '../../core/files/index.ts';
 import type { ShardMap, ShardsStatus } from '../../core/protocol/index.ts';
 import type { Timer } from '../../core/time/index.ts';
+import { migrateStandbyLog } from '../../migrations/standby-log.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { ownAccount, shardAccounts } from '../pipeline/accounting/index.ts';
@@ -14,7 +15,6 @@ import {
   handOverLosses,
   LoadMeter,
   loadMap,
-  migrateStandbyLog,
   ShardService,
   shareLostCounts,
   Watermarks,
@@ -41,7 +41,7 @@ export class ShardParts {
   readonly watermarks: Watermarks;
   /**
    * The shards for which this gateway was the standby or next owner at startup. Their readings are skipped if they arrive by
-   * legacy MQTT subscription instead of the feed, as the owners got them too.
+   * MQTT subscription instead of the feed, from a journal of format 1, as the owners got them too.
    */
   readonly mirrored: ReadonlySet<number>;
   readonly #readings: Readings;
@@ -184,7 +184,7 @@ export class ShardParts {
     };
   }
 
-  /** Ingests and deletes the `standby` message log that an older release may have left in the data folder. */
+  /** Ingests and deletes the `standby` message log, if the data folder has one. */
   async migrate({ config, deps, readings }: Omit<ShardPartsOptions, 'client' | 'shared'>): Promise<void> {
     try {
       await migrateStandbyLog({

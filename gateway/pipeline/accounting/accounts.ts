@@ -37,7 +37,7 @@ export function ownAccount(
     lost: Math.max(0, taken - stored - rejected - buffered - dropped),
   };
   const counted = { ...NOTHING, ...counters, duplicates: dedupIndex.duplicates };
-  return sumAccounts([unnumbered, counted, accountOf(dedupIndex.earlierTotals)]);
+  return sumAccounts([unnumbered, counted]);
 }
 
 /** The reading counts under static sharding, where everything in the dedup index belongs to this gateway. */

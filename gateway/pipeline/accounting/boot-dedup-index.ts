@@ -36,22 +36,22 @@ export type BootFates = z.infer<typeof bootFatesSchema>;
 const restoredSchema = z.object({ newestMs: z.number().optional(), stepMs: z.number().optional() });
 export type Restored = z.infer<typeof restoredSchema>;
 
-/** A device boot's checkpointed state. Older checkpoints lack `stored` and the later fields, which are derived from the buffer. */
+/** A device boot's checkpointed state. */
 export const bootSnapshotSchema = z.object({
   boot: z.string(),
   taken: ranges,
   dropped: ranges,
-  floor: z.int().default(0),
-  takenBelow: z.int().default(0),
-  droppedBelow: z.int().default(0),
-  skipped: z.int().default(0),
-  stored: ranges.optional(),
+  floor: z.int(),
+  takenBelow: z.int(),
+  droppedBelow: z.int(),
+  skipped: z.int(),
+  stored: ranges,
   plain: ranges.optional(),
-  rejected: ranges.default([]),
-  buffered: ranges.default([]),
-  storedBelow: z.int().default(0),
-  rejectedBelow: z.int().default(0),
-  bufferedBelow: z.int().default(0),
+  rejected: ranges,
+  buffered: ranges,
+  storedBelow: z.int(),
+  rejectedBelow: z.int(),
+  bufferedBelow: z.int(),
   run: runMarksSchema.optional(),
   restored: restoredSchema.optional(),
 });
@@ -99,7 +99,7 @@ export class BootDedupIndex {
 
   /**
    * Records a renamed device's `seq` as received or, with `droppedUpTo`, that range as dropped. The first call after a restart or failover
-   * also marks the gap before `seq` as received, since a gateway of 0.3.0 may have processed those readings without recording them.
+   * also marks the gap before `seq` as received, since a checkpoint may lack the sequence numbers of a renamed device.
    */
   noteRenamed(seq: number, droppedUpTo?: number): void {
     if (this.run.seen.size === 0 || seq - this.#max() > GAP_MAX) this.#addPlain(this.#max() + 1, seq - 1);
@@ -310,13 +310,11 @@ export class BootDedupIndex {
     };
   }
 
-  /** Restores a checkpointed boot. If an old checkpoint lacks `stored`, received numbers count as stored unless found in the buffer. */
   static restore(snapshot: BootSnapshot): BootDedupIndex {
     const dedupIndex = new BootDedupIndex();
-    const isOld = snapshot.stored === undefined;
     dedupIndex.#taken = new IntervalSet(snapshot.taken);
     dedupIndex.#dropped = new IntervalSet(snapshot.dropped);
-    dedupIndex.#stored = new IntervalSet(snapshot.stored ?? snapshot.taken);
+    dedupIndex.#stored = new IntervalSet(snapshot.stored);
     dedupIndex.#rejected = new IntervalSet(snapshot.rejected);
     dedupIndex.#buffered = new IntervalSet(snapshot.buffered);
     dedupIndex.#plain = snapshot.plain && new IntervalSet(snapshot.plain);
@@ -324,7 +322,7 @@ export class BootDedupIndex {
     dedupIndex.#below = {
       taken: snapshot.takenBelow,
       dropped: snapshot.droppedBelow,
-      stored: isOld ? snapshot.takenBelow : snapshot.storedBelow,
+      stored: snapshot.storedBelow,
       rejected: snapshot.rejectedBelow,
     };
     dedupIndex.#bufferedBelow = snapshot.bufferedBelow;
@@ -332,12 +330,6 @@ export class BootDedupIndex {
     dedupIndex.#skipped = snapshot.skipped;
     dedupIndex.restored = snapshot.restored;
     return dedupIndex;
-  }
-
-  /** Moves a sequence number from stored back to buffered, after restoring an old checkpoint had assumed that it was stored. */
-  unsettle(seq: number): void {
-    this.#stored.delete(seq);
-    this.noteBuffered(seq);
   }
 
   #max(): number {

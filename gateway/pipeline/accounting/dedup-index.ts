@@ -33,8 +33,6 @@ export class DedupIndex {
   /** Maps each boot id that was restored from a backup to its device's key, or to null if several devices have that boot id. */
   readonly #restoredUnder = new Map<string, string | null>();
   #duplicates = 0;
-  /** Totals loaded from an older checkpoint format, which had no shards or per-number outcomes. */
-  #earlier = noTotals();
   readonly #devicesMax: number;
   /** Kept between evictions, since a new iterator would first step over all deleted entries. */
   #oldest: Iterator<DeviceEntry> | undefined;
@@ -80,11 +78,9 @@ export class DedupIndex {
     return isGivenUp;
   }
 
-  /** Marks a reading found in the buffer at recovery as buffered. `unsettle` also clears the stored mark assumed for old checkpoints. */
-  noteBuffered(key: ReadingKey, { unsettle = false } = {}): void {
-    const boot = this.#find(key);
-    if (unsettle) boot?.unsettle(key.seq);
-    else boot?.noteBuffered(key.seq);
+  /** Marks a reading found in the buffer at recovery as buffered. */
+  noteBuffered(key: ReadingKey): void {
+    this.#find(key)?.noteBuffered(key.seq);
   }
 
   /** Call when the buffer is empty; readings still marked as buffered are lost. */
@@ -168,7 +164,7 @@ export class DedupIndex {
         this.#touch(device);
       }
     }
-    for (const totals of [this.#earlier, ...this.#shards.map(({ folded }) => folded)]) {
+    for (const { folded: totals } of this.#shards) {
       totals.taken -= lostIn(totals);
       totals.dropped += missingIn(totals);
     }
@@ -218,14 +214,9 @@ export class DedupIndex {
     return this.#shards.map((_, shard) => this.shardTotals(shard).stored);
   }
 
-  /** Totals from an older checkpoint format, which belong to no shard. */
-  get earlierTotals(): DedupTotals {
-    return { ...this.#earlier };
-  }
-
   /** The totals over all shards. `missing` counts skipped sequence numbers, whose readings are in flight or lost. */
   totals(): DedupTotals & { missing: number } {
-    const totals = this.earlierTotals;
+    const totals = noTotals();
     for (let shard = 0; shard < SHARD_COUNT; shard++) addTo(totals, this.shardTotals(shard));
     return { ...totals, missing: missingIn(totals) };
   }
@@ -269,17 +260,15 @@ export class DedupIndex {
   snapshot({ hasDevices = true } = {}): DedupSnapshot {
     return {
       duplicates: this.#duplicates,
-      folded: { ...this.#earlier },
       shards: this.#shards.flatMap(({ folded }, shard) => (folded.sent > 0 ? [{ shard, folded: { ...folded } }] : [])),
       devices: hasDevices ? Array.from(this.#devices.values(), snapshotOf) : [],
     };
   }
 
-  static restore(snapshot: z.input<typeof dedupSnapshotSchema>): DedupIndex {
-    const { duplicates, folded, shards, devices } = dedupSnapshotSchema.parse(snapshot);
+  static restore(snapshot: DedupSnapshot): DedupIndex {
+    const { duplicates, shards, devices } = dedupSnapshotSchema.parse(snapshot);
     const dedupIndex = new DedupIndex();
     dedupIndex.#duplicates = duplicates;
-    dedupIndex.#earlier = folded;
     for (const { shard, folded: of } of shards) (dedupIndex.#shards[shard] as ShardEntry).folded = of;
     for (const { key, boots, closed } of devices) {
       const entry = dedupIndex.#addDevice(key);
@@ -289,11 +278,6 @@ export class DedupIndex {
       for (const boot of closed) entry.closed.add(boot);
     }
     return dedupIndex;
-  }
-
-  /** Adds totals from an older checkpoint format, which had only counts and no sequence numbers. */
-  addEarlier(totals: DedupTotals): void {
-    addTo(this.#earlier, totals);
   }
 
   #find(key: Omit<ReadingKey, 'seq'>): BootDedupIndex | undefined {
@@ -400,11 +384,8 @@ interface ShardEntry {
 
 export const dedupSnapshotSchema = z.object({
   duplicates: z.int(),
-  folded: totalsSchema,
-  shards: z.array(z.object({ shard: z.int().min(0).max(63), folded: totalsSchema })).default([]),
-  devices: z.array(
-    z.object({ key: z.string(), closed: z.array(z.string()).default([]), boots: z.array(bootSnapshotSchema) }),
-  ),
+  shards: z.array(z.object({ shard: z.int().min(0).max(63), folded: totalsSchema })),
+  devices: z.array(z.object({ key: z.string(), closed: z.array(z.string()), boots: z.array(bootSnapshotSchema) })),
 });
 export type DedupSnapshot = z.output<typeof dedupSnapshotSchema>;
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { BootCount } from './boot-dedup-index.ts';
 
-const count = z.int().default(0);
+const count = z.int();
 
 /** Counts of readings with sequence numbers: sent = taken + dropped + missing, taken = stored + rejected + buffered + lost. */
 export const totalsSchema = z.object({

@@ -39,7 +39,7 @@ export function isCounted(record: BufferRecord): record is Extract<BufferRecord,
   return record.type === 'reading' && !isProbe(record.reading.device);
 }
 
-/** The JSON form, used for display, for rare records, and in the buffers of earlier versions. */
+/** The JSON form, used for display and for rare records. A buffer may hold any record in it. */
 const stored = z.union([
   z.object({
     r: z.tuple([

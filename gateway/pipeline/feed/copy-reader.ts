@@ -79,8 +79,7 @@ export class CopyReader extends OriginReader {
         TIMEOUT_MS,
         signal,
       );
-      // A 0.2.0 broker ignores `copy`, and describes its own journal.
-      return state.type === 'state' && state.epoch === epoch ? [{ ...state, holder }] : [];
+      return state.type === 'state' ? [{ ...state, holder }] : [];
     };
     const others = listed.origins.filter(({ id, isReachable }) => isReachable && id !== broker);
     return (await Promise.all(others.map(({ id }) => ask(id)))).flat().sort((a, b) => lengthOf(b) - lengthOf(a));

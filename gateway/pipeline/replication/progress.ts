@@ -2,7 +2,7 @@ import { z } from 'zod';
 import type { CoverageSnapshot } from './coverage.ts';
 
 const count = z.int().min(0);
-const coverageSchema = z.object({ floor: count, ranges: z.array(z.tuple([count, count])).default([]) });
+const coverageSchema = z.object({ floor: count, ranges: z.array(z.tuple([count, count])) });
 
 /** Replication progress, checkpointed together with the delivery accounting. */
 export const replicationProgressSchema = z.object({
@@ -15,7 +15,7 @@ export const replicationProgressSchema = z.object({
 });
 export type ReplicationProgress = z.output<typeof replicationProgressSchema>;
 
-/** Converts the single-store format, in which the store had all records below the position. */
+/** Progress that names no stores yet, with every record below the position settled. */
 export function progressBelow(position: number): ReplicationProgress {
   return { storesNeeded: 1, settled: { floor: position, ranges: [] }, targets: {} };
 }
@@ -41,7 +41,7 @@ export function startOf(
 ): CoverageSnapshot[] {
   const { settled, targets } = progress;
   const known = Object.keys(targets);
-  // A checkpoint in the legacy single-store format names no stores, so its progress applies only to the first store.
+  // Progress that names no stores applies only to the first store.
   if (known.length === 0) return names.map((_name, at) => (at === 0 ? settled : { floor: 0, ranges: [] }));
   const isSame =
     storesNeeded === progress.storesNeeded &&

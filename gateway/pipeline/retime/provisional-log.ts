@@ -11,14 +11,11 @@ import { type Entry, readEntries } from './entries.ts';
  * A log with two kinds of record:
  *
  *   state     JSON, see stateSchema; an era's last one counts
- *   entries   1, the era's key, the number of readings among the entries, then the entries (entries.ts)
+ *   entries   2, the era's key, the number of readings among the entries, then the entries (entries.ts)
  */
-const ENTRIES_MARK = 1;
-/**
- * Replaces ENTRIES_MARK if a reading has the `receipt` field, which release 0.3.0 cannot read. After a downgrade, the unknown mark makes
- * that release refuse the log instead of silently skipping the reading.
- */
-const RECEIPTS_MARK = 2;
+const ENTRIES_MARK = 2;
+/** Kind 1 is the same, but none of its readings has a receipt. */
+const isEntries = (record: Uint8Array): boolean => record[0] === ENTRIES_MARK || record[0] === 1;
 const KEY_BYTES_MAX = 256;
 const SEGMENT_BYTES = 1_024 * 1_024;
 const READ_BYTES = 256 * 1_024;
@@ -78,13 +75,7 @@ export class ProvisionalLog {
   }
 
   /** Resolves once the entries are durable, or counted as omitted. Never rejects. */
-  async add(
-    origin: string,
-    era: ClockEra,
-    entries: Uint8Array,
-    readings: number,
-    hasReceipts = false,
-  ): Promise<HeldEra> {
+  async add(origin: string, era: ClockEra, entries: Uint8Array, readings: number): Promise<HeldEra> {
     const key = eraKey(era);
     const isNew = !this.eras.has(key);
     const held = this.eras.get(key) ?? heldEra({ era, origin, from: 0, omitted: 0, settled: { steps: 0, below: 0 } });
@@ -94,7 +85,7 @@ export class ProvisionalLog {
       if (isNew) await this.#begin(held, log);
       if (entries.length > 0 && log.bytes < this.#options.bytesMax) {
         const writer = new ByteWriter(entries.length + KEY_BYTES_MAX);
-        writer.byte(hasReceipts ? RECEIPTS_MARK : ENTRIES_MARK);
+        writer.byte(ENTRIES_MARK);
         writer.text(key);
         writer.varint(readings);
         writer.bytes(entries);
@@ -197,7 +188,7 @@ export class ProvisionalLog {
 
 /** Describes a log record's format if this version of Lattice does not support it; otherwise returns undefined. */
 export function unknownProvisionalFormat(record: Buffer): string | undefined {
-  return record[0] === ENTRIES_MARK || record[0] === RECEIPTS_MARK ? undefined : unknownJsonKind(record, ['era']);
+  return isEntries(record) ? undefined : unknownJsonKind(record, ['era']);
 }
 
 function heldEra(state: State): HeldEra {
@@ -211,7 +202,7 @@ function noteEntries(held: HeldEra, position: number, readings: number, bytes: n
 }
 
 function entriesRecord(payload: Uint8Array): { key: string; readings: number; entries: Buffer } | undefined {
-  if (payload[0] !== ENTRIES_MARK && payload[0] !== RECEIPTS_MARK) return undefined;
+  if (!isEntries(payload)) return undefined;
   const bytes = asBuffer(payload);
   const reader = new ByteReader(bytes, RangeError, 1);
   return { key: reader.text(KEY_BYTES_MAX), readings: reader.varint(), entries: bytes.subarray(reader.at) };

@@ -56,7 +56,6 @@ interface Progress {
 
 interface Unsynced extends EntryChunk {
   origin: string;
-  hasReceipts: boolean;
 }
 
 /** Provisional log entries (readings whose timestamps may need correcting) are batched into one record up to this size. */
@@ -153,7 +152,6 @@ export class Retimer {
   /** Saves the readings that a later clock step would have to correct; durable after `flush`. Call it once the batch is buffered. */
   async keep(origin: string, taken: Taken): Promise<void> {
     const { provisional, buffer } = this.#options;
-    const hasReceipts = taken.batch.receipts !== undefined;
     const previousOf = ({ run, tag }: ClockEra): ClockEra | undefined =>
       this.#known.get(origin)?.get(eraKey({ run, tag: previousEraTag(tag) }));
     for (const chunk of entriesOf(taken, previousOf, (each) => provisional.isFull(each))) {
@@ -162,9 +160,8 @@ export class Retimer {
       if (last !== undefined && last.writer.at < GATHERED_BYTES_MAX) {
         last.writer.bytes(chunk.writer.written());
         last.readings += chunk.readings;
-        last.hasReceipts ||= hasReceipts;
         last.era = later(last.era, chunk.era);
-      } else this.#unsynced.push({ ...chunk, origin, hasReceipts });
+      } else this.#unsynced.push({ ...chunk, origin });
       buffer.syncSoon();
     }
     // Waits for a flush, which limits memory when the disk is slow.
@@ -183,9 +180,9 @@ export class Retimer {
     if (chunks.length === 0) return this.#flushing;
     const bufferEnd = buffer.end;
     this.#flushing = this.#flushing.then(async () => {
-      for (const { origin, era, writer, readings, hasReceipts } of chunks) {
+      for (const { origin, era, writer, readings } of chunks) {
         const newest = later(this.#known.get(origin)?.get(eraKey(era)), era);
-        const held = await provisional.add(origin, newest, writer.written(), readings, hasReceipts);
+        const held = await provisional.add(origin, newest, writer.written(), readings);
         writer.release();
         this.#progressOf(held).bufferEnd = bufferEnd;
       }

@@ -28,7 +28,7 @@ export interface DiskHandoverOptions {
 
 /**
  * Moves shards away from a gateway whose disk fails. It uses no consensus, since that gateway may be the only voter. The gateway asks its
- * peers, and those that offer to take shards become its `heirs`; older releases do not respond. If every disk fails, the gateway that
+ * peers, and those that offer to take shards become its `heirs`. If every disk fails, the gateway that
  * failed last reads all shards for alerts and automations, because gateways cannot share their devices' latest values without a disk.
  */
 export class DiskHandover {

@@ -11,10 +11,9 @@ const DEVICES_PER_FRAME_MAX = 100;
 
 /** A frame is the shard's number in one byte, then this as JSON. */
 const watermarkSchema = z.object({
-  v: z.literal(1),
   devices: z.array(deviceFatesSchema),
   /** The broker journal offsets up to which the sender has read; messages below them may be replays. */
-  replayEnds: z.record(z.string(), z.int().min(0)).default({}),
+  replayEnds: z.record(z.string(), z.int().min(0)),
 });
 
 export interface WatermarksOptions {
@@ -90,7 +89,7 @@ export class Watermarks {
     const replayEnds = journals.replayEnds(shard);
     const frames: Buffer[] = [];
     while (changed.length > 0) {
-      const json = JSON.stringify({ v: 1, devices: changed.splice(0, DEVICES_PER_FRAME_MAX), replayEnds });
+      const json = JSON.stringify({ devices: changed.splice(0, DEVICES_PER_FRAME_MAX), replayEnds });
       frames.push(Buffer.concat([Buffer.of(shard), Buffer.from(json)]));
     }
     return frames;

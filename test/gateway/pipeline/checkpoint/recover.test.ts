@@ -63,11 +63,9 @@ async function save(taken: number, stored: number): Promise<void> {
     written: { stored, rejected: 0 },
     unnumbered: { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 },
     touched: [[0, 60_000]],
-    ledger: { duplicates: 0, folded: NOTHING, shards: [], devices: [{ key: 's/d', closed: [], boots: [boot] }] },
+    ledger: { duplicates: 0, shards: [], devices: [{ key: 's/d', closed: [], boots: [boot] }] },
   });
 }
-
-const NOTHING = { sent: 0, taken: 0, dropped: 0, stored: 0, rejected: 0, buffered: 0 };
 
 async function accountAfterRecovery() {
   const recovered = await recover(progressFile, log, SILENT);
@@ -90,43 +88,9 @@ describe('recover', () => {
     expect(account).toMatchObject({ sent: 100, stored: 40, buffered: 60, lost: 0, missing: 0 });
   });
 
-  it("resumes from an earlier version's save, which had only a stored count", async () => {
-    await append(1, 100);
-    const boots = [{ boot: 'b', taken: [[1, 60]], dropped: [], floor: 0, takenBelow: 0, droppedBelow: 0, skipped: 0 }];
-    const dedupIndex = {
-      unsequenced: 5,
-      duplicates: 2,
-      folded: { sent: 9, taken: 8, dropped: 1 },
-      devices: [{ key: 's/d', closed: [], boots }],
-    };
-    const first = {
-      version: 1,
-      takenPosition: 60,
-      replicatedPosition: 40,
-      stored: 50,
-      rejected: 2,
-      buffered: 20,
-      ledger: dedupIndex,
-    };
-    writeFileSync(progressFile, JSON.stringify(first));
-    const { account, takenPosition } = await accountAfterRecovery();
-    expect(takenPosition).toBe(100);
-    // The checkpoint has 73 ingested readings, of which 20 were buffered and 1 was lost. Then 40 more arrived.
-    expect(account).toMatchObject({
-      sent: 114,
-      stored: 50,
-      rejected: 2,
-      buffered: 60,
-      dropped: 1,
-      lost: 1,
-      missing: 0,
-    });
-    expect(account).toMatchObject({ unnumbered: 5, duplicates: 2 });
-  });
-
   it('rewrites the whole buffer when the progress is damaged', async () => {
     await append(1, 10);
-    writeFileSync(progressFile, '{"version":1,');
+    writeFileSync(progressFile, '{"version":3,');
     const { account, replicatedPosition } = await accountAfterRecovery();
     expect(replicatedPosition).toBe(0);
     expect(account).toMatchObject({ sent: 10, stored: 0, buffered: 10 });

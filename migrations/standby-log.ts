@@ -2,17 +2,16 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { asBuffer, tryParseJson } from '../../../core/bytes/index.ts';
-import { readProtectedFile, unknownVersion, versioned } from '../../../core/files/index.ts';
-import { identityOf, parseMeshTopic } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { openLog } from '../../../core/wal/index.ts';
-import type { DedupIndex } from '../accounting/index.ts';
+import { asBuffer, tryParseJson } from '../core/bytes/index.ts';
+import { readProtectedFile, unknownVersion, versioned } from '../core/files/index.ts';
+import { identityOf, parseMeshTopic } from '../core/protocol/index.ts';
+import type { Clock } from '../core/time/index.ts';
+import { openLog } from '../core/wal/index.ts';
 
 const TAKEN_OVER_FILE = versioned('taken-over.json');
 
 /*
- * Older versions, in which gateways did not fetch from the brokers' journals, kept a standby log: copies of the messages of other
+ * 0.1.0, in which gateways did not fetch from the brokers' journals, kept a standby log: copies of the messages of other
  * gateways' shards. A record is the version (1), the shard, the receive time (double), the topic's length (16 bits), the topic
  * and the payload.
  */
@@ -24,7 +23,7 @@ const takenOverSchema = z.array(z.tuple([z.int(), z.int()]));
 export interface StandbyMigrationOptions {
   dataDir: string;
   clock: Clock;
-  dedupIndex: Pick<DedupIndex, 'isSettled'>;
+  dedupIndex: { isSettled(key: { site: string; device: string; boot: string; seq: number }): boolean };
   owns: (shard: number) => boolean;
   /** Resolves once the message is in the buffer. `position` identifies it, should the migration be repeated. */
   take: (message: { topic: string; payload: Uint8Array; receivedMs: number; position: number }) => Promise<unknown>;
@@ -65,7 +64,7 @@ export async function migrateStandbyLog(options: StandbyMigrationOptions): Promi
   await rm(takenOverFile, { force: true });
 }
 
-/** Names the format of a record in the legacy standby log if this version does not know it. */
-export function unknownMirroredFormat(record: Buffer): string | undefined {
+/** Names the format of a record in the standby log if this version does not know it. */
+export function unknownStandbyFormat(record: Buffer): string | undefined {
   return unknownVersion(record[0], [1]);
 }
