@@ -32,18 +32,19 @@ export async function ownName(
     const endpoints = loadEndpoints(resolve(data));
     const params = { site: site ?? endpoints.site, device: name };
     const ask = (at: { http: string }) => callGateways(endpoints, DEVICES.name, { at, params });
-    const warning = endpoints.gateways[0] && `No gateway responded; assuming that ${name} was not renamed.`;
-    // If every request failed on the network (only those errors have a `cause`), assume that the device was not renamed. Otherwise fall
-    // back to the list of renames below, since gateways of version 0.3.0 lack this lookup.
-    const unchecked = ({ errors }: AggregateError) =>
-      errors.every(({ cause }) => cause) ? { ownName: name, warning } : undefined;
-    const found = isNew ? undefined : await Promise.any(endpoints.gateways.map(ask)).catch(unchecked);
-    if (found?.warning) gatewayWarnings.report?.(found.warning);
-    if (found !== undefined || params.site !== endpoints.site) return found?.ownName ?? name;
+    if (!isNew) {
+      const found = await Promise.any(endpoints.gateways.map(ask)).catch(({ errors }: AggregateError) => {
+        // Only a failure of the network has a `cause`.
+        const isDown = errors.length > 0 && errors.every(({ cause }) => cause);
+        return { ownName: name, warning: isDown && `No gateway responded; assuming that ${name} was not renamed.` };
+      });
+      if (found.warning) gatewayWarnings.report?.(found.warning);
+      return found.ownName;
+    }
+    if (params.site !== endpoints.site) return name;
     const renamed = await renamedDevices(endpoints);
     const own = ownNameIn(renamed, name);
-    if (isNew && renamed.has(own))
-      gatewayWarnings.report?.(`Readings sent as ${own} are stored under ${renamed.get(own)}.`);
+    if (renamed.has(own)) gatewayWarnings.report?.(`Readings sent as ${own} are stored under ${renamed.get(own)}.`);
     return own;
   } catch (error) {
     // A command that was given a broker needs no data folder.
@@ -54,7 +55,7 @@ export async function ownName(
 
 /**
  * Warns about rules and other records whose references the caller's change would break. Failed requests are ignored, so that the change
- * also works when the gateways are down or too old for this check.
+ * also works when the gateways are down.
  */
 export async function warnOfUses({ data }: { data: string }, query: Input<typeof USES.find, 'query'>): Promise<void> {
   const endpoints = loadEndpoints(resolve(data));

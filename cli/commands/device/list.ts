@@ -88,13 +88,15 @@ export function deviceList(options: ListOptions & DeviceFilter): Promise<number>
 }
 
 async function filtered(admin: AccountAdmin, query: DeviceFilter): Promise<Device[]> {
-  // A gateway of release 0.6.0 lacks this route, whereas it would ignore the filter of the next.
-  const { devices } = await callGateways(admin.endpoints, DEVICES.matching, { query });
-  if (devices.length === 0) return [];
-  const [listed, labelled] = await Promise.all([
-    devicesOf(admin, devices.length <= NAMED_MAX ? devices : undefined),
-    callGateways(admin.endpoints, DEVICES.list, { query: { ...query, all: true }, timeoutMs: 60_000 }),
-  ]);
+  const labelled = await callGateways(admin.endpoints, DEVICES.list, {
+    query: { ...query, all: true },
+    timeoutMs: 60_000,
+  });
+  if (labelled.length === 0) return [];
+  const listed = await devicesOf(
+    admin,
+    labelled.length <= NAMED_MAX ? labelled.map(({ device }) => device) : undefined,
+  );
   const settings = new Map(
     labelled.map(({ device, label, location, attributes }) => [device, { label, location, attributes }]),
   );

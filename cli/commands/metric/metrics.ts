@@ -10,7 +10,7 @@ import {
   type MetricView,
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
-import { deviceId, isSameText } from '../../../core/protocol/index.ts';
+import { deviceId } from '../../../core/protocol/index.ts';
 import { sentIn } from '../../../core/units/assumed.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -42,12 +42,7 @@ export function setMetric(device: string, metric: string, options: Options): Pro
 
 export async function clearMetric(device: string, metric: string, options: Options): Promise<number> {
   const named = SETTABLE.filter((name) => options[name] === true);
-  // Gateways of version 0.3.0 reject the fields `kind` and `states`. So when clearing all settings, send `states` only if it is set, and
-  // omit `kind`: clearing `counter` clears `kind` too.
-  const views = await callSite(options, METRIC_SETTINGS.list, { query: { device: deviceId(device) } }).catch(() => []);
-  const hasStates = views.some((view) => isSameText(view.metric, metric) && view.settings.states);
-  const all = SETTABLE.filter((name) => name !== 'kind' && (name !== 'states' || hasStates));
-  const cleared = (named.length > 0 ? named : all).map((name) => [name, null]);
+  const cleared = (named.length > 0 ? named : SETTABLE).map((name) => [name, null]);
   return change(device, { metric, ...Object.fromEntries(cleared) }, options);
 }
 

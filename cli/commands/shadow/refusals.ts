@@ -7,7 +7,7 @@ import { DEVICES } from '../../../core/operations/devices.ts';
 import { isSame, mergePatch, type ShadowDocument, type ShadowState } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
-/** The `refused` list in a device's reported state. `version` is the shadow version that it refused; devices before 0.4.0 omit it. */
+/** The `refused` list in a device's reported state. `version` is the shadow version that it refused; a device may omit it. */
 export const REFUSALS = z.array(z.object({ setting: z.string(), reason: z.string(), version: z.int().optional() }));
 
 const POLL_MS = 100;

@@ -115,7 +115,7 @@ export function shadowLines({ state, version, waiting = [], conflicts = {} }: Sh
   const stateOf = (setting: string): string => {
     if (conflicts[setting] !== undefined) return 'CONFLICT';
     if (waiting.includes(setting)) return 'waiting for quorum';
-    // A refusal of an earlier version says nothing about the present value. Devices before 0.4.0 name no version.
+    // A refusal of an earlier version says nothing about the present value. A device may name no version.
     const refusal = refusals?.find(
       (one) => one.setting === setting && (one.version === undefined ? setting in delta : one.version >= version),
     );

@@ -41,7 +41,7 @@ export async function sub(options: SubOptions): Promise<number> {
 }
 
 /**
- * One of the two filters is enough: an older broker refuses the stream, and an account may be granted nothing else.
+ * One of the two filters is enough: an account may be granted only one.
  * Resolves with whether the `state` topics were granted.
  */
 async function subscribeToReadings(client: MqttClient, qos: SubOptions['qos']): Promise<boolean> {
