@@ -19,7 +19,7 @@ export interface DeclarationStore {
 
 /** The prefix of a device's own scope, `device/{site}/{device}`, whose entries are deleted with the device. */
 export const DEVICE_SCOPE = 'device/';
-/** The key prefix for a stored value's earlier versions. The current value stays in its own entry, which release 0.2.0 reads too. */
+/** The key prefix for a stored value's earlier versions. The current value stays in its own entry. */
 export const HISTORY_PREFIX = '\0';
 
 type Timing = Pick<InputMessage, 'receivedMs' | 'arrivedMs' | 'isTrial'> & { era?: ClockEra | undefined };

@@ -29,7 +29,7 @@ export interface Field {
   isText?: true | undefined;
   /**
    * Set on the separate `x.value` and `x.unit` fields of a `{value, unit}` object, which one field `x` replaces. They are stored only for a
-   * device that already has them, because release 0.3.0 stored them that way.
+   * device that already has them.
    */
   isSuperseded?: true | undefined;
 }

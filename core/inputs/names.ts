@@ -14,7 +14,7 @@ type Assignment = [id: string, name: string, sinceMs?: number];
 const NAMES = 'names';
 const ASSIGNMENTS_MAX = 2 * PAYLOAD_LIMITS.fieldsMax;
 /**
- * The idle time after which a field counts as abandoned. Release 0.2.0 could store one sensor under both its short and its source
+ * The idle time after which a field counts as abandoned. A device may have stored one sensor under both its short and its source
  * name; the source name stays in use unless it has been idle this much longer.
  */
 const ABANDONED_MS = 86_400_000;
@@ -111,7 +111,7 @@ function nameFields(
     const inherited = earlier[0]?.[1];
     const isSuccessor =
       inherited !== undefined && !used.has(inherited) && earlier.every((each) => each[1] === inherited);
-    // Use the short name only if no other field wants it, and 0.2.0 did not store this sensor under its source name.
+    // Use the short name only if no other field wants it, and this sensor is not already stored under its source name.
     const isShort = claims.get(wanted) === 1 && !(id !== undefined && isFree(source) && isStoredAs(source, wanted));
     let name = isSuccessor ? inherited : [isShort ? wanted : source, source, id ?? source].find(isFree);
     for (let copy = 2; name === undefined; copy++) name = [`${id ?? source}${id ? '_' : '~'}${copy}`].find(isFree);

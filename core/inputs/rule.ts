@@ -272,7 +272,7 @@ function applyRule(
 /**
  * Whether the wildcard levels of a message that names its own device only say which gateway relayed it. Unless a codec named the device,
  * the last must look like a gateway, since `inlet` and `outlet` may be two sensors. They never do if they name a quantity, a channel or a
- * bare `value`, or if the device's fields or the rule's options already have them, as in release 0.6.0.
+ * bare `value`, or if the device's fields or the rule's options already have them.
  */
 function namesRelay(rule: InputRule, topic: string, device: string, row: Row, fieldsOf?: FieldsOf): boolean {
   const { fields } = row;

@@ -27,7 +27,7 @@ export interface DeviceSnapshot {
   meta: protocol.DeviceMeta | undefined;
   /** Receive time of the last reading, in epoch ms. */
   lastSeenMs: number | undefined;
-  /** The HTTP API adds these three, except before 0.6.0. */
+  /** The HTTP API adds these three. */
   silence?: SilenceLimit;
   liveness?: Liveness;
   /** The metrics that have stopped arriving although the device went on reporting. */

@@ -56,7 +56,7 @@ export const deviceMetaSchema = z.object({
     .catch(undefined),
   /** The switches that the device's `gpio` method sets. */
   outputs: z.array(z.string().max(64)).max(DECLARED_METRICS_MAX).optional().catch(undefined),
-  /** The name of the artifact that the device accepts as an OTA update, or false for none. Release 0.3.0 of the firmware shim omits it. */
+  /** The name of the artifact that the device accepts as an OTA update, or false for none. Absent if the device does not say. */
   updates: z.string().max(128).or(z.literal(false)).optional().catch(undefined),
   /** Whether the device runs programs from `lattice deploy`. */
   runsApps: z.boolean().optional().catch(undefined),

@@ -21,7 +21,7 @@ interface Common {
   id: string;
   atMs: number;
   summary: string;
-  /** The edit's time by each broker's clock, for each era (period between clock steps). Absent if release 0.3.0 made the edit. */
+  /** The edit's time by each broker's clock, for each era (period between clock steps). Readings have no receipts for an edit without it. */
   eras?: EraTimes;
 }
 
@@ -198,7 +198,7 @@ export class EditLog {
     this.#set(REPORT + gateway, Object.keys(report).length === 0 ? undefined : report);
   }
 
-  /** The clock corrections. Those of release 0.5.0 are known only from the edits that followed them. */
+  /** The clock corrections. One that was not noted is known only from the edits that followed it. */
   get retimings(): Retiming[] {
     const noted = this.#retimings().map(([, one]) => one);
     const offsets = new Map(

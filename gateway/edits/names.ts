@@ -96,8 +96,8 @@ export class DeviceNames {
     this.#refresh();
     if (this.#names.size === 0 || this.#names.has(name)) return name;
     const other = `${name.slice(0, 55)}-namesake`;
-    // No suffix is added if release 0.3.0 made the rename (the move has no `eras`). That release let both devices share one history, and a
-    // site may rely on that to append a live device's readings to imported ones.
+    // After a move without `eras`, both devices already share one history. That continues, since a site may rely on it to append a live
+    // device's readings to imported ones.
     const isApart = this.isBorrowed(name) && this.moveOnto(name, -1)?.eras !== undefined;
     return isApart || this.#names.has(other) ? other : name;
   }
@@ -144,7 +144,7 @@ export class DeviceNames {
     this.#moves = edits.filter((edit) => edit.kind !== 'delete');
     const given = this.#moves.flatMap(({ names }) => names);
     this.#names = new Map(given);
-    // Release 0.3.0 could give one name to two devices. The later one holds it.
+    // If the log gives one name to two devices, the later one holds it.
     this.#present = new Map(given.flatMap(([own, name]) => (this.#names.get(own) === name ? [[name, own]] : [])));
     this.#sources = new Set(this.#moves.map(({ from }) => from));
     [this.#merged, this.#replaced] = [new Map(), new Map()];

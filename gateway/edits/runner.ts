@@ -5,7 +5,7 @@ import type { Edit, EditLog, Move } from './log.ts';
 import type { Work } from './move-history.ts';
 import { type EditedStore, limitOf } from './stores.ts';
 
-/** How long a connected gateway may take to report, before the edit starts without it. A 0.2.0 gateway never reports. */
+/** How long a connected gateway may take to report, before the edit starts without it. One whose disk fails cannot report. */
 const REPORT_WAIT_MS = 10_000;
 const CATCH_UP_MS = 60_000;
 const PROGRESS_MS = 1_000;
@@ -85,7 +85,7 @@ export class EditRunner {
     const hasHints = (await Promise.all(probes)).includes(true);
     for (const { name, lacking, isUp } of gateways) {
       if (lacking === undefined || (!isUp && stores.some(([at]) => lacking.includes(at))))
-        waits.push({ text: `${name}: it is offline or not yet upgraded` });
+        waits.push({ text: `${name}: it is offline or has not reported` });
     }
     const isFinal = isFirst && !hasHints && waits.length === 0 && stores.every(([at]) => !blocked.has(at));
     const ready = stores.map(([at]) => at).filter((at) => !blocked.has(at));

@@ -32,7 +32,7 @@ export const whereSchema = z
 export const whereQuerySchema = z.preprocess((given) => [given].flat(), whereSchema).optional();
 
 const SILENCE_RANGE = 'must be from 10 seconds to 30 days';
-/** A label with attributes and a silence limit. `GET /device-labels` omits those, because older clients reject unknown fields there. */
+/** A label with attributes and a silence limit. */
 export const deviceSettingsSchema = deviceLabelSchema.extend({
   attributes: attributesSchema.optional(),
   silentAfterMs: z

@@ -15,7 +15,7 @@ export type Declared = z.infer<typeof declaredSchema>;
 
 /**
  * A field's issue (why its value is unavailable or doubtful) is sent as an entry of `units`, under this prefix plus the field's name.
- * Issues have no key of their own, because release 0.3.0 rejects a `$declare` object with an unknown key.
+ * A shim buffers its messages in this form. After an OTA rollback, the shim that reads them would drop their units over an unknown key.
  */
 const ISSUE_PREFIX = '$issue:';
 /** The most issues in one message. A gateway keeps no more than this many for a device. */

@@ -38,7 +38,7 @@ export interface DecodeOptions {
 
 /**
  * The topic on which a gateway publishes an empty message to turn off the account's binary sensors whose Home Assistant `off_delay` has
- * expired. Release 0.3.0 reads the message as a metric without a value, and ignores it.
+ * expired.
  */
 export function offDelayTopic(site: string, account: string): string {
   return `${MESH_ROOT}/${site}/${account}/$off_delay`;

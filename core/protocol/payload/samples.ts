@@ -22,7 +22,7 @@ const CONTAINER =
   /^(?:readings|measurements|samples|records|data|values|history|(?:data)?(?:logs?|points)|batch|buffer|entries|items|(?:time)?series|results?|payload|telemetry|feeds|observations)$/i;
 /** Keys of lists that are samples over time, however poor their times are. */
 const LOG = /^(?:samples|history|(?:data)?logs?|buffer|(?:time)?series)$/i;
-/** Like CONTAINER, but release 0.6.0 put these keys in the names, so a device that has such fields keeps them. */
+/** Like CONTAINER, but a device that already has fields with these keys in their names keeps them. */
 const SENSOR_LIST = /^(?:sensor|device)[_-]?(?:data|readings|values)$/i;
 const OTHER_TIME = /^(?:t|at|dt|times|timestamps|(?:created|sampled|observed)_?at|(?:sample|measure)_?time)$/i;
 const SENSOR =
@@ -44,7 +44,7 @@ export function unitsIn(json: Json): Json | undefined {
 
 /**
  * Splits an object into one for each sample in its lists, and one for its other values. Undefined if it has no such list. If `fieldsOf`
- * shows that the device has a list's fields by index, as 0.5.0 stored them, those continue beside the samples.
+ * shows that the device has a list's fields by index, those continue beside the samples.
  */
 export function splitSamples(
   json: Json,

@@ -48,7 +48,7 @@ export function mayHaveThousands(text: string): boolean {
 
 /**
  * Reads `21.5 °C` and `40%`. Where only a number makes sense (`isNumeric`), also `007` and `12V`.
- * `keepsText` marks the forms that 0.5.0 stored as text, such as `12 m3`, so that their text fields continue.
+ * `keepsText` marks the forms, such as `12 m3`, that stay text in a field that already holds text.
  */
 export function parseQuantity(
   text: string,

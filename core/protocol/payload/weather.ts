@@ -67,7 +67,7 @@ export function stationReading(sent: Json): Json {
 }
 
 /**
- * Reads an upload that arrived as a message. Release 0.6.0 stored its keys as they were sent, so they continue for a device that has them
+ * Reads an upload that arrived as a message. Its keys are also stored as they were sent for a device that already has them
  * among its `fields`. They replace the reading if a rule's `options` name them. The keys in `kept` name the device.
  */
 export function fromStation(sent: Json, fields: string[], options: string[] = [], kept: string[] = []): Json {

@@ -54,7 +54,7 @@ export class Views {
   async load(view: DeviceView, viewer: Viewer): Promise<void> {
     const [{ demands, trends, clock, totalsWaitMs }, { scope }] = [this.#sources, viewer];
     const status = demands.status.use();
-    // Without totals, as from a gateway of release 0.6.0, the device table supplies the counts.
+    // If the totals are late, the device table supplies the counts.
     if (view.limit === 0 || view.fleet)
       await waitAtMost(
         clock,

@@ -44,7 +44,7 @@ export class ShardStarts {
 
   /**
    * For each shard, the timestamp of the earliest reading that the gateway `replica` has received since it became the shard's owner. It is
-   * 0 if unknown, as for a gateway that runs release 0.3.0.
+   * 0 if unknown.
    */
   of(replica: string): number[] {
     return decode([...this.#cells.cells()].find((cell) => cell.replica === replica)?.value);

@@ -102,7 +102,7 @@ function markLines(lines: string, unfinished: readonly PointEdit[]): string[] {
 
 /**
  * Throws REFUSED_FOR_SAFETY if an unfinished deletion covers a line. Used for lines that `keepMarks` cannot exempt from the deletion:
- * rollups, and all lines if the site runs release 0.3.0.
+ * rollups, and all lines if no gateway returned the edit log.
  */
 export function checkNotDeleted(lines: string, edits: readonly EditView[]): void {
   for (const { summary, deletes, waitingFor } of edits) {

@@ -76,8 +76,8 @@ export class MeterRows {
   }
 
   /**
-   * Release 0.5.0 read the letter of `Current phase A` as a unit, and named the metric `phase.current`. Returns the names of that kind
-   * under which the device has its history, so that later files continue it.
+   * A device may have the history of `Current phase A` under `phase.current`, with the letter taken for a unit. Returns the stored names
+   * of that kind, so that later files continue them.
    */
   async formerNames({ metrics }: Table, device: string): Promise<Map<string, string>> {
     const { site, report, options } = this.#target;

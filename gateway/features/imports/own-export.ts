@@ -136,7 +136,7 @@ async function survey(own: OwnExport, options: MappingOptions, choices: ColumnCh
       report.warn(
         `"${name}" has numbers, but is read as text; ${report.option('decimal')} and ${report.option('missing')} override this`,
       );
-    // Decoders keep a numeral as text under such a name, and releases up to 0.5.0 exported it without quotes.
+    // Decoders keep a numeral as text under such a name, but a file may have it without quotes.
     else if (pathOf(name).isIdentifier)
       report.warn(
         `"${name}" is read as numbers; for text, use ${report.option('rename', shellQuote(`${name}=${name}_text`))}`,

@@ -100,10 +100,7 @@ export function remotesOf(store: StoreConfig): StoreRemote[] {
   );
 }
 
-/**
- * The free bytes of each embedded store that reports them; older releases do not. With POST, each store first releases part of its reserved
- * disk space.
- */
+/** The free bytes of each embedded store that responds. With POST, each store first releases part of its reserved disk space. */
 export async function askSpace(stores: readonly StoreRemote[], method: 'GET' | 'POST'): Promise<Map<string, number>> {
   const found = new Map<string, number>();
   const ask = async (store: StoreRemote) =>

@@ -53,7 +53,7 @@ export class PollingService {
       if (poll !== undefined && !isRemoved && !accounts.isRevoked(name, issue))
         this.#assignments.set(name, { ...parsePolling(poll), name, issue, revision: updatedMs });
     } catch (error) {
-      this.#assignments.set(name, `Its settings may be of a later release: ${messageOf(error)}`);
+      this.#assignments.set(name, `Its settings are invalid: ${messageOf(error)}`);
     }
     if (this.#assignments.size === 0) this.#sleep();
     else if (this.#timer === undefined) {

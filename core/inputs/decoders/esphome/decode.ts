@@ -36,7 +36,7 @@ export function decodeEsphome(message: RoutedMessage): Report[] {
   const quantity = unit && quantityOf(unit);
   const named = path.startsWith('sensor/') ? sensorField(source, quantity, declared, unit?.[2]) : { source };
   const isText = (STATES.test(path) && /^(?:on|off|unknown)$/i.test(String(value))) || undefined;
-  // Under a custom topic prefix, do not convert by device class, so that a series stored by release 0.2.0 keeps its unit.
+  // Under a custom topic prefix, do not convert by device class, since such a sensor's stored series has the unit that it sends.
   const measured = converted(value, unit?.[0], unit?.[2] ? undefined : quantity);
   const states = path.startsWith('binary_sensor/') ? declared.get<string>(`states/${path}`) : undefined;
   return reportOf(report, [{ ...named, label: source, isText, states, ...measured }]);
@@ -66,9 +66,9 @@ function sensorField(
 ): Omit<Field, 'value'> {
   const name = metricOf(id) === undefined ? quantity : id;
   if (name === undefined) return { source: id };
-  // With a custom topic prefix, use the bare id as the source name, because release 0.2.0 stored such sensors under it.
+  // With a custom topic prefix, use the bare id as the source name, so that a series stored under it continues.
   const source = name === id ? `sensor.${id}` : hasOwnPrefix ? id : `${id}.${name}`;
-  // Respect the metric names that 0.2.0 assigned, which it recorded under `owner/`.
+  // A metric name that is recorded under `owner/` stays with that sensor.
   const owner = declared.latest(`owner/${name}`) ?? id;
   if (owner === id && (name === id || !SECONDARY.test(id))) return { source, name, id: source };
   return source === id ? { source, name: `${id}.${name}`, id } : { source };

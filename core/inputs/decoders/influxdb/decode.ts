@@ -48,7 +48,7 @@ function fieldsOf(point: unknown, device: string): Field[] {
     const name = taken.has(metric) ? field : metric;
     taken.add(name);
     const source = fieldName([...prefix, name].join('.'));
-    // Release 0.6.0 named a binary leak or rain sensor's field after it. The same id continues that field, which an alert may watch.
+    // A binary leak or rain sensor may already have a field named after it, which an alert may watch. This id continues that field.
     const isBinary = name === 'value' && tags.get('domain') === 'binary_sensor';
     const id = `${hash}.${(isBinary && /_(moisture|rain)$/.exec(tags.get('entity_id') ?? '')?.[1]) || fieldName(name)}`;
     return { source, name: stated.preferred ?? name, id, value, unit: unit || undefined, role: stated.role };

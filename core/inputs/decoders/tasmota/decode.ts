@@ -159,8 +159,8 @@ function zigbeeReport(report: Report, { Time, Device, Name, Endpoint, ...reading
   const fields = mapFields(leavesOf(readings), ZIGBEE).map((field): Field => {
     const source = field.source + suffix;
     const name = (field.name ?? field.source) + suffix;
-    // Give voltage and power fields an id, which pins their stored names: battery and mains voltage stay apart, and a series from
-    // release 0.2.0 continues.
+    // Give voltage and power fields an id, which pins their stored names: battery and mains voltage stay apart, and a series stored
+    // under the source name continues.
     if (/Voltage$|.Power$/.test(field.source)) return { ...field, source, name, id: field.name && source };
     if (!ZIGBEE_COUNTER.test(field.source)) return { ...field, name };
     const { value } = field;

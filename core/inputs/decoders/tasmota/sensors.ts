@@ -71,7 +71,7 @@ export function sensorFields(json: JsonObject, unitOf: UnitOf): Field[] {
     const isNumbered = NUMBERED_SENSOR.test(sensor);
     const serial = serialOf(readings);
     const add = (name: string, value: unknown, unit: string | undefined): void => {
-      // Strip `device_` from the source name, because 0.2.0 stored a metering chip's temperature as `CHIP.temperature`.
+      // Strip `device_` from the source name, so that a metering chip's stored `CHIP.temperature` continues.
       const source = `${sensor}.${name.replace(/^device_/, '')}`;
       const short = isNumbered ? undefined : name;
       const id = !isNumbered || WIRED_SENSOR.test(sensor) ? source : undefined;

@@ -37,9 +37,9 @@ it('has a timer only while a device is to be polled, and reports settings that i
   expect(service.problems()).toEqual([
     {
       code: 'POLL_FAILED',
-      reason: expect.stringMatching(/^plug: .*later release/),
+      reason: expect.stringMatching(/^plug: .*settings are invalid/),
       subject: { device: 'plug' },
-      values: { device: 'plug', cause: expect.stringContaining('later release') },
+      values: { device: 'plug', cause: expect.stringContaining('settings are invalid') },
     },
   ]);
 });
