@@ -1,3 +1,4 @@
+import './require-node.ts';
 import { parseArgs } from 'node:util';
 import { errorLine, exitCodeOf } from '../core/errors/index.ts';
 import { systemClock } from '../core/time/index.ts';

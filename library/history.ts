@@ -37,8 +37,7 @@ export async function readHistory(options: Options, valuesMax: number): Promise<
         const shaped = every === undefined ? readingsOf(rows) : rows.map(periodOf(start.columns, consumption));
         return { rows: shaped, timeZone: start.timeZone, warnings: event.warnings };
       } else {
-        // A gateway up to 0.6.0 sends no facts, and names the options as flags.
-        const parts = event.facts?.parts ?? [event.detail.replace(/--(?=from|to|every)/g, '')];
+        const parts = event.facts?.parts ?? [event.detail];
         const detail = textOf(parts, (option) => option);
         throw errorOf({ ...event, detail }) ?? new LatticeError('UNREACHABLE', detail);
       }

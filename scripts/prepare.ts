@@ -12,10 +12,9 @@ if (gitUrl !== undefined && process.env['npm_config_global'] === 'true') {
   process.exit(1);
 }
 
-// Reinstalls dependencies if rolldown, which the build and the tests need, does not load. On a Node.js that it does not support, npm
-// silently skips its native binding; with --omit=dev, npm skips all of the build's dependencies.
+// Reinstalls dependencies if rolldown, which the build and the tests need, does not load, as after --omit=dev.
 if (spawnSync(process.execPath, ['--import=rolldown', '--eval=0']).status !== 0) {
-  process.stderr.write(`Installing the build's dependencies with Node.js ${process.versions.node} …\n`);
+  process.stderr.write("Installing the build's dependencies …\n");
   execFileSync('npm', ['ci', '--ignore-scripts', '--include=dev', '--global=false', '--prefix=.'], {
     stdio: ['ignore', 2, 2],
   });

@@ -28,7 +28,7 @@ const PARTS: Record<string, string[]> = {
   histories: [...vitest('integration/client-histories'), '-t', HISTORY, '--exclude=**/processes.*'],
   // These run in real time, and their checker allows a second for a packet. The simulated ones would take their CPU time.
   'histories-processes': ['vitest', 'run', 'test/integration/client-histories/processes'],
-  consensus: ['test/simulation/main.ts', '--part', 'consensus', '--seeds', '10000'],
+  consensus: ['node', 'test/simulation/main.ts', '--part', 'consensus', '--seeds', '10000'],
   'year-faulty': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*reports`],
   'year-healthy': ['vitest', 'run', 'test/server/year', '-t', `${SITE_YEAR}.*healthy`],
   server: [...vitest('server'), '-t', `^(?!.*${SITE_YEAR})`],
@@ -42,9 +42,7 @@ program
   .addHelpText('after', '\nExample:\n  $ npm run test:full -- store consensus')
   .action((parts: string[]) => {
     const options = { stdio: 'inherit', env: { ...process.env, LATTICE_TEST_FULL: '1' } } as const;
-    const failed = parts.filter(
-      (part) => spawnSync(process.execPath, ['bin/run.js', ...PARTS[part]!], options).status !== 0,
-    );
+    const failed = parts.filter((part) => spawnSync(PARTS[part]![0]!, PARTS[part]!.slice(1), options).status !== 0);
     if (failed.length > 0) program.error(`Failed parts: ${failed.join(', ')}`);
   })
   .parse();

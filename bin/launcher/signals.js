@@ -1,14 +1,13 @@
-import { constants } from 'node:os';
-
-/** @type {readonly NodeJS.Signals[]} */
-export const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 const DUPLICATE_WINDOW_MS = 400;
+const PARENT_PID = 'LATTICE_LAUNCHER_PID';
+const PARENT_POLL_MS = 200;
 
 /**
  * Delivers a burst of one stop signal to this process's listeners once.
  *
- * Ctrl-C signals the whole process group, and npm and the launcher each forward their copy, so one key press arrives up to four
- * times, while a second signal means "abort" to most commands. A forwarder cannot see whether a signal went to the group, so the
+ * Ctrl-C signals the whole process group, and npm forwards its copy, so one key press arrives more than
+ * once, while a second signal means "abort" to most commands. A forwarder cannot see whether a signal went to the group, so the
  * receiver removes the duplicates. A signal that has no listener keeps its default action.
  */
 export function dropDuplicateSignals() {
@@ -34,14 +33,12 @@ export function dropDuplicateSignals() {
   };
 }
 
-/**
- * Ends this process so that its parent sees the signal as the cause.
- * @param {NodeJS.Signals} signal
- * @returns {never}
- */
-export function exitBySignal(signal) {
-  process.removeAllListeners(signal);
-  process.kill(process.pid, signal);
-  // Reached as PID 1, which has no default actions.
-  process.exit(128 + constants.signals[signal]);
+/** Ends this process with the one that called `startSite()`, which cannot forward SIGKILL. An orphan would hold its ports and data folder. */
+export function dieWithParent() {
+  const parentPid = process.env[PARENT_PID];
+  if (parentPid === undefined) return;
+  delete process.env[PARENT_PID];
+  setInterval(() => {
+    if (process.ppid !== Number(parentPid)) process.kill(process.pid, 'SIGKILL');
+  }, PARENT_POLL_MS).unref();
 }

@@ -26,7 +26,7 @@ const MALLOC = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '32768', MALLOC_
 
 /**
  * Replaces this process with one whose V8 and malloc favour low memory; both read their options only at startup. The pid stays.
- * Returns if that has been done or is impossible: on an old Node.js, or with an IPC channel, which it would close.
+ * Returns if that has been done or is impossible: with an IPC channel, which it would close.
  * @returns {void}
  */
 export function execWithSmallMemory() {

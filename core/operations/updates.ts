@@ -83,8 +83,8 @@ export interface RolloutView {
   wave: number;
   waves: Record<'devices' | 'updated' | 'failed' | 'away' | 'waiting', number>[];
   failures: { device: string; reason: string }[];
-  /** What the first few devices that have neither updated nor failed are doing. Gateways before 0.7.0 omit it. */
-  pending?: { device: string; state: string }[];
+  /** What the first few devices that have neither updated nor failed are doing. */
+  pending: { device: string; state: string }[];
 }
 
 export const isApp = (artifact: string): boolean => artifact.startsWith(APP_PREFIX);

@@ -8,21 +8,26 @@ import { promisify } from 'node:util';
 import { createGzip } from 'node:zlib';
 import { io } from '../../core/command/io.ts';
 import { fetchFaultOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { NODE_SHA256, NODE_VERSION } from '../node-release.ts';
 import { progressLine } from './progress.ts';
 
 const run = promisify(execFile);
-export const RELEASE = 'node-v26.15.1-linux-arm64';
+type Architecture = keyof typeof NODE_SHA256;
+
+/** The name of the pinned release's archive, and of the folder in it. */
+export const releaseName = (arch: string): string => `node-${NODE_VERSION}-linux-${arch}`;
+export const RELEASE = releaseName('arm64');
 
 export interface RuntimeSource {
   url: string;
   sha256: string;
 }
 
-/** The pinned Node.js download. Its digest is from Node's signed list: https://nodejs.org/dist/v26.15.1/SHASUMS256.txt.asc */
-const NODEJS_ORG: RuntimeSource = {
-  url: `https://nodejs.org/dist/v26.15.1/${RELEASE}.tar.gz`,
-  sha256: '445cbe20f8dd106dabd470c81bcb0f7758684dac81dc2b68dffcb8af6de927b5',
-};
+/** Nothing is unpacked unless its checksum matches, so a mirror need not be trusted. */
+function officialSource(arch: Architecture): RuntimeSource {
+  const mirror = (process.env['LATTICE_NODE_MIRROR'] || 'https://nodejs.org/dist').replace(/\/+$/, '');
+  return { url: `${mirror}/${NODE_VERSION}/${releaseName(arch)}.tar.gz`, sha256: NODE_SHA256[arch] };
+}
 
 /** The ELF magic number, and the offset and AArch64 value of e_machine. */
 const ELF = Buffer.from('\x7fELF');
@@ -33,7 +38,7 @@ const AARCH64 = 183;
  * A gzipped Node for a 64-bit Raspberry Pi: the given binary, or a cached download from nodejs.org. Rejects with
  * RUNTIME_UNAVAILABLE, or USAGE for a binary that a Pi cannot run.
  */
-export async function nodeRuntime(cacheDir: string, binary?: string, source = NODEJS_ORG): Promise<Uint8Array> {
+export async function nodeRuntime(cacheDir: string, binary?: string, source?: RuntimeSource): Promise<Uint8Array> {
   if (binary !== undefined) {
     await checkBinary(binary);
     return withFolder(cacheDir, async (folder) => readFile(await gzipped(binary, join(folder, 'node.gz'))));
@@ -43,11 +48,23 @@ export async function nodeRuntime(cacheDir: string, binary?: string, source = NO
     return await readFile(kept);
   } catch {
     await withFolder(cacheDir, async (folder) => {
-      await run('tar', ['-xzf', await fetchArchive(source, folder), '-C', folder, `${RELEASE}/bin/node`]);
-      await rename(await gzipped(join(folder, RELEASE, 'bin/node'), join(folder, 'node.gz')), kept);
+      const release = await downloadNode('arm64', folder, ['bin/node'], source);
+      await rename(await gzipped(join(release, 'bin/node'), join(folder, 'node.gz')), kept);
     });
     return readFile(kept);
   }
+}
+
+/** Unpacks `files` of the pinned Node.js below `folder`, and resolves with the folder that has them. Rejects with RUNTIME_UNAVAILABLE. */
+export async function downloadNode(
+  arch: Architecture,
+  folder: string,
+  files: string[],
+  source = officialSource(arch),
+): Promise<string> {
+  const paths = files.map((file) => `${releaseName(arch)}/${file}`);
+  await run('tar', ['-xzf', await fetchArchive(source, folder), '--no-same-owner', '-C', folder, ...paths]);
+  return join(folder, releaseName(arch));
 }
 
 async function fetchArchive({ url, sha256 }: RuntimeSource, folder: string): Promise<string> {
@@ -63,7 +80,7 @@ async function fetchArchive({ url, sha256 }: RuntimeSource, folder: string): Pro
       for await (const chunk of chunks) {
         hash.update(chunk);
         doneBytes += chunk.byteLength;
-        show?.('downloading Node.js for the device', doneBytes);
+        show?.('downloading Node.js', doneBytes);
         yield chunk;
       }
     };

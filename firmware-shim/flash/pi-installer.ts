@@ -4,11 +4,12 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
-import { RELEASE, SHA256 } from '../../bin/launcher/sources.js';
 import { shellQuote } from '../../core/command/shell-quote.ts';
 import { sealChange } from '../../core/device/setup/index.ts';
 import type { PiInstaller } from '../../core/operations/pi.ts';
 import { VERSION } from '../../core/version.ts';
+import { NODE_MAJOR, NODE_SHA256, NODE_VERSION } from '../node-release.ts';
+import { releaseName } from './node-runtime.ts';
 import { SCRIPTS } from './payload.ts';
 import { changeOf } from './plan/change.ts';
 import { shimYaml } from './plan/plan.ts';
@@ -30,9 +31,10 @@ export const piInstaller: PiInstaller = {
       ...target,
       version: VERSION,
       overlays: overlaysOf(sensors).join(' '),
-      node_release: RELEASE,
-      sha256_arm64: SHA256['linux-arm64'],
-      sha256_x64: SHA256['linux-x64'],
+      node_release: NODE_VERSION,
+      node_major: String(NODE_MAJOR),
+      sha256_arm64: NODE_SHA256.arm64,
+      sha256_x64: NODE_SHA256.x64,
     }).map(([name, value = '']) => `${name}=${shellQuote(value)}\n`);
     const files = await Promise.all(SCRIPTS.map(async (name) => writeCommand(name, await cardFile(name))));
     const unpack = `unpack() {\n${files.join('')}${writeCommand('shim.mjs', await bundleShim())}}\n`;
@@ -41,7 +43,7 @@ export const piInstaller: PiInstaller = {
   },
   runtime(arch) {
     const cache = process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache');
-    const ofFlash = join(cache, `lattice/node-${RELEASE}-linux-${arch}.gz`);
+    const ofFlash = join(cache, `lattice/${releaseName(arch)}.gz`);
     if (existsSync(ofFlash)) return createReadStream(ofFlash);
     if (process.platform !== 'linux' || process.arch !== arch) return undefined;
     // It may need libraries that the Pi lacks, so join.sh tries it first.

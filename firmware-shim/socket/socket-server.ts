@@ -105,7 +105,7 @@ async function serve(socket: Socket, accept: (line: string) => Promise<void>): P
     }
   };
   try {
-    // Keeps the socket open when input ends (Node.js 24.16 would close it), since a half-closed client still needs its responses.
+    // Keeps the socket open when input ends, since a half-closed client still needs its responses.
     for await (const chunk of socket.iterator({ destroyOnReturn: false })) await answer(splitter.push(chunk));
     await answer(splitter.end());
     socket.end();

@@ -93,7 +93,7 @@ function lock(directory: string): Promise<() => unknown> {
   );
 }
 
-/** Stops this release when its launcher is killed, by polling the parent pid. Only for a launcher of 0.3.0, which has no IPC channel. */
+/** Stops this release when its launcher is killed, by polling the parent pid. A Pi keeps its flashed launcher, which may have no IPC channel. */
 export function followLauncher(): void {
   if (LAUNCHER_VARIABLE in process.env || process.send !== undefined) return;
   const { ppid } = process;
@@ -138,8 +138,8 @@ async function supervise(
   await save({ child: await child.identity() });
   const isLate = (): boolean => state.trial !== undefined && ranMs > trialMsMax;
   for (; child.how === undefined && !stop.aborted && !isLate() && ranMs - heardMs <= silentMsMax; ranMs += POLL_MS) {
-    // Stops the release once its trial (the test period after an update) is over, so that the launcher can start it again. Release 0.3.0
-    // does not exit by itself at that point.
+    // Stops the release once its trial (the test period after an update) is over, so that the launcher can start it again. Not every
+    // release exits by itself at that point.
     if (state.trial !== undefined && (await load()).trial === undefined) break;
     if (state.trial === undefined && ranMs === STABLE_MS) await save({ failures: 0 });
     await delay(clock, POLL_MS, stop);

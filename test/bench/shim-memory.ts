@@ -28,7 +28,7 @@ const flags = /^ExecStart=\S+ (.*) \S+shim\.mjs/m.exec(unit)?.[1];
 const environment = unit.match(/(?<=^Environment=).*/gm)?.join(' ');
 
 await runIn(tmpdir(), 'shim-memory', async (folder) => {
-  const before = releasedShim(options.against ?? (Object.values(RELEASES).at(-1) as string), folder);
+  const before = releasedShim(options.against ?? (Object.values(RELEASES).at(-1) as string));
   const now = join(folder, 'shim.mjs');
   writeFileSync(now, await bundleShim());
   const [lan, node] = [new Switch(), new Machine(1)];

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { freePortBase } from '../support/free-port.ts';
-import { runAsUser, userEnv } from '../support/installed-package.ts';
+import { runAsUser } from '../support/installed-package.ts';
 import { median, rounded } from './figures.ts';
 import { endWithParent } from './processes.ts';
 import { FLAG, readOptions, runIn, TEXT } from './program.ts';
@@ -65,7 +65,7 @@ async function commandMs(program: string, argument: string): Promise<number> {
 async function readySeconds(dataDir: string, portBase: number): Promise<number> {
   const startedMs = performance.now();
   const args = ['up', '--json', '--data', dataDir, '--port-base', String(portBase)];
-  const child = spawn(executable, args, { env: userEnv(), stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(executable, args, { stdio: ['ignore', 'pipe', 'inherit'] });
   const forget = endWithParent(child.pid as number);
   const exited = once(child, 'exit').finally(forget);
   const isReady = await Promise.race([once(child.stdout, 'data').then(() => true), exited.then(() => false)]);

@@ -1,4 +1,4 @@
-/* Retakes the README's pictures from a new demo: node bin/run.js test/dashboards/screenshot.ts */
+/* Retakes the README's pictures from a new demo: node test/dashboards/screenshot.ts */
 import { join } from 'node:path';
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';

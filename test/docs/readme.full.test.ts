@@ -1,15 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { cacheDirectory, cachedNode } from '../../bin/launcher/cache.js';
 import { RELEASE } from '../../firmware-shim/flash/node-runtime.ts';
 import { BOOT_FILES, fatFile, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { describeOnLan, LAN, Lan, soon, TEST_TIMEOUT_MS } from '../integration/lan.ts';
-import { copyCheckout, USER_NODE } from '../support/installed-package.ts';
+import { copyCheckout } from '../support/installed-package.ts';
 import { ROOT } from '../support/mesh.ts';
 import type { NamespaceProcess } from '../support/namespaces.ts';
 
@@ -26,7 +25,11 @@ const inClone = (path = ''): string => join(lan.folder, 'clone', path);
 const git = (...args: string[]): string => execFileSync('git', args, { cwd: inClone(), encoding: 'utf8' });
 
 function terminal(line: string): NamespaceProcess {
-  const env = [`HOME=${lan.folder}`, `PATH=${dirname(USER_NODE)}:/usr/bin:/bin`, 'npm_config_update_notifier=false'];
+  const env = [
+    `HOME=${lan.folder}`,
+    `PATH=${dirname(process.execPath)}:/usr/bin:/bin`,
+    'npm_config_update_notifier=false',
+  ];
   return lan.server.start('env', '-i', '-C', inClone(), ...env, 'sh', '-c', `exec ${line}`);
 }
 
@@ -38,13 +41,11 @@ async function type(line: string, exitCode = 0): Promise<string> {
   return stdout + stderr;
 }
 
-/** Stands in for the downloads: node_modules, Node.js 26, Node.js for the Pi, and Raspberry Pi OS. */
+/** Stands in for the downloads: node_modules, Node.js for the Pi, and Raspberry Pi OS. */
 async function provideDownloads(): Promise<void> {
   symlinkSync(join(ROOT, 'node_modules'), inClone('node_modules'));
   const cache = join(lan.folder, '.cache/lattice');
-  const node = join(cache, relative(cacheDirectory(), cachedNode()));
-  mkdirSync(dirname(node), { recursive: true });
-  symlinkSync(process.execPath, node);
+  mkdirSync(cache, { recursive: true });
   writeFileSync(join(cache, `${RELEASE}.gz`), gzipSync('Node.js'));
   const image = await makePiImage(join(lan.folder, 'os.img'), BOOT_FILES['cloud-init']);
   writeFileSync(inClone('raspios.img.xz'), execFileSync('xz', ['-0c', image], { maxBuffer: Infinity }));

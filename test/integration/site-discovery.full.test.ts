@@ -121,7 +121,7 @@ describeOnLan('a Pi', () => {
       );
       await avahi.printed('Server startup complete');
       await node.serve('--listen', '0.0.0.0');
-      site.program = [process.execPath, releasedShim(RELEASES['0.5.0'] as string, pi.home)];
+      site.program = [process.execPath, releasedShim(RELEASES['0.5.0'] as string)];
       // Time over UDP takes only a login that is derived from the site key.
       const siteKey = readSecrets(join(node.home, '.lattice'))?.siteKey;
       await site.provision(pi, node, {

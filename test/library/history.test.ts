@@ -6,10 +6,7 @@ import { servePages } from '../support/page-server.ts';
 
 const { code, message, facts } = new LatticeError('USAGE', phrase`--from must be before --to.`);
 
-it.each([
-  ['with facts', facts],
-  ['of a 0.6.0 gateway', undefined],
-])('names the options without dashes in an error %s', async (_, facts) => {
+it('names the options without dashes in an error', async () => {
   const event = { type: 'error', code, detail: message, facts };
   const apiUrl = await servePages({ [EXPORT.readings.path]: `${JSON.stringify(event)}\n` });
   await expect(history({ apiUrl, username: 'reader', password: 'secret' })).rejects.toMatchObject({

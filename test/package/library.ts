@@ -6,7 +6,7 @@ import { queryStore } from '../../cli/clients/store-query.ts';
 import { json } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';
-import { runAsUser, USER_NODE } from '../support/installed-package.ts';
+import { runAsUser } from '../support/installed-package.ts';
 import { ROOT } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 
@@ -17,7 +17,13 @@ export function describeLibrary(project: string): void {
 
   async function script(name: string, source: string): Promise<unknown> {
     writeFileSync(join(project, name), source);
-    const { stdout, stderr } = await runAsUser(project, 'env', `XDG_STATE_HOME=${project}/state`, USER_NODE, name);
+    const { stdout, stderr } = await runAsUser(
+      project,
+      'env',
+      `XDG_STATE_HOME=${project}/state`,
+      process.execPath,
+      name,
+    );
     expect(stderr).toBe('');
     return JSON.parse(stdout);
   }
@@ -29,7 +35,7 @@ export function describeLibrary(project: string): void {
       readFileSync(join(examples, name), 'utf8').replace('mqtt://127.0.0.1:1883', url),
     );
     const env = { ...process.env, XDG_STATE_HOME: join(project, 'state') };
-    const child = spawn(USER_NODE, [name], { cwd: project, env });
+    const child = spawn(process.execPath, [name], { cwd: project, env });
     onTestFinished(() => void child.kill('SIGKILL'));
     let output = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (output += data));

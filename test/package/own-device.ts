@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { runAsUser, USER_NODE } from '../support/installed-package.ts';
+import { runAsUser } from '../support/installed-package.ts';
 import { ROOT } from '../support/mesh.ts';
 
 const USER_TEST = `
@@ -100,7 +100,7 @@ export function describeOwnDevice(project: string): void {
     test('has the same history for the same seed, is switched by an automation, and runs in a test', async () => {
       const { stdout } = await runAsUser(
         folder,
-        USER_NODE,
+        process.execPath,
         'node_modules/vitest/vitest.mjs',
         'run',
         '--reporter=tap-flat',

@@ -15,7 +15,6 @@ import {
   installLattice,
   packTarball,
   runAsUser,
-  USER_NODE,
 } from '../support/installed-package.ts';
 import { TestMesh } from '../support/mesh.ts';
 import { describeWithPeers } from '../support/peers.ts';
@@ -122,7 +121,6 @@ test('runs the demo: replayed readings, console assets and forked simulators', a
   const mesh = await TestMesh.prepare(folder);
   onTestFinished(() => mesh.destroy());
   mesh.entry = lattice;
-  mesh.node = USER_NODE;
   await mesh.up('--brokers', '1', '--gateways', '1', '--devices', '1');
   const { username, password, store, console } = mesh.endpoints;
   const headers = { authorization: `Basic ${btoa(`${username}:${password}`)}` };

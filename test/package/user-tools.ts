@@ -1,13 +1,13 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { runAsUser, USER_NODE } from '../support/installed-package.ts';
+import { runAsUser } from '../support/installed-package.ts';
 import { ROOT } from '../support/mesh.ts';
 
 /** Runs the tools of a user's project on the package that is installed in `project`, on the user's Node.js. */
 export function describeUserTools(project: string): void {
   const folder = join(project, 'tools');
-  const run = (...args: string[]) => runAsUser(folder, USER_NODE, ...args);
+  const run = (...args: string[]) => runAsUser(folder, process.execPath, ...args);
 
   describe("a user's tools", () => {
     beforeAll(() => {

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { cp, mkdir, symlink } from 'node:fs/promises';
-import { delimiter, dirname, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { ENTRY, ROOT, SOURCE_ENTRY } from './mesh.ts';
 
@@ -9,21 +9,13 @@ const NOT_COPIED = ['.git', '.lattice', '.artifacts', 'node_modules', 'dist'];
 /** For a hook or test that builds and installs the package. */
 export const INSTALL_TIMEOUT_MS = 600_000;
 
-/** The Node.js that ran npm, which may be older than the tests' own. */
-export const USER_NODE = process.env['npm_node_execpath'] ?? process.execPath;
-
-/** The environment of the user's shell, where `node` is USER_NODE. */
-export function userEnv(): NodeJS.ProcessEnv {
-  return { ...process.env, PATH: `${dirname(USER_NODE)}${delimiter}${process.env['PATH']}` };
-}
-
 /** Runs a program as the user would; resolves with its output, and rejects unless it exits with 0. */
 export function runAsUser(
   cwd: string,
   program: string,
   ...args: string[]
 ): Promise<{ stdout: string; stderr: string }> {
-  return promisify(execFile)(program, args, { cwd, env: userEnv() });
+  return promisify(execFile)(program, args, { cwd });
 }
 
 /** Copies the working tree, so that a build never replaces the checkout's own. */

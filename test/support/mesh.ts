@@ -67,8 +67,6 @@ export class TestMesh {
   /** The program that is started; another checkout's for compatibility tests. */
   entry = ENTRY;
   command: 'up' | 'serve' = 'up';
-  /** The Node.js that runs it. */
-  node = process.execPath;
   /** Its standard error over all starts, where `serve` logs. */
   stderr = '';
   #child: ChildProcess | undefined;
@@ -103,9 +101,9 @@ export class TestMesh {
   /** Like `up`, but waits only for the printed endpoints: for a site that cannot become ready, or a test of its first moments. */
   async launch(...args: string[]): Promise<void> {
     const env = { ...process.env, ...this.env };
-    const child = spawn(this.node, [this.entry, ...this.startArgs, ...args], {
+    const child = spawn(process.execPath, [this.entry, ...this.startArgs, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: this.node === process.execPath ? withSnapshot(env) : env,
+      env: withSnapshot(env),
     });
     this.#child = child;
     let stderr = '';

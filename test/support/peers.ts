@@ -59,7 +59,6 @@ const PEERS = {
   '/usr/lib/python3/dist-packages/jinja2': 'python3-jinja2',
   '/usr/lib/python3/dist-packages/configobj': 'python3-configobj',
   '/usr/lib/python3/dist-packages/jsonpatch.py': 'python3-jsonpatch',
-  'qemu-aarch64-static': 'qemu-user-static',
   'firefox-esr': 'firefox-esr',
   WebKitWebDriver: 'webkit2gtk-driver',
   Xvfb: 'xvfb',

@@ -127,7 +127,7 @@ async function follow(options: DeployOptions, started: RolloutView): Promise<Rol
   return view;
 }
 
-function progressOf({ wave, waves, pending = [], failures }: RolloutView): string[] {
+function progressOf({ wave, waves, pending, failures }: RolloutView): string[] {
   const sum = (key: 'updated' | 'devices'): number => waves.reduce((total, one) => total + one[key], 0);
   return [
     `Wave ${wave} of ${waves.length}: ${sum('updated')} of ${sum('devices')} updated.`,

@@ -84,7 +84,7 @@ const PHASES: Record<RolloutView['phase'], string> = {
   done: 'done',
 };
 
-export function textOf({ id, name, version, phase, reason, wave, waves, failures, pending = [] }: RolloutView): string {
+export function textOf({ id, name, version, phase, reason, wave, waves, failures, pending }: RolloutView): string {
   const rows = waves.map((one, at) => [
     `${at + 1}${at + 1 === wave && phase !== 'done' ? ' *' : ''}`,
     ...[one.devices, one.updated, one.failed, one.away, one.waiting].map(String),

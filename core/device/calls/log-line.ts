@@ -25,7 +25,7 @@ export const notice = (message: string): LogLine => ({ level: 'warn', source: 'n
 
 /** Reads a line of pino's. Any other text becomes the message. */
 export function parseLogLine(text: string): LogLine {
-  // A 0.6.0 shim cuts long lines, mostly within a string.
+  // A shim without cursors cuts long lines, mostly within a string.
   for (const ending of ['', '…"}', '}']) {
     try {
       const { level, time, source, msg = '', part, device, site, pid, hostname, ...fields } = JSON.parse(text + ending);

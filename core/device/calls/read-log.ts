@@ -6,7 +6,7 @@ import { type LogPage, notice, parseLogLine } from './log-line.ts';
 import { LOG_LINES } from './logs-method.ts';
 
 const POLL_MS = 1_000;
-/** A 0.6.0 shim writes each answer to its card. */
+/** A shim without cursors writes each answer to its card. */
 const PLAIN_POLL_MS = 15_000;
 const PLAIN = 'plain:';
 const RESTARTED = 'The shim restarted. Its last lines before that may be missing.';

@@ -6,8 +6,8 @@
  *                                                    healthy: restart; healthy again: the trial ends, restart
  *                                                    unhealthy: roll back, restart
  *
- * The launcher also rolls back a release that keeps failing, on trial or not (run-record.ts). Launchers and releases of 0.3.0 share
- * this state, and drop any field that they do not know.
+ * The launcher also rolls back a release that keeps failing, on trial or not (run-record.ts). The flashed launcher and every release share
+ * this state, and each drops any field that it does not know.
  */
 
 export type Slot = 'a' | 'b';

@@ -48,7 +48,7 @@ export const UPDATE_SETTING = 'update';
 
 /** `done`: running and healthy. `refused`: never run. `returned`: unhealthy and rolled back. */
 export const updateReportSchema = z.object({
-  /** The artifact name; older devices omit it. */
+  /** The artifact name; a device may omit it. */
   name: artifactNameSchema.exactOptional(),
   version: z.int(),
   /** Absent for `done`. */
@@ -57,8 +57,8 @@ export const updateReportSchema = z.object({
   code: z.string().exactOptional(),
   reason: z.string().exactOptional(),
   /**
-   * Set once the release has restarted after proving healthy. It counts only if its `version` equals the report's, because a device on
-   * 0.3.0 does not clear this field and so may leave another release's value in the shadow.
+   * Set once the release has restarted after proving healthy. It counts only if its `version` equals the report's, because a shim that
+   * does not know this field leaves another release's value in the shadow.
    */
   restarted: z.object({ version: z.int(), stayMs: z.number() }).exactOptional(),
 });

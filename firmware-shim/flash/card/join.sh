@@ -40,7 +40,7 @@ was=$(sh ./install.sh identity)
 [ -z "$was" ] || [ "$was" = "$site/$node" ] || [ "${1-}" = replace ] ||
   fail "This Pi is already $was. To make it $site/$node and delete its unsent readings, add \" -s replace\" to the line."
 
-runs() { chmod 755 node && ./node -e 'process.exit(+(parseInt(process.versions.node) < 24))' && ./node --check shim.mjs; }
+runs() { chmod 755 node && ./node -e "process.exit(+(parseInt(process.versions.node) < $node_major))" && ./node --check shim.mjs; }
 from_site() { download -s --pinnedpubkey "$pins" -o archive "$url/node?arch=$arch" && gzip -dc <archive >node && runs 2>/dev/null; }
 name=node-$node_release-linux-$arch
 official=${LATTICE_NODE_MIRROR:-https://nodejs.org/dist}/$node_release/$name.tar.gz

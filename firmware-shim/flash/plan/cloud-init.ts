@@ -49,7 +49,7 @@ export function cloudInitFiles(identity: NodeIdentity, read: ReadBootFile): Firs
 /** Whether an earlier flash created this account. */
 const isOurs = (account: unknown): boolean => isMap(account) && account.get('groups') === GROUPS;
 
-/** Imager writes `user`, or `users` in its earlier releases. */
+/** Imager writes `user` or `users`, depending on its version. */
 function ownAccount(settings: YAMLMap): YAMLMap | undefined {
   const users = settings.get('users');
   return [settings.get('user'), ...(isSeq(users) ? users.items : [])].filter(isMap).find((account) => !isOurs(account));

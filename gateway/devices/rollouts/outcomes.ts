@@ -37,8 +37,8 @@ export const mayRunApps = (meta: DeviceMeta | undefined): boolean =>
   meta?.runsApps === true || meta?.manufacturer === SHIM;
 
 /**
- * Whether a device accepts updates of the artifact `name`. Release 0.3.0 of the firmware shim does not declare its artifact in
- * `meta.updates`, so it is assumed to accept this one until a report or refusal shows otherwise.
+ * Whether a device accepts updates of the artifact `name`. A shim that does not declare its artifact in
+ * `meta.updates` is assumed to accept this one until a report or refusal shows otherwise.
  */
 export function canUpdate({ meta, state }: Evidence, name: string): boolean {
   if (isApp(name)) return meta?.runsApps === true;
@@ -113,7 +113,7 @@ function refusalOf({ state, desired, meta }: Evidence, name: string): string | u
   if (refusal['reason'] !== 'Unknown setting.') return String(refusal['reason']);
   if (meta?.manufacturer !== SHIM) return `The device does not accept ${isApp(name) ? 'programs' : 'updates'}.`;
   return isApp(name) && meta.updates !== false
-    ? 'Its shim is too old to run programs. Update the shim first, with `lattice artifact put` and `lattice rollout start`.'
+    ? 'Its shim is too old to run programs. A new install line updates a Pi: run `lattice device add NAME --kind pi`.'
     : "Updates are off on the device. Add `updates` to the shim's configuration, and restart it.";
 }
 

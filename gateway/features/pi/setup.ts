@@ -42,7 +42,7 @@ export function setupRoutes(route: Route, parts: Site, { installer, hasInstallLi
     const { state, version: shadowVersion = 0 } = fleet.shadows?.get(site, device) ?? {};
     const report = state?.reported?.[SETUP_REPORT] as SetupReport | undefined;
     if (!Array.isArray(report?.changes) || !Array.isArray(report.items)) {
-      const remedy = 'If its shim is 0.6.0 or older, update it with `lattice rollout`.';
+      const remedy = `If its shim is too old for that, update it with a new install line: lattice device add ${name} --kind pi`;
       return { unavailable: `${name} has not reported its inputs. ${remedy}` };
     }
     const refusals = [state?.reported?.['refused']].flat() as { setting: string; reason: string; version: number }[];

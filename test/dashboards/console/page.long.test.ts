@@ -272,6 +272,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
       wave: 2,
       waves: [wave, wave],
       failures: [{ device: 'home/pi-1', reason: 'rolled back' }],
+      pending: [],
     };
     serve('GET /rollouts', () => [rollout]);
     serve('POST /rollouts/shim-7/halt', () => Object.assign(rollout, { phase: 'halted' }));

@@ -97,7 +97,7 @@ describeWithPeers("the console's card for a Pi's sensors and inputs", ['chromium
   it('makes no failing request for a shim without updates, one of 0.6.0, or one that is offline', async () => {
     const node = await TestNode.start();
     onTestFinished(() => node.destroy());
-    const released = readFileSync(releasedShim(RELEASES['0.6.0'] as string, node.dataDir), 'utf8');
+    const released = readFileSync(releasedShim(RELEASES['0.6.0'] as string), 'utf8');
     const pis = [await sitePi(node, 'fixed', { updates: undefined }), await sitePi(node, 'old', {}, released)];
     for (const pi of pis) onTestFinished(pi.destroy);
     const browser = await launchBrowser();

@@ -12,7 +12,7 @@ import { sitePi } from './site-pi.ts';
 it('under the launcher of 0.6.0, changes and crashes cost neither the release nor a reading', async () => {
   const node = await TestNode.start();
   onTestFinished(() => node.destroy());
-  const old = readFileSync(releasedShim(RELEASES['0.6.0'] as string, node.dataDir), 'utf8');
+  const old = readFileSync(releasedShim(RELEASES['0.6.0'] as string), 'utf8');
   const pi = await sitePi(node, 'shed', {}, old);
   onTestFinished(async () => {
     await pi.stop();

@@ -12,7 +12,13 @@ import { FakeGpioTools } from '../gpio/fake-tools.ts';
 export const BOOT_CONFIG = 'boot/firmware/config.txt';
 
 /** The bundled shim, or the code `installed`, under a private root, with a stand-in for lattice-sensors.path. */
-export async function sitePi(node: TestMesh, device: string, more: object = {}, installed?: string) {
+export async function sitePi(
+  node: TestMesh,
+  device: string,
+  more: object = {},
+  installed?: string,
+  runtime = process.execPath,
+) {
   const root = mkdtempSync(join(tmpdir(), 'lattice-setup-'));
   const write = (path: string, content: string): void => {
     mkdirSync(dirname(join(root, path)), { recursive: true });
@@ -59,7 +65,7 @@ export async function sitePi(node: TestMesh, device: string, more: object = {}, 
     async start(changed: object = {}): Promise<void> {
       write('shim.yaml', JSON.stringify({ ...config, ...changed }));
       pi.output = '';
-      child = spawn(process.execPath, args, { env });
+      child = spawn(runtime, args, { env });
       for (const stream of [child.stdout, child.stderr]) stream?.on('data', (text) => (pi.output += text));
       await eventually(async () => {
         if (!pi.output.includes('"connected"')) throw new Error(pi.output);

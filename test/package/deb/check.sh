@@ -65,7 +65,7 @@ build_release() {
   [ ! -e "$work/OLD.deb" ] || return 0
   echo "import { RELEASES } from '$PWD/test/compatibility/releases.ts'; console.log(Object.values(RELEASES).at(-1))" >"$work/commit.mjs"
   mkdir "$work/release"
-  git archive "$(node bin/run.js "$work/commit.mjs")" | tar -xC "$work/release"
+  git archive "$(node "$work/commit.mjs")" | tar -xC "$work/release"
   (cd "$work/release" && npm ci --silent --ignore-scripts --prefer-offline && npm run --silent package:deb -- amd64)
   mv "$work"/release/.artifacts/*.deb "$work/OLD.deb"
 }
@@ -140,7 +140,7 @@ step_arm64() {
 step_docker() {
   new_root
   echo 'console.log(require("path").resolve(process.execPath, "../.."))' >"$work/prefix.cjs"
-  local image=(--as-pid2 --bind-ro "$(node bin/run.js "$work/prefix.cjs"):/opt/node" --setenv PATH=/opt/node/bin:/usr/sbin:/usr/bin)
+  local image=(--as-pid2 --bind-ro "$(node "$work/prefix.cjs"):/opt/node" --setenv PATH=/opt/node/bin:/usr/sbin:/usr/bin)
   # conda-forge's Node.js would look for this file in its original folder.
   image+=(--setenv OPENSSL_CONF=/dev/null)
   mkdir "$root/source"

@@ -22,7 +22,7 @@ eventually lattice status
 node=/usr/lib/lattice/node/bin/node
 export XDG_CACHE_HOME=/tmp/cache
 mkdir -p $XDG_CACHE_HOME/lattice
-gzip -1 <$node >"$XDG_CACHE_HOME/lattice/node-$($node -p 'require("/usr/lib/lattice/bin/launcher/sources.js").RELEASE')-linux-arm64.gz"
+gzip -1 <$node >"$XDG_CACHE_HOME/lattice/node-$(grep -rhoPm1 'NODE_VERSION = "\K[^"]+' /usr/lib/lattice/dist/chunks)-linux-arm64.gz"
 
 flash greenhouse
 not grep -E '^(device|username|password|siteKey):' /shared/greenhouse/lattice/shim.yaml

@@ -10,8 +10,8 @@ import type { LastRecord } from './time-lines.ts';
  * Its `ts` is then the wall clock's, used only if sync never succeeds. `@` is not a valid metric name, and is removed before
  * publishing.
  *
- * If a local program gave that `ts`, the wall clock's time follows it as decimals too small to change its value. After a rollback, an
- * older release thus publishes the record as given, whereas a new member would become a metric.
+ * If a local program gave that `ts`, the wall clock's time follows it as decimals too small to change its value. After a rollback, a
+ * shim that does not read them thus publishes the record as given, whereas a new member would become a metric.
  */
 
 export interface Moment {

@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connectAsync } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RELEASE as NODE_VERSION, SHA256 } from '../../../../bin/launcher/sources.js';
 import { HOUR_MS } from '../../../../core/time/index.ts';
 import { generateKeys, issueCertificate } from '../../../../core/tls/index.ts';
 import type { ShimConfig } from '../../../../firmware-shim/config.ts';
 import { RELEASE } from '../../../../firmware-shim/flash/node-runtime.ts';
+import { NODE_SHA256, NODE_VERSION } from '../../../../firmware-shim/node-release.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, type TestNode, TestSite } from '../../../support/in-process/index.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
@@ -130,7 +130,7 @@ describeWithPeers('an install line', ['curl'], () => {
       const sha256 = createHash('sha256')
         .update(readFileSync(`${pi.root}/${ARCHIVE}`))
         .digest('hex');
-      const newLine = async () => (await lineFor('loft')).replace('|', `| sed s/${SHA256['linux-arm64']}/${sha256}/ |`);
+      const newLine = async () => (await lineFor('loft')).replace('|', `| sed s/${NODE_SHA256.arm64}/${sha256}/ |`);
       await pi.paste(await newLine());
       expect(pi.read('opt/lattice/current/node')).toContain('official');
 

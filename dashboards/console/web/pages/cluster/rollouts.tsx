@@ -89,7 +89,7 @@ function releaseOf({ name, program, version }: Rollout): string {
   return `${program ?? name} version ${version}`;
 }
 
-function Progress({ wave, waves, reason, failures, pending = [] }: Rollout) {
+function Progress({ wave, waves, reason, failures, pending }: Rollout) {
   const sum = (key: keyof Rollout['waves'][number]): string =>
     count(waves.reduce((total, each) => total + each[key], 0));
   return (
