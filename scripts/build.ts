@@ -7,7 +7,6 @@ import { bundleScript, loadAssets } from '../dashboards/console/http/assets.ts';
 import { motesFile } from '../device-sim/replay/motes.ts';
 import { buildShim } from '../firmware-shim/flash/shim-bundle.ts';
 import packageJson from '../package.json' with { type: 'json' };
-import { importPaths } from './import-paths.ts';
 import { sbomOf } from './sbom.ts';
 
 /*
@@ -36,13 +35,7 @@ const fingerprints = Object.fromEntries(sources.map((path) => [path, fingerprint
 
 rmSync('dist', { recursive: true, force: true });
 const { output } = await build({
-  input: {
-    lattice: './lattice.ts',
-    // The library is built separately.
-    ...Object.fromEntries(
-      importPaths().flatMap(([path, file]) => (path === 'library' ? [] : [[`${path}/index`, file]])),
-    ),
-  },
+  input: './lattice.ts',
   platform: 'node',
   external: EXTERNAL,
   // modbus-serial's optional native add-on; core/serial opens ports without it.
@@ -66,7 +59,7 @@ const { output } = await build({
     keepNames: true,
     comments: false,
     // Silences deprecation warnings (mqtt's url.parse), which Node.js hides under node_modules but not in a checkout's bundle.
-    intro: ({ isEntry, name }) => (isEntry && !name.endsWith('index') ? 'process.noDeprecation ||= true;' : ''),
+    intro: ({ isEntry }) => (isEntry ? 'process.noDeprecation ||= true;' : ''),
   },
 });
 // The library is one file of its own, since the chunks above mix device code with server code.

@@ -4,7 +4,6 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { VERSION } from '../../core/version.ts';
 import { loadAssets, loadScript } from '../../dashboards/console/http/assets.ts';
-import { importPaths } from '../../scripts/import-paths.ts';
 import { BOOT_FILES, makePiImage } from '../firmware-shim/flash/pi-image.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';
@@ -105,16 +104,13 @@ test('runs a codec, with the WebAssembly and the Buffer that it installs', async
   expect(JSON.parse(decoded).devices[0].fields).toMatchObject({ level: -200 });
 });
 
-test('every part exports the same names as its source', async () => {
-  const files = new Map(importPaths());
-  expect([...files.keys()]).toContain('broker');
-  const built = globSync('**/index.js', { cwd: join(installed, 'dist') }).map(dirname);
-  expect(built.sort()).toEqual([...files.keys()].sort());
-  const script = 'for (const it of process.argv.slice(1)) console.log(...Object.keys(await import(it)))';
-  const sources = await Promise.all([...files.values()].map((file) => import(file)));
-  expect(await output(process.execPath, '-e', script, ...[...files.keys()].map((path) => `lattice-mesh/${path}`))).toBe(
-    sources.map((source) => `${Object.keys(source).join(' ')}\n`).join(''),
-  );
+test('exports the library and the test site, with the names of their sources, and no internal path', async () => {
+  const exported = (path: string) =>
+    output(process.execPath, '-e', `console.log(...Object.keys(await import('${path}')))`);
+  const names = (source: object): string => `${Object.keys(source).join(' ')}\n`;
+  expect(await exported('lattice-mesh')).toBe(names(await import('../../library/index.ts')));
+  expect(await exported('lattice-mesh/testing')).toBe(names(await import('../../library/testing.ts')));
+  await expect(exported('lattice-mesh/broker')).rejects.toThrow('ERR_PACKAGE_PATH_NOT_EXPORTED');
 });
 
 test('runs the demo: replayed readings, console assets and forked simulators', async () => {
