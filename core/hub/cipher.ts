@@ -18,21 +18,6 @@ const PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
 /** Encrypts and decrypts for one end of a session. `counter` determines the nonce, so never encrypt twice with the same value. */
 export type Channel = Record<'encrypt' | 'decrypt', (counter: number, body: Buffer) => Buffer>;
 
-/** A handshake of two messages. `accept` and `finish` throw unless the message is authentic. */
-export interface Protocol {
-  /** The first byte of the site's request. */
-  type: number;
-  initiate(
-    own: KeyPair,
-    hubKey: Buffer,
-    payload: Buffer,
-  ): { message: Buffer; finish(response: Buffer): { channel: Channel; plain: Buffer } };
-  accept(
-    hub: KeyPair,
-    message: Buffer,
-  ): { publicKey: Buffer; payload: Buffer; respond(plain: Buffer): { channel: Channel; response: Buffer } };
-}
-
 /** An X25519 key pair. */
 export class KeyPair {
   readonly publicKey: Buffer;

@@ -30,7 +30,7 @@ export type Identity = z.infer<typeof identitySchema>;
 
 const claimSchema = identitySchema.extend({
   /** Backups of a site with an external store hold no readings, so after a restore the site may lack readings of any age. */
-  hasExternalStore: z.boolean().optional(),
+  hasExternalStore: z.boolean(),
   /** A random id of the sending process. */
   run: id,
   position,

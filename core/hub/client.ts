@@ -3,13 +3,13 @@ import type { Clock } from '../time/index.ts';
 import { type Channel, KeyPair } from './cipher.ts';
 import { Connection } from './connection.ts';
 import { packSections, unpackResults } from './envelope.ts';
-import { greet, HEADER_BYTES, type NoisePins, REQUEST, SESSION_GONE, TICKET_BYTES } from './handshake.ts';
-import { legacy } from './legacy-handshake.ts';
+import { greet, HEADER_BYTES, REQUEST, SESSION_GONE, TICKET_BYTES } from './handshake.ts';
 import type { Section } from './sections.ts';
-import { type Credential, requiresNoise } from './token.ts';
+import type { Credential } from './token.ts';
 
 const ENROL_TIMEOUT_MS = 12_000;
 const REASONS: Record<number, string> = {
+  400: 'the hub could not read the request, and may need an upgrade',
   403: 'access was denied, or another hub is at this address',
   410: 'the session was lost; a load balancer must keep a site on one node',
   413: 'the request is too large for the hub or its proxy',
@@ -18,23 +18,19 @@ const REASONS: Record<number, string> = {
   503: 'the hub is not ready',
 };
 
-const pinsInMemory = (): NoisePins => Object.assign(new Set<string>(), { isUpgraded: () => false });
-
 /** A node's client of its hub. It takes one call at a time. */
 export class HubClient {
   readonly #credential: Credential;
   readonly #node: string;
   readonly #own: KeyPair;
-  readonly #pins: NoisePins;
   /** One connection for each of the hub's URLs. Requests use the first. */
   readonly #connections: Connection[];
   readonly #closing = new AbortController();
-  #session: (Channel & { ticket: Uint8Array; counter: number; isLegacy: boolean }) | undefined;
+  #session: (Channel & { ticket: Uint8Array; counter: number }) | undefined;
 
-  constructor(credential: Credential, { node, clock, pins }: { node: string; clock: Clock; pins?: NoisePins }) {
+  constructor(credential: Credential, { node, clock }: { node: string; clock: Clock }) {
     this.#credential = credential;
     this.#node = node;
-    this.#pins = pins ?? pinsInMemory();
     this.#own = new KeyPair(Buffer.from(credential.privateKey, 'base64url'));
     this.#connections = credential.urls.map((url) => new Connection(url, clock));
   }
@@ -64,7 +60,7 @@ export class HubClient {
     const exchange = async (): Promise<(Uint8Array | LatticeError)[]> => {
       const isNew = this.#session === undefined;
       const session = this.#session ?? (await this.#greet(timeoutMs));
-      const plain = packSections(sections, !session.isLegacy);
+      const plain = packSections(sections);
       const counter = ++session.counter;
       const header = Buffer.concat([Buffer.of(REQUEST.sections), session.ticket], HEADER_BYTES);
       header.writeUInt32BE(counter, 1 + TICKET_BYTES);
@@ -109,24 +105,11 @@ export class HubClient {
 
   async #greet(timeoutMs: number) {
     const { name, id, secret, hubKey } = this.#credential;
-    const hello = { name, id, secret, node: this.#node, noise: this.#pins.isUpgraded() ? 'site' : 'node' } as const;
-    const key = Buffer.from(hubKey, 'base64url');
-    let greeting = greet(this.#own, key, hello);
-    let response = await this.#post(greeting.request, timeoutMs);
-    const isLegacy = response.status === 400;
-    if (isLegacy) {
-      if (this.#pins.has(id) || requiresNoise(secret))
-        throw new Error('the handshake was refused (HTTP 400); if the hub went back to 0.4.0, invite this site again');
-      // Falls back to the 0.4.0 handshake. A forged HTTP status cannot force a downgrade: the hello says that this node supports Noise, and
-      // a newer hub refuses such a hello in the old handshake.
-      greeting = greet(this.#own, key, hello, legacy);
-      response = await this.#post(greeting.request, timeoutMs);
-    }
-    const { channel, plain } = verified(response, greeting.finish);
-    const [ticket, isUpgraded] = unpackResults(plain);
+    const greeting = greet(this.#own, Buffer.from(hubKey, 'base64url'), { name, id, secret, node: this.#node });
+    const { channel, plain } = verified(await this.#post(greeting.request, timeoutMs), greeting.finish);
+    const [ticket] = unpackResults(plain);
     if (!(ticket instanceof Uint8Array)) throw ticket;
-    if (isUpgraded instanceof Uint8Array && isUpgraded[0] === 1) await this.#pins.add(id);
-    this.#session = { ...channel, ticket, counter: 0, isLegacy };
+    this.#session = { ...channel, ticket, counter: 0 };
     return this.#session;
   }
 

@@ -14,8 +14,8 @@ const [PLAIN, DEFLATE, BROTLI] = [0, 1, 2];
 const BROTLI_BYTES_MAX = 2_048;
 const BROTLI_OPTIONS = { params: { [constants.BROTLI_PARAM_LGWIN]: 16 } };
 
-/** Encodes and compresses sections. Leave `mayUseBrotli` off for a hub of 0.4.0, which cannot read Brotli. */
-export function packSections(sections: readonly Section[], mayUseBrotli = false): Buffer {
+/** Encodes and compresses sections. */
+export function packSections(sections: readonly Section[]): Buffer {
   const writer = new ByteWriter();
   writer.list(sections, (_, { kind, body }) => {
     writer.byte(kind);
@@ -25,8 +25,7 @@ export function packSections(sections: readonly Section[], mayUseBrotli = false)
   const forms: [number, Uint8Array][] = [[PLAIN, plain]];
   if (plain.length >= COMPRESSED_BYTES_MIN) {
     forms.push([DEFLATE, deflateRawSync(plain)]);
-    if (mayUseBrotli && plain.length <= BROTLI_BYTES_MAX)
-      forms.push([BROTLI, brotliCompressSync(plain, BROTLI_OPTIONS)]);
+    if (plain.length <= BROTLI_BYTES_MAX) forms.push([BROTLI, brotliCompressSync(plain, BROTLI_OPTIONS)]);
   }
   const [form, bytes] = forms.reduce((best, other) => (other[1].length < best[1].length ? other : best));
   return Buffer.concat([Buffer.of(form), bytes]);

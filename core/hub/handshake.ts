@@ -2,12 +2,11 @@
 // every session has new keys, and its message counter can start at zero without ever reusing a nonce under the same key.
 import { z } from 'zod';
 import { isMeshName } from '../protocol/index.ts';
-import type { KeyPair, Protocol } from './cipher.ts';
-import { legacy } from './legacy-handshake.ts';
-import { noise } from './noise.ts';
+import type { KeyPair } from './cipher.ts';
+import { type Accepted, accept, initiate } from './noise.ts';
 
-/** The first byte of a request. */
-export const REQUEST = { legacyHello: legacy.type, sections: 2, hello: noise.type } as const;
+/** The first byte of a request. `hello` is also the link's version, so raise it when a message changes. Never use 1 again. */
+export const REQUEST = { sections: 2, hello: 3 } as const;
 export const TICKET_BYTES = 8;
 /** The header size of each request after the handshake: a type byte, the ticket that identifies the session, and a request counter. */
 export const HEADER_BYTES = 1 + TICKET_BYTES + 4;
@@ -20,38 +19,25 @@ const helloSchema = z.object({
   id: name,
   node: name,
   secret: z.string().optional(),
-  /** Whether the sending node supports Noise, or its whole site does. 0.4.0 neither sends nor reads it. */
-  noise: z.enum(['node', 'site']).optional(),
 });
 export type Hello = z.infer<typeof helloSchema>;
 
-/** Remembers the site-to-hub registrations, by id, in which the peer must use the Noise handshake rather than the legacy one. */
-export interface NoisePins {
-  has(id: string): boolean;
-  add(id: string): unknown;
-  /** Whether all nodes at this end support Noise, so that the other end can safely refuse the legacy handshake from then on. */
-  isUpgraded(): boolean;
-}
-
-export interface Greeting extends Pick<ReturnType<Protocol['accept']>, 'respond'> {
+export interface Greeting extends Pick<Accepted, 'respond'> {
   hello: Hello;
   /** The sender's public key. The handshake proves that the key's owner made the hello, but someone else may have replayed it. */
   publicKey: string;
 }
 
 /** Starts a handshake on the site's side. */
-export function greet(own: KeyPair, hubKey: Buffer, hello: Hello, protocol = noise) {
-  const { message, finish } = protocol.initiate(own, hubKey, Buffer.from(JSON.stringify(hello)));
-  return { request: Buffer.concat([Buffer.of(protocol.type), message]), finish };
+export function greet(own: KeyPair, hubKey: Buffer, hello: Hello) {
+  const { message, finish } = initiate(own, hubKey, Buffer.from(JSON.stringify(hello)));
+  return { request: Buffer.concat([Buffer.of(REQUEST.hello), message]), finish };
 }
 
 /** Reads a site's hello on the hub's side. Undefined if the request is invalid, or was encrypted for another hub's key. */
 export function readGreeting(hub: KeyPair, request: Buffer): Greeting | undefined {
   try {
-    const { payload, publicKey, respond } = (request[0] === legacy.type ? legacy : noise).accept(
-      hub,
-      request.subarray(1),
-    );
+    const { payload, publicKey, respond } = accept(hub, request.subarray(1));
     return {
       hello: helloSchema.parse(JSON.parse(String(payload))),
       publicKey: publicKey.toString('base64url'),

@@ -37,7 +37,7 @@ const task = z.discriminatedUnion('type', [
   z.object({ type: z.literal('prune'), span, suspects: z.array(suspect).max(SUSPECTS_MAX) }),
   /**
    * `isOrdered` promises that the site's readings of one millisecond are never split between requests. With `isFillOnly`, the hub replaces
-   * none of its values; hubs up to 0.5.0 ignore it.
+   * none of its values.
    */
   z.object({ type: z.literal('write'), span, isOrdered: z.boolean().optional(), isFillOnly: z.boolean().optional() }),
   /** `moves` identifies every rename and merge in the site's edit log, each by `tokenOf` its id. */

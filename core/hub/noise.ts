@@ -1,6 +1,6 @@
 // Noise_IK_25519_AESGCM_SHA256. Names and section numbers are those of revision 34: https://noiseprotocol.org/noise.html
 import { createHash, hkdfSync } from 'node:crypto';
-import { type Channel, decrypt, encrypt, KEY_BYTES, KeyPair, type Protocol, TAG_BYTES } from './cipher.ts';
+import { type Channel, decrypt, encrypt, KEY_BYTES, KeyPair, TAG_BYTES } from './cipher.ts';
 
 const NAME = 'Noise_IK_25519_AESGCM_SHA256';
 const PROLOGUE = 'lattice hub';
@@ -47,46 +47,58 @@ class SymmetricState {
   }
 }
 
-/** The IK handshake pattern (section 7.5 of the Noise specification): `-> e, es, s, ss` and `<- e, ee, se`. */
-export const noise: Protocol = {
-  type: 3,
-  initiate(own, hubKey, payload) {
-    const [state, ephemeral] = [new SymmetricState(hubKey), new KeyPair()];
-    state.mixHash(ephemeral.publicKey);
-    state.mixKey(ephemeral.dh(hubKey));
-    const identity = state.encryptAndHash(own.publicKey);
-    state.mixKey(own.dh(hubKey));
-    return {
-      message: Buffer.concat([ephemeral.publicKey, identity, state.encryptAndHash(payload)]),
-      finish(response) {
-        const theirs = state.mixHash(response.subarray(0, KEY_BYTES));
-        state.mixKey(ephemeral.dh(theirs));
-        state.mixKey(own.dh(theirs));
-        return { plain: state.decryptAndHash(response.subarray(KEY_BYTES)), channel: channelOf(...state.split()) };
-      },
-    };
-  },
-  accept(hub, message) {
-    const state = new SymmetricState(hub.publicKey);
-    const theirs = state.mixHash(message.subarray(0, KEY_BYTES));
-    state.mixKey(hub.dh(theirs));
-    const publicKey = state.decryptAndHash(message.subarray(KEY_BYTES, PAYLOAD_AT));
-    state.mixKey(hub.dh(publicKey));
-    return {
-      publicKey,
-      payload: state.decryptAndHash(message.subarray(PAYLOAD_AT)),
-      respond(plain) {
-        const ephemeral = new KeyPair();
-        state.mixHash(ephemeral.publicKey);
-        state.mixKey(ephemeral.dh(theirs));
-        state.mixKey(ephemeral.dh(publicKey));
-        const response = Buffer.concat([ephemeral.publicKey, state.encryptAndHash(plain)]);
-        const [up, down] = state.split();
-        return { response, channel: channelOf(down, up) };
-      },
-    };
-  },
-};
+/** The site's side of a handshake. `finish` throws unless the response is authentic. */
+export interface Initiated {
+  message: Buffer;
+  finish(response: Buffer): { channel: Channel; plain: Buffer };
+}
+
+/** The hub's side of a handshake. */
+export interface Accepted {
+  publicKey: Buffer;
+  payload: Buffer;
+  respond(plain: Buffer): { channel: Channel; response: Buffer };
+}
+
+/** Starts the IK handshake pattern (section 7.5): `-> e, es, s, ss` and `<- e, ee, se`. */
+export function initiate(own: KeyPair, hubKey: Buffer, payload: Buffer): Initiated {
+  const [state, ephemeral] = [new SymmetricState(hubKey), new KeyPair()];
+  state.mixHash(ephemeral.publicKey);
+  state.mixKey(ephemeral.dh(hubKey));
+  const identity = state.encryptAndHash(own.publicKey);
+  state.mixKey(own.dh(hubKey));
+  return {
+    message: Buffer.concat([ephemeral.publicKey, identity, state.encryptAndHash(payload)]),
+    finish(response) {
+      const theirs = state.mixHash(response.subarray(0, KEY_BYTES));
+      state.mixKey(ephemeral.dh(theirs));
+      state.mixKey(own.dh(theirs));
+      return { plain: state.decryptAndHash(response.subarray(KEY_BYTES)), channel: channelOf(...state.split()) };
+    },
+  };
+}
+
+/** Reads the first message of the IK pattern. Throws unless it is authentic. */
+export function accept(hub: KeyPair, message: Buffer): Accepted {
+  const state = new SymmetricState(hub.publicKey);
+  const theirs = state.mixHash(message.subarray(0, KEY_BYTES));
+  state.mixKey(hub.dh(theirs));
+  const publicKey = state.decryptAndHash(message.subarray(KEY_BYTES, PAYLOAD_AT));
+  state.mixKey(hub.dh(publicKey));
+  return {
+    publicKey,
+    payload: state.decryptAndHash(message.subarray(PAYLOAD_AT)),
+    respond(plain) {
+      const ephemeral = new KeyPair();
+      state.mixHash(ephemeral.publicKey);
+      state.mixKey(ephemeral.dh(theirs));
+      state.mixKey(ephemeral.dh(publicKey));
+      const response = Buffer.concat([ephemeral.publicKey, state.encryptAndHash(plain)]);
+      const [up, down] = state.split();
+      return { response, channel: channelOf(down, up) };
+    },
+  };
+}
 
 function channelOf(sendKey: Buffer, receiveKey: Buffer): Channel {
   return {

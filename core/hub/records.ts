@@ -1,6 +1,5 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import { ALL_TIME } from '../history/index.ts';
 import { priceSchema } from '../operations/prices.ts';
 import type { Span } from '../time/index.ts';
 import { stateSectionSchema } from './state.ts';
@@ -18,8 +17,8 @@ const [texts, timeMs] = [z.array(text), z.number().min(-9e12).max(9e12)];
 const [label, flag, number] = [text.optional(), z.boolean().optional(), z.number().nullish()];
 const input = z.object({ metric: text, device: label, isQuantity: flag });
 const period = {
-  fromMs: z.number().default(ALL_TIME.fromMs),
-  toMs: z.number().default(ALL_TIME.toMs),
+  fromMs: z.number(),
+  toMs: z.number(),
   by: label,
   endedBy: label,
 };
@@ -92,7 +91,7 @@ export const RECORDS = {
     label,
     /** The rule's sort position. If two rules set the same limit on a metric, the monthly report names the one with the higher rank. */
     rank: z.int(),
-    /** With `where` terms, the text of `selectorText`. A hub of release 0.6.0 refuses that, rather than overlook the terms. */
+    /** The lists of a selector or, if it has `where` terms, the text of `selectorText`. */
     selector: z.union([z.object({ devices: texts, exclude: texts, locations: texts }), z.string()]),
     /** The rule's comparisons that are each enough to make it fire; or its condition, if that reads attributes. */
     checks: z.union([
@@ -111,6 +110,7 @@ export const RECORDS = {
   silence: z.object({
     ...period,
     rule: text,
+    /** On the link, the silence's whole target; see `sentSilence`. */
     device: text,
     location: label,
     where: texts.optional(),
@@ -149,6 +149,25 @@ export interface Past<Version = Recorded<'rule'>> {
   places: Recorded<'place'>[];
   silences: Recorded<'silence'>[];
   unknown: Span[];
+}
+
+type Silence = Recorded<'silence'>;
+
+/**
+ * A silence as the link carries it: `device` is the whole target, as `PATTERN,@LOCATION,=TERM`. The hub drops the fields that its schema
+ * lacks, and a silence that had lost one would otherwise seem to have covered more devices.
+ */
+export function sentSilence(silence: Silence): Silence {
+  const { device, location, where = [] } = receivedSilence(silence);
+  const place = location === undefined ? [] : [`@${encodeURIComponent(location)}`];
+  return { ...silence, device: [device, ...place, ...where.map((term) => `=${encodeURIComponent(term)}`)].join() };
+}
+
+/** The inverse of `sentSilence`. */
+export function receivedSilence(silence: Silence): Silence {
+  return (silence.location ?? silence.where) === undefined
+    ? silence
+    : { ...silence, device: silence.device.replace(/,.*/, '') };
 }
 
 export const keyOf = (kind: string, id: string): string => `${kind}/${hash('sha256', id, 'base64url').slice(0, 12)}`;

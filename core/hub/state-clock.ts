@@ -5,7 +5,7 @@ const OFFSET_MS_MAX = 60_000;
 /** A sample of the hub's time is ignored after this long, since the hub's clock may have been set meanwhile. */
 const SAMPLE_AGE_MS_MAX = 86_400_000;
 
-export const offsetText = (aheadMs: number): string =>
+const offsetText = (aheadMs: number): string =>
   `${duration(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead of' : 'behind'} the hub's`;
 
 /**

@@ -46,7 +46,7 @@ export const ITEMS = {
     /** Whether the site has stored readings or edits left to send. */
     isSendingHistory: z.boolean().optional(),
     problems: z.array(text).max(STATE_LIMITS.problems),
-    /** The problems that mean that the hub's readings differ from the site's. Absent up to 0.5.0. */
+    /** The problems that mean that the hub's readings differ from the site's. */
     differences: z.array(text).max(STATE_LIMITS.problems).optional(),
   }),
   alert: z.object({
@@ -62,7 +62,7 @@ export const ITEMS = {
     severity: z.enum(ALERT_SEVERITIES),
     ack: z.object({ atMs: timeMs, by: text.optional() }).optional(),
     text,
-    /** Whether `text` marks its value as old. Absent up to 0.5.0. */
+    /** Whether `text` marks its value as old. */
     isAsFired: z.boolean().optional(),
     /** The alert's text in each unit system where it differs from `text`, such as with °F for °C. */
     texts: z.partialRecord(z.enum(UNIT_SYSTEMS), text).optional(),
@@ -70,7 +70,7 @@ export const ITEMS = {
   device: z.object({
     state: z.enum(['online', 'silent', 'offline']),
     staleAfterMs: timeMs,
-    /** A device that is put away is sent as `online`, so that a hub without this field does not warn of it either. */
+    /** The `state` of a device that is put away is `online`, since it needs no warning. */
     isAway: z.boolean().optional(),
     /** Changes each time that the device's account is removed, which distinguishes a later device of the same name. Null if unknown. */
     removal: z.number().nonnegative().nullish(),

@@ -5,6 +5,7 @@ import { hubMemberSchema, hubUrlSchema } from '../operations/hub.ts';
 import { deriveKey, KEY_BYTES } from './cipher.ts';
 
 const PREFIX = 'hub1.';
+const SECRET_BYTES = 18;
 const key = z.base64url().length(43);
 const tokenSchema = z.object({
   name: hubMemberSchema.shape.name,
@@ -21,13 +22,7 @@ export type Credential = z.infer<typeof credentialSchema>;
 /** An enrolment's id is a hash of its token's secret, so the hub stores nothing secret. */
 export const idOf = (secret: string): string => deriveKey(secret, 'id').toString('hex', 0, 16);
 
-/**
- * Generates an invitation's secret: 18 bytes if every node of the hub supports the Noise protocol handshake, otherwise 16. A long secret
- * forbids the invited site to fall back to release 0.4.0's handshake. The length carries this flag because that release accepts any length,
- * and nobody can shorten the secret without invalidating it.
- */
-export const newSecret = (isUpgraded: boolean): string => randomBytes(isUpgraded ? 18 : 16).toString('base64url');
-export const requiresNoise = (secret = ''): boolean => Buffer.byteLength(secret, 'base64url') > 16;
+export const newSecret = (): string => randomBytes(SECRET_BYTES).toString('base64url');
 
 export function formatToken({ name, urls, hubKey, secret }: Token): string {
   return `${PREFIX}${Buffer.from([name, ...urls].join(' ')).toString('base64url')}.${secret}.${hubKey}`;

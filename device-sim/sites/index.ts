@@ -5,6 +5,7 @@ import { HubClient } from '../../core/hub/client.ts';
 import type { Credential } from '../../core/hub/token.ts';
 import type { Random } from '../../core/random/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
+import { withClaims } from './claims.ts';
 import { SimSite, type SiteShape } from './sim-site.ts';
 
 /** After its last reading, a site asks up to `tries` times, `pauseMs` apart, whether the hub has synced its readings to disk. */
@@ -40,7 +41,7 @@ export async function runSites(
   setMaxListeners(0, signal);
   const run = async (credential: Credential, at: number): Promise<SimSite['counts']> => {
     const client = new HubClient(credential, { node: 'sim', clock });
-    const site = new SimSite(client, shape, random.fork(`site-${at}`));
+    const site = new SimSite(withClaims(client, credential.id, shape.intervalMs), shape, random.fork(`site-${at}`));
     for (
       let dueMs = (at * shape.intervalMs) / credentials.length;
       dueMs < shape.durationMs;

@@ -7,7 +7,6 @@ export { checkGatewayFormats } from './formats.ts';
 export { listen } from './http.ts';
 export { importedAmong } from './imported.ts';
 export { noteLateWrite } from './late-writes.ts';
-export { openNoisePins } from './noise-pins.ts';
 export { type OnDemand, onDemand } from './on-demand.ts';
 export { Readings } from './readings.ts';
 export { trialName } from './shared-names.ts';

@@ -1,9 +1,7 @@
 import { CHECK_HEARTBEATS, type Item } from '../../../core/hub/state.ts';
-import { offsetText } from '../../../core/hub/state-clock.ts';
 import type { HubMember } from '../../../core/operations/hub.ts';
 import type { SiteContacts, SiteDetail, SiteFigures, SiteSummary } from '../../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../../core/protocol/alerts/alert-selection.ts';
-import { saysAsFired, saysDiffers } from '../../../core/protocol/wording/released-sentences.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import type { Descriptions } from './eras.ts';
@@ -190,7 +188,7 @@ export class SiteDirectory {
     if (alerts.some(({ severity, isSilenced }) => severity === 'critical' && !isSilenced)) health = 'alert';
     if (isStale) health = state === 'connected' ? 'silent' : state;
     const [first] = contents.alerts;
-    const needsAsOf = first?.value !== undefined && !(first.isAsFired ?? saysAsFired(first.text));
+    const needsAsOf = first?.value !== undefined && !first.isAsFired;
     const worst = alerts[0] && `${alerts[0].text}${needsAsOf ? ' (when it fired)' : ''}`;
     const headline = health === 'alert' ? worst : (problems[0] ?? worst);
     const counts = { devices: contents.devices, offline: contents.offline, firing: alerts.length };
@@ -219,15 +217,12 @@ export class SiteDirectory {
 
   /** The site's reports that its readings differ from the hub's. */
   differencesOf(site: string): string[] {
-    const reports = this.#reporting(site).flatMap(({ about }) => about ?? []);
-    return [...new Set(reports.flatMap(({ differences, problems }) => differences ?? problems.filter(saysDiffers)))];
+    return [...new Set(this.#reporting(site).flatMap(({ about }) => about?.differences ?? []))];
   }
 
   #problemsAtHub(site: string): string[] {
     const { problemsOf, past, clock } = this.#options;
     const problems = [...(problemsOf?.(site) ?? [])];
-    const [aheadMs] = this.#reporting(site).flatMap(({ ahead }) => (ahead !== 'checked' && ahead) || []);
-    if (aheadMs) problems.push(`By its readings, the site's clock is ${offsetText(aheadMs)}.`);
     if (clock.wallMs() - (past.head(site)?.droppedMs ?? Number.NEGATIVE_INFINITY) < DROP_SHOWN_MS)
       problems.push('The hub had no room for the units and labels from before the last reinstallation or restore.');
     return problems;

@@ -4,7 +4,7 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
 import { SECTION, type Section } from '../../../core/hub/sections.ts';
 import type { Quotas } from '../../../core/structures/index.ts';
-import { openNoisePins, type Site } from '../../wiring/index.ts';
+import type { Site } from '../../wiring/index.ts';
 import { deletionsReceiver } from './deletions/deletions.ts';
 import { serveRequest } from './endpoint.ts';
 import { historyReceivers } from './history/receiver.ts';
@@ -47,7 +47,6 @@ export class Hub implements ReceiverContext {
     this.#sessions = new Sessions({
       keys: allSiteKeys(site.config).map(hubKeyOf),
       members: this.members,
-      pins: openNoisePins(site),
       clock: site.clock,
       deliver: (from, sections) => this.#admit(from, sections),
     });
@@ -80,7 +79,6 @@ export class Hub implements ReceiverContext {
   #admit(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]> {
     return this.#lineage.admit(from, sections).then(
       async ({ branch, ack, isFirst }) => {
-        if (ack === undefined) return this.#deliver({ ...from, branch }, sections);
         // After a start or failure, a node's first request only identifies the node (`isFirst`). It skips `#deliver`, which would update
         // the time of last contact and so make the hub's outdated copy of the site's state look current.
         return [ack, ...(isFirst ? [] : await this.#deliver({ ...from, branch }, sections.slice(1)))];
@@ -95,7 +93,7 @@ export class Hub implements ReceiverContext {
     for (const { kind, body } of sections) {
       try {
         const receiver = this.receiver(kind);
-        if (!receiver) throw new LatticeError('HUB_REFUSED', 'The hub is older than this site, and needs an upgrade.');
+        if (!receiver) throw new LatticeError('HUB_REFUSED', 'The hub does not know this kind of data.');
         results.push(await receiver.receive(from, body));
       } catch (error) {
         results.push(error as Error);

@@ -6,7 +6,7 @@ import { formatToken, idOf, newSecret } from '../../../core/hub/token.ts';
 import { hostOf, isLoopback, tlsUrl, withHost } from '../../../core/net/index.ts';
 import { HUB } from '../../../core/operations/hub.ts';
 import { adminAccess } from '../../api/index.ts';
-import { openNoisePins, type Site } from '../../wiring/index.ts';
+import type { Site } from '../../wiring/index.ts';
 import { Members } from './members.ts';
 
 const URLS_MAX = 8;
@@ -21,7 +21,7 @@ export async function invite(
   const urls = given.length > 0 ? given : ownUrls(site);
   if (urls.length === 0) refuse('Give the address at which sites reach this hub.');
   if (name === config.site) refuse(`${name} is this hub's own name; choose another.`);
-  const secret = newSecret(openNoisePins(site).isUpgraded());
+  const secret = newSecret();
   const invitedMs = Math.round(clock.wallMs());
   const expiresMs = invitedMs + Math.round(validMs);
   await members.change(name, { act: HUB.invite.audit, details: { expiresMs, replace, ...actor } }, (old) => {

@@ -10,18 +10,18 @@ import {
   type StateSection,
 } from '../../../core/hub/state.ts';
 import type { SiteFigures } from '../../../core/operations/sites.ts';
-import { isMeshName, type Point } from '../../../core/protocol/index.ts';
+import { isMeshName } from '../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
+import { migrateSiteItem } from '../../../migrations/hub.ts';
 import type { SharedState, StateValue } from '../../cluster/crdt/index.ts';
-import { ClockEstimate } from './clock-estimate.ts';
 
 /**
  * The CRDT collection with one document per `SITE/NODE`. A document has a leaf with the prefix ITEM for each reported item, such as a
- * device or alert, and the leaves CONTACT, FIGURES, WHOLE and AHEAD.
+ * device or alert, and the leaves CONTACT, FIGURES and WHOLE.
  */
 const COLLECTION = 'hub-node';
-const [ITEM, CONTACT, FIGURES, WHOLE, AHEAD] = ['=i.', '=contact', '=figures', '=whole', '=ahead'];
+const [ITEM, CONTACT, FIGURES, WHOLE] = ['=i.', '=contact', '=figures', '=whole'];
 const NODES_MAX = 16;
 /** The size limit on the state of all of a site's nodes. It leaves room for old items that a resend in progress has yet to replace. */
 const SITE_BYTES_MAX = 6 * STATE_LIMITS.bytes;
@@ -42,9 +42,6 @@ export interface NodeState {
   figures?: SiteFigures | undefined;
   /** When the node's last state section arrived. Undefined until the hub has received its complete state once. */
   wholeMs: number | undefined;
-  /** How far its clock seems to be ahead, in ms, or `checked` if the node compares the clocks itself. */
-  ahead: number | 'checked';
-  estimate: ClockEstimate;
   /** The node's alerts, cached once they have been parsed. */
   alerts?: [string, Item<'alert'>][] | undefined;
   unreadableAlerts?: string[] | undefined;
@@ -78,7 +75,8 @@ export class NodeStates {
   /** A node's valid items of one kind, by name. */
   *items<Kind extends 'alert' | 'device'>(of: NodeState, kind: Kind): Generator<[string, Item<Kind>]> {
     for (const [key, [, json]] of this.#saved(of.site, of.node))
-      if (json && key.startsWith(`${kind}/`)) yield [key.slice(kind.length + 1), JSON.parse(json)];
+      if (json && key.startsWith(`${kind}/`))
+        yield [key.slice(kind.length + 1), migrateSiteItem(kind, JSON.parse(json))];
   }
 
   alertsOf(node: NodeState): [string, Item<'alert'>][] {
@@ -104,13 +102,6 @@ export class NodeStates {
       this.#write(site, node, CONTACT, nowMs);
   }
 
-  noteLive(site: string, node: string, points: readonly Point[]): void {
-    const { about, ahead, estimate } = this.#sites.get(site)?.get(node) ?? {};
-    if (about === undefined || ahead === 'checked') return;
-    const found = estimate?.note(points, this.#clock.wallMs(), about.heartbeatMs) ?? ahead;
-    if (found !== ahead) this.#write(site, node, AHEAD, found);
-  }
-
   /**
    * For an undo: overwrites a device's description, or the time zone if `device` is undefined. The hub's checksum of each node's state then
    * differs from the node's own, so a node that is still connected sends its version again.
@@ -127,7 +118,7 @@ export class NodeStates {
   }
 
   /** Applies a node's state report, and returns the digest of its stored items. Throws STATE_FULL before changing any item. */
-  apply(site: string, node: string, { set, range, figures, time }: StateSection): Uint8Array {
+  apply(site: string, node: string, { set, range, figures }: StateSection): Uint8Array {
     this.noteContact(site, node);
     const before = this.#saved(site, node);
     const after = new Map([...before].filter(([key]) => !range || key <= range[0] || key > range[1]));
@@ -147,9 +138,7 @@ export class NodeStates {
       about: { nodes = [] } = {},
       wholeMs,
       contactMs,
-      ahead,
     } = this.of(site).find((each) => each.node === node) as NodeState;
-    if (Boolean(time) !== (ahead === 'checked')) this.#write(site, node, AHEAD, time ? 'checked' : 0);
     if (wholeMs !== undefined || range?.[1] === LAST_KEY) this.#write(site, node, WHOLE, contactMs);
     for (const other of nodes.includes(node) ? this.of(site) : []) if (!nodes.includes(other.node)) this.#remove(other);
     return digestOf([...after.values()].map(([hash]) => hash));
@@ -173,8 +162,10 @@ export class NodeStates {
   }
 
   #remove({ site, node }: NodeState): void {
-    const items = [...this.#saved(site, node).keys()].map((key) => ITEM + key);
-    for (const leaf of [...items, FIGURES, WHOLE, AHEAD, CONTACT]) this.#write(site, node, leaf, undefined);
+    const leaves = [...(this.#shared.state.doc(COLLECTION, `${site}/${node}`)?.leaves() ?? [])];
+    for (const { leaf, value } of leaves)
+      if (value !== undefined && leaf !== CONTACT) this.#write(site, node, leaf, undefined);
+    this.#write(site, node, CONTACT, undefined);
   }
 
   #write(site: string, node: string, leaf: string, value: StateValue | undefined): void {
@@ -194,7 +185,7 @@ export class NodeStates {
     const about =
       known && changed !== `${ITEM}about`
         ? known.about
-        : tryParseJson<Item<'about'>>(read<Saved>(`${ITEM}about`)?.[1] || '');
+        : migrateSiteItem('about', tryParseJson<Item<'about'>>(read<Saved>(`${ITEM}about`)?.[1] || ''));
     nodes.set(node, {
       site,
       node,
@@ -203,8 +194,6 @@ export class NodeStates {
       about,
       figures: read(FIGURES),
       wholeMs: read(WHOLE),
-      ahead: read(AHEAD) ?? 0,
-      estimate: known?.estimate ?? new ClockEstimate(),
       alerts: changed.startsWith(ITEM) ? undefined : known?.alerts,
       unreadableAlerts: changed.startsWith(ITEM) ? undefined : known?.unreadableAlerts,
       revision: known && !changed.startsWith(ITEM) ? known.revision : ++this.#revision,

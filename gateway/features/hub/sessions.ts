@@ -2,14 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import type { Channel, KeyPair } from '../../../core/hub/cipher.ts';
 import { BODY_BYTES_MAX, packResults, unpackSections } from '../../../core/hub/envelope.ts';
-import {
-  type Greeting,
-  type NoisePins,
-  REQUEST,
-  readGreeting,
-  SESSION_GONE,
-  TICKET_BYTES,
-} from '../../../core/hub/handshake.ts';
+import { type Greeting, REQUEST, readGreeting, SESSION_GONE, TICKET_BYTES } from '../../../core/hub/handshake.ts';
 import type { Section } from '../../../core/hub/sections.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -19,10 +12,6 @@ import type { Sender } from './receiver.ts';
 
 const HELLO_BYTES_MAX = 1_024;
 const NODES_MAX = 64;
-const DOWNGRADE = {
-  ofPath: 'Something between this site and its hub blocks the Noise handshake.',
-  ofSite: 'This site has run a later release. Upgrade this node, or invite the site again.',
-};
 
 /** A response's body, or the HTTP status of a refusal. */
 export type Outcome = Buffer | number;
@@ -51,7 +40,6 @@ interface Session extends Channel {
 interface Options {
   keys: readonly KeyPair[];
   members: Pick<Members, 'get' | 'check' | 'enrol'>;
-  pins: NoisePins;
   clock: Clock;
   deliver(from: Sender, sections: Section[]): Promise<(Uint8Array | Error)[]>;
 }
@@ -67,7 +55,7 @@ export class Sessions {
   }
 
   async respond(header: Buffer, { bytes, read, onLimit }: Body): Promise<Outcome> {
-    if (header[0] === REQUEST.hello || header[0] === REQUEST.legacyHello)
+    if (header[0] === REQUEST.hello)
       return bytes > HELLO_BYTES_MAX ? 413 : this.#greet(Buffer.concat([header, await read()]));
     if (header[0] !== REQUEST.sections) return 400;
     const [ticket, counter] = [header.toString('hex', 1, 1 + TICKET_BYTES), header.readUInt32BE(1 + TICKET_BYTES)];
@@ -80,17 +68,13 @@ export class Sessions {
   }
 
   async #greet(request: Buffer): Promise<Outcome> {
-    const { keys, members, pins } = this.#options;
+    const { keys, members } = this.#options;
     const greeting = keys.map((key) => readGreeting(key, request)).find(Boolean);
     if (greeting === undefined) return 403;
     try {
       const { id, state } = members.check(greeting);
-      const { noise } = greeting.hello;
-      if (request[0] === REQUEST.legacyHello && (noise || pins.has(id)))
-        throw new LatticeError('HUB_REFUSED', noise ? DOWNGRADE.ofPath : DOWNGRADE.ofSite);
       const response = await this.#peerOf(id).hellos.run(0, async () => {
         if (state === 'invited') await members.enrol(greeting);
-        if (noise === 'site') await pins.add(id);
         return this.#offer(greeting);
       });
       return response ?? 429;
@@ -105,7 +89,7 @@ export class Sessions {
       throw new LatticeError('HUB_REFUSED', `A site may have ${NODES_MAX} nodes.`);
     const tickets = getOrCreate(nodes, node, () => ({ used: '', offered: '', isBusy: false }));
     const ticket = randomBytes(TICKET_BYTES);
-    const { channel, response } = respond(packResults([ticket, Buffer.of(Number(this.#options.pins.isUpgraded()))]));
+    const { channel, response } = respond(packResults([ticket]));
     this.#sessions.delete(tickets.offered);
     tickets.offered = ticket.toString('hex');
     this.#sessions.set(tickets.offered, { ...channel, from: { site: name, id, node }, counter: 0 });

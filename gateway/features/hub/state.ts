@@ -14,7 +14,6 @@ import { describeHistory } from './eras.ts';
 import { latestValues, withValues } from './latest-values.ts';
 import { NodeStates } from './node-states.ts';
 import { ANY_DEVICE, PastDescriptions } from './past-descriptions.ts';
-import type { ReadingsReceiver } from './readings/receiver.ts';
 import type { Branch, Receiver, ReceiverContext, Sender } from './receiver.ts';
 import { RecordStore } from './records/store.ts';
 import { recordsOf } from './records/view.ts';
@@ -47,8 +46,6 @@ export class StateReceiver implements Receiver {
     this.directory = new SiteDirectory({ nodes: this.#nodes, past: this.#past, members, clock, problemsOf });
     const { shared } = site.state;
     this.changes = new DescriptionChanges({ shared, directory: this.directory, nodes: this.#nodes, past: this.#past });
-    const writer = context.receiver<ReadingsReceiver>(SECTION.live)?.writer;
-    if (writer) writer.onLive = (from, points) => this.#knowsTime && this.#nodes.noteLive(from.site, from.node, points);
   }
 
   get #knowsTime(): boolean {

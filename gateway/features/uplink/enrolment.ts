@@ -7,7 +7,7 @@ import { type Credential, credentialOf, credentialSchema, parseToken } from '../
 import { HUB, HUB_KEYS, type UplinkStatus } from '../../../core/operations/hub.ts';
 import { adminAccess, auditLogOf } from '../../api/index.ts';
 import { auditedTransaction } from '../../cluster/audit-log/index.ts';
-import { openNoisePins, type Site } from '../../wiring/index.ts';
+import type { Site } from '../../wiring/index.ts';
 import type { SourceFactory } from './source.ts';
 import { Uplink } from './uplink.ts';
 
@@ -33,7 +33,7 @@ export function uplinkOf(site: Site, value: string, sources?: readonly SourceFac
 }
 
 function shakeHands(site: Site, credential: Credential): Promise<void> {
-  const client = new HubClient(credential, { node: site.config.id, clock: site.clock, pins: openNoisePins(site) });
+  const client = new HubClient(credential, { node: site.config.id, clock: site.clock });
   return client.enrol().finally(() => client.close());
 }
 

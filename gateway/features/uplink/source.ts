@@ -30,8 +30,8 @@ export interface SourceContext {
   /** The site's name at the hub. */
   name: string;
   connectedMs: number;
-  /** Rises with each restore of the site. Undefined until the hub has responded, and null at a hub of 0.4.0. */
-  branch?: number | null | undefined;
+  /** Rises with each restore of the site. Undefined until the hub has responded. */
+  branch?: number | undefined;
   /** Sends without waiting for the interval. */
   wake(): void;
   source<S extends Source>(kind: number): S | undefined;

@@ -3,7 +3,7 @@ import { SECTION } from '../../../core/hub/sections.ts';
 import type { Credential } from '../../../core/hub/token.ts';
 import type { UplinkStatus } from '../../../core/operations/hub.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import { openNoisePins, type Site } from '../../wiring/index.ts';
+import type { Site } from '../../wiring/index.ts';
 import { historyDocOf, PLAN } from './history/doc.ts';
 import type { HistorySource } from './history/source.ts';
 import { historySources } from './history/source.ts';
@@ -46,7 +46,7 @@ export class Uplink implements SourceContext {
     this.#site = site;
     this.#urls = saved.urls;
     this.#factories = factories;
-    const client = new HubClient(saved, { node: config.id, clock, pins: openNoisePins(site) });
+    const client = new HubClient(saved, { node: config.id, clock });
     const doc = historyDocOf(site);
     this.#claimant = new Claimant({
       client,
@@ -57,7 +57,6 @@ export class Uplink implements SourceContext {
       place: () => placeOf(config.dataDir, saved.id),
       hasExternalStore: !outputOf(config.store).isEmbedded,
       intervalMs: config.uplink.intervalMs,
-      clock,
       onAdmitted: (isHubBehind) => this.history?.onAdmitted(isHubBehind),
     });
     this.#loop = new SendLoop({

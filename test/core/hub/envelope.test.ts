@@ -3,15 +3,14 @@ import { expect, it } from 'vitest';
 import { BODY_BYTES_MAX, packSections, unpackSections } from '../../../core/hub/envelope.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 
-it('reads back each form, and uses Brotli only where it may and that is smaller', () => {
+it('reads back each form, and uses Brotli only where that is smaller', () => {
   const random = seededRandom(1);
   const forms = new Set<number | undefined>();
   for (let length = 0; length < 3_000; length += 37) {
     const sections = [{ kind: 3, body: Buffer.from(Array.from({ length }, () => random.below(20))) }];
-    const [old, packed] = [packSections(sections), packSections(sections, true)];
-    expect(old[0]).toBeLessThan(2);
-    expect(packed.length).toBeLessThanOrEqual(old.length);
-    expect([old, packed].map(unpackSections)).toEqual([sections, sections]);
+    const packed = packSections(sections);
+    expect(packed.length).toBeLessThanOrEqual(length + 5);
+    expect(unpackSections(packed)).toEqual(sections);
     forms.add(packed[0]);
   }
   expect([...forms].sort()).toEqual([0, 1, 2]);

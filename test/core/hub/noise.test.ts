@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, it, onTestFinished } from 'vitest';
 import { type Channel, KeyPair } from '../../../core/hub/cipher.ts';
-import { noise } from '../../../core/hub/noise.ts';
+import * as noise from '../../../core/hub/noise.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 
 const [own, hello, welcome] = [new KeyPair(), Buffer.from('hello'), Buffer.from('welcome')];

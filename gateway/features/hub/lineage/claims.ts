@@ -23,8 +23,6 @@ export interface Evidence {
   isNew?: boolean;
   /** An earlier enrolment may have sent readings under this name. */
   hasPast?: boolean;
-  /** A 0.4.0 site presented the token of an earlier request, and the hub's store has that token. So the site was not reinstalled. */
-  hasToken?: boolean | undefined;
 }
 
 /**
@@ -66,9 +64,9 @@ export class Claims {
     return Math.max(Math.round(this.#clock.wallMs()), this.#highest('issued') + 1);
   }
 
-  /** The last position issued, or the present time if there is none. A site that runs Lattice 0.4.0 is never issued a position. */
+  /** The last position issued. */
   get last(): number {
-    return this.#highest('issued') || this.now;
+    return this.#highest('issued');
   }
 
   /**
@@ -89,7 +87,7 @@ export class Claims {
     const known = this.branches.current?.enrolment === member.id ? this.branches.current : undefined;
     const head = known && this.#doc.read<Head>(HEAD + node);
     if (!('installation' in given)) {
-      if (head?.run !== given.run) throw unidentified();
+      if (head?.run !== given.run) throw new LatticeError('HUB_CHECKING', 'The hub cannot tell this node from a copy.');
       return this.#advance(node, { ...head, ...given }, given.position > head.issued);
     }
     // Prefer the installation id on record to the one that the node sent: an invitation (`member.id`) is used by only one installation.
@@ -111,27 +109,13 @@ export class Claims {
         this.#doc.write(RIVALS, [...others, { key, run: claim.run, since, untilMs }].slice(-KEPT.rivals));
         throw refusal;
       }
-      this.#takeOver(member, claim, claim.sitePosition, evidence);
+      this.#takeOver(member, claim, evidence);
     }
     this.#doc.write(RIVALS, others);
     const byAge = this.#doc.entries<Head>(HEAD).sort(([, one], [, other]) => one.issued - other.issued);
     for (const [leaf] of byAge.slice(0, -KEPT.heads)) this.#doc.write(leaf, undefined);
     const { installation, gaps } = this.branches.current as SavedBranch;
     return { ...this.#advance(node, claim, isBehind), identity: { installation, gaps } };
-  }
-
-  /**
-   * Admits a node that runs Lattice 0.4.0, which sends no claim to identify its installation. Throws HUB_CHECKING if this node has sent
-   * claims before, since the sender could then be a copy.
-   */
-  admitUnclaimed(member: Enrolment, node: string, evidence: Evidence = {}): void {
-    const old = this.branches.current;
-    if (old?.enrolment === member.id) {
-      if (this.#doc.read(HEAD + node)) throw unidentified();
-      return;
-    }
-    const installation = old && evidence.hasToken ? old.installation : member.id;
-    this.#takeOver(member, { enrolment: member.id, installation, gaps: [] }, this.#highest('position'), evidence);
   }
 
   #continues(claim: Claim, head: Head | undefined, rival: Rival | undefined): boolean {
@@ -163,11 +147,11 @@ export class Claims {
     return new LatticeError('HUB_CHECKING', reason);
   }
 
-  #takeOver({ id, connectedMs }: Enrolment, next: Successor, position: number, evidence: Evidence): void {
-    const old = this.branches.current;
+  #takeOver({ id, connectedMs }: Enrolment, next: Claim & Successor, evidence: Evidence): void {
+    const [old, position] = [this.branches.current, next.sitePosition];
     if (old === undefined) {
       const unknownUntilMs = evidence.hasPast ? connectedMs : undefined;
-      const isReinstalled = evidence.isNew && !evidence.hasToken && next.installation === id;
+      const isReinstalled = evidence.isNew && next.installation === id;
       const end = isReinstalled ? unknownUntilMs : undefined;
       this.branches.follow(next, { ...this.#present, unknownUntilMs, end });
       return;
@@ -215,8 +199,4 @@ export class Claims {
   #highest(of: 'position' | 'issued'): number {
     return Math.max(0, ...this.#doc.entries<Head>(HEAD).map(([, head]) => head[of]));
   }
-}
-
-function unidentified(): LatticeError {
-  return new LatticeError('HUB_CHECKING', 'The hub cannot tell this node from a copy. If it runs 0.4.0, upgrade it.');
 }

@@ -42,25 +42,25 @@ export class Lineage implements Receiver {
   async admit(
     { site, node }: Sender,
     sections: readonly Section[],
-  ): Promise<{ branch: Branch; ack: Uint8Array | undefined; isFirst: boolean }> {
+  ): Promise<{ branch: Branch; ack: Uint8Array; isFirst: boolean }> {
     const [claims, member] = [this.#claimsOf(site), this.#members.get(site)];
     if (member === undefined) throw new LatticeError('HUB_UNREACHABLE', `The hub does not know ${site}.`);
+    if (sections[0]?.kind !== SECTION.claim) return this.receive();
+    const claim = decodeClaim(sections[0].body);
     const isKnown = claims.branches.current?.enrolment === member.id;
-    const evidence = isKnown ? {} : await evidenceOf(this.#site, member, sections);
+    const evidence = isKnown ? {} : await evidenceOf(this.#site, member);
     const before = claims.branches.current?.id;
-    const claim = sections[0]?.kind === SECTION.claim ? decodeClaim(sections[0].body) : undefined;
-    if (claim === undefined) claims.admitUnclaimed(member, node, evidence);
-    const ack = claim && encodeAdmission(claims.admit(member, node, claim, evidence));
+    const ack = encodeAdmission(claims.admit(member, node, claim, evidence));
     const { id, installation, others } = claims.branches.current as Branch;
     if (before !== undefined && id !== before) {
       this.#site.log.warn({ site, installation }, 'a site was restored or reinstalled');
       // Ignores a failed flush, which must not hold up the site's alerts. If the new branch is lost, the site's next claim recreates it.
       await this.#flush().catch(() => {});
     }
-    return { branch: { id, installation, others }, ack, isFirst: claim !== undefined && 'installation' in claim };
+    return { branch: { id, installation, others }, ack, isFirst: 'installation' in claim };
   }
 
-  receive(): Promise<Uint8Array> {
+  receive(): Promise<never> {
     return Promise.reject(new LatticeError('HUB_REFUSED', "A claim must be a request's first section."));
   }
 

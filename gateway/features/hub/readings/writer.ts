@@ -49,8 +49,6 @@ export class HubWriter {
   readonly paused = new Set<string>();
   /** Why the last write failed. */
   fault: string | undefined;
-  /** Sees live readings before they are checked. */
-  onLive: ((from: Sender, points: readonly Point[]) => void) | undefined;
   guardOf: ((from: Sender) => Guard) | undefined;
   readonly #options: WriterOptions;
   readonly #listeners: StoredListener[] = [];
@@ -94,7 +92,6 @@ export class HubWriter {
   ): Promise<Receipt & { stored: number }> {
     const { outputs, usage, clock, checkSpace, signal } = this.#options;
     const { isLive = false, mustFlush = true } = options;
-    if (isLive) this.onLive?.(from, points);
     const [nowMs, latestMs] = [clock.wallMs(), this.#options.latestMs()];
     if (this.paused.has(from.site) || !this.queue.allows(from.site, points.length))
       throw new LatticeError('STORE_UNREACHABLE', 'The hub is busy.');

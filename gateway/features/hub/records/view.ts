@@ -1,4 +1,4 @@
-import { ALL_TIME } from '../../../../core/history/index.ts';
+import { receivedSilence } from '../../../../core/hub/records.ts';
 import { minuteAt } from '../../../../core/report/index.ts';
 import { minus } from '../../../../core/time/index.ts';
 import type { Records, SiteView } from '../../../history/index.ts';
@@ -9,16 +9,14 @@ import type { Head, RecordStore } from './store.ts';
 
 /** Serves the hub's copy of a connected site's alert history, notes and prices through the interface that a site uses for its own. */
 export function recordsOf(store: RecordStore, view: SiteView): Records & Required<Pick<SiteView, 'prices'>> {
-  /** Lists items by start time. An item without a period, as an earlier build stored it, applies to all time. */
+  /** Lists items by start time. */
   const listOf = <K extends 'rule' | 'place' | 'silence'>(head: Head, kind: K) =>
-    store
-      .list(head, 'items', kind)
-      .map((item) => ({ ...ALL_TIME, ...item }))
-      .sort((a, b) => a.fromMs - b.fromMs);
+    store.list(head, 'items', kind).sort((a, b) => a.fromMs - b.fromMs);
 
   const pasts: Records['pasts'] = (query) =>
     branchesOf(store).flatMap((branch) => {
-      const [rules, places, silences] = [listOf(branch, 'rule'), listOf(branch, 'place'), listOf(branch, 'silence')];
+      const [rules, places] = [listOf(branch, 'rule'), listOf(branch, 'place')];
+      const silences = listOf(branch, 'silence').map(receivedSilence);
       // The target names of the renames and merges that the hub's operator has undone. The undo also put the old device names back in the
       // rules and places, so `later` must not translate these names again.
       const undone = new Set(
@@ -38,7 +36,7 @@ export function recordsOf(store: RecordStore, view: SiteView): Records & Require
 
   function shortfall(): string | undefined {
     const [head, what] = [store.heads().at(-1), 'alert events, limits, notes and prices'];
-    if (!head) return `${store.site} has not sent its ${what}. A site on Lattice 0.4.0 sends none.`;
+    if (!head) return `${store.site} has not sent its ${what}.`;
     if (!head.whole || !head.isWhole) return `${store.site} has yet to send some of its ${what}.`;
     if (view.clock.wallMs() - head.whole.lastMs > 1.25 * (store.list(head, 'items', 'about')[0]?.checkMs ?? 0))
       return `The ${what} of ${store.site} are as of ${minuteAt(head.whole.lastMs, view.timeZone)}.`;

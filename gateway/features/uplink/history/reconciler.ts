@@ -95,8 +95,6 @@ export interface ReconcilerOptions {
   nowMs(): number;
   retimings(): Retiming[];
   send: Outbox['send'];
-  /** Whether the hub can reverse the renames and merges that the site has lost in a restore. A hub of 0.4.0 cannot. */
-  canAlign?(): boolean;
   /** Waits until a write at the hub shows in its queries. */
   settle(): Promise<void>;
   onProgress(): void;
@@ -187,7 +185,7 @@ export class Reconciler {
 
   /** Sends one edit, or compares a day. Resolves with false if nothing can be done now. */
   async step(): Promise<boolean> {
-    if (this.plan.mustAlign && this.#options.canAlign?.())
+    if (this.plan.mustAlign)
       return this.#align()
         .catch(ignoreOutdated)
         .then(() => true);

@@ -241,7 +241,6 @@ export class HistorySource implements Source {
       nowMs: () => clock.wallMs(),
       retimings: () => this.#notes.flatMap(([, { retimings }]) => retimings),
       send: (build, isEdit) => (signal.aborted ? Promise.reject(signal.reason) : this.outbox.send(build, isEdit)),
-      canAlign: () => typeof this.#context.branch === 'number',
       settle: () => delay(clock, SETTLE_MS, signal),
       onProgress: () => {
         plan.isSending = true;
@@ -316,8 +315,8 @@ export class HistorySource implements Source {
   async #adopt(reconciler: Reconciler): Promise<void> {
     const [plan, { id, name, branch }]: [Saved, SourceContext] = [reconciler.plan, this.#context];
     if (plan.id !== id) {
-      // If the site keeps its name, it keeps its plan, so that a new or restored hub gets all that the old hub had. A plan saved by 0.4.0
-      // has no name, so `probe` checks instead whether the hub still has `plan.token`, the id of a request that it acknowledged.
+      // If the site keeps its name, it keeps its plan, so that a new or restored hub gets all that the old hub had. If the saved plan has
+      // no name, `probe` checks instead whether the hub still has `plan.token`, the id of a request that it acknowledged.
       const isSameName = plan.name ? plan.name === name : plan.token !== undefined && (await reconciler.probe());
       for (const [leaf] of isSameName ? [] : this.#doc.entries(EARLY)) this.#doc.write(leaf, undefined);
       if (!isSameName) Object.assign(plan, this.#newPlan);

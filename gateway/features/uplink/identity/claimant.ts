@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { codeOf } from '../../../../core/errors/index.ts';
 import {
   type Admission,
   type Claim,
@@ -10,13 +9,10 @@ import {
 } from '../../../../core/hub/claim.ts';
 import type { HubClient } from '../../../../core/hub/client.ts';
 import { SECTION, type Section } from '../../../../core/hub/sections.ts';
-import type { Clock } from '../../../../core/time/index.ts';
 import type { JsonDoc, SharedState } from '../../../cluster/crdt/index.ts';
 
 const [IDENTITY, POSITION] = ['=identity', '=position.'];
 const SAVE_TIMEOUT_MS = 2_000;
-/** How often a hub of 0.4.0 is checked for an upgrade, in send intervals. */
-const OLD_HUB_INTERVALS = 60;
 
 type Results = Awaited<ReturnType<HubClient['send']>>;
 
@@ -30,7 +26,6 @@ export interface ClaimantOptions {
   place(): Promise<Pick<Claim, 'place' | 'lock'>>;
   hasExternalStore: boolean;
   intervalMs: number;
-  clock: Clock;
   /** Called when `branch` may have changed, or the hub may have lost readings. */
   onAdmitted(isHubBehind: boolean): void;
 }
@@ -40,16 +35,12 @@ export interface ClaimantOptions {
  * position is saved in the CRDT state, so a restored or cloned node presents an outdated one, by which the hub detects it.
  */
 export class Claimant {
-  /**
-   * A number that increases each time the hub finds that the site was restored from a backup. Undefined until the hub has responded, and
-   * null if the hub runs version 0.4.0, which does not report it.
-   */
-  branch: number | null | undefined;
+  /** A number that increases each time the hub finds that the site was restored from a backup. Undefined until the hub has responded. */
+  branch: number | undefined;
   readonly #options: ClaimantOptions;
   readonly #run = randomBytes(RUN_BYTES).toString('hex');
   /** The position from the hub's last response, to be sent back once with the next request. */
   #next: number | undefined;
-  #isOldUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ClaimantOptions) {
     this.#options = options;
@@ -60,7 +51,7 @@ export class Claimant {
    * restore, which changes what must be sent.
    */
   get isReady(): boolean {
-    return this.#next !== undefined || this.#options.clock.monotonicMs() < this.#isOldUntilMs;
+    return this.#next !== undefined;
   }
 
   async send(sections: readonly Section[], timeoutMs?: number): Promise<Results> {
@@ -68,7 +59,6 @@ export class Claimant {
       await this.#claim(timeoutMs);
       if (sections.length === 0) return [];
     }
-    if (this.#next === undefined) return this.#sendUnclaimed(sections, timeoutMs);
     const { results, isContested } = await this.#renew(sections, timeoutMs);
     if (isContested) await this.#renew([], timeoutMs, true).catch(() => {});
     return results;
@@ -83,7 +73,7 @@ export class Claimant {
   }
 
   async #claim(timeoutMs?: number): Promise<void> {
-    const { client, doc, shared, node, hasExternalStore, intervalMs, clock, onAdmitted } = this.#options;
+    const { client, doc, shared, node, hasExternalStore, intervalMs, onAdmitted } = this.#options;
     // Sync with the site's other nodes before reading `position`, the last number that the hub issued to this node. If only this node's
     // data folder was rolled back, the others still have the latest value.
     await shared.caughtUp();
@@ -98,11 +88,10 @@ export class Claimant {
       intervalMs,
     });
     const [ack] = await client.send([{ kind: SECTION.claim, body }], timeoutMs);
-    const admission = codeOf(ack) === 'HUB_REFUSED' ? undefined : this.#accept(ack);
-    doc.write(IDENTITY, admission?.identity ?? identity);
-    if (!admission) this.#isOldUntilMs = clock.monotonicMs() + OLD_HUB_INTERVALS * intervalMs;
-    this.branch = admission ? (admission.identity?.gaps.at(-1)?.[1] ?? 0) : null;
-    onAdmitted(admission?.isBehind ?? false);
+    const admission = this.#accept(ack);
+    doc.write(IDENTITY, admission.identity ?? identity);
+    this.branch = admission.identity?.gaps.at(-1)?.[1] ?? 0;
+    onAdmitted(admission.isBehind);
   }
 
   async #renew(sections: readonly Section[], timeoutMs?: number, mustShare = false) {
@@ -120,15 +109,6 @@ export class Claimant {
     const { isBehind, isContested } = this.#accept(ack);
     if (isBehind) onAdmitted(true);
     return { results, isContested };
-  }
-
-  async #sendUnclaimed(sections: readonly Section[], timeoutMs?: number): Promise<Results> {
-    const untilMs = this.#isOldUntilMs;
-    // Forgets that the hub is too old for claims, unless this request succeeds. A failure may mean that the hub was upgraded.
-    this.#isOldUntilMs = Number.NEGATIVE_INFINITY;
-    const results = await this.#options.client.send(sections, timeoutMs);
-    if (!results.some((result) => codeOf(result) === 'HUB_CHECKING')) this.#isOldUntilMs = untilMs;
-    return results;
   }
 
   #accept(ack: Results[number] | undefined): Admission {

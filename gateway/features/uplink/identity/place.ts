@@ -27,8 +27,9 @@ export async function placeOf(dataDir: string, salt: string): Promise<Pick<Claim
 }
 
 /**
- * Builds the identity of a site that has saved none. The installation id is that of its first enrolment. The hub cannot detect the restore
- * of a 0.4.0 backup, so `gaps` reports the lost period: from the backup's last comparison with the hub until the restore.
+ * Builds the identity of a site that has saved none. The installation id is that of its first enrolment. A backup without an identity has no
+ * position from which the hub could detect its restore, so `gaps` reports the lost period: from the backup's last comparison with the
+ * hub until the restore.
  */
 export async function firstIdentityOf(dataDir: string, enrolment: string, plan: Plan | undefined): Promise<Identity> {
   const restoredMs = await readFile(join(dataDir, 'restored'), 'utf8').then(Number, () => 0);

@@ -1,6 +1,6 @@
 import { tryParseJson } from '../../../../core/bytes/index.ts';
 import { ALL_TIME, type Price, priceId } from '../../../../core/history/index.ts';
-import { type Cursor, type Kind, keyOf, type Past, RECORDS, START } from '../../../../core/hub/records.ts';
+import { type Cursor, type Kind, keyOf, type Past, RECORDS, START, sentSilence } from '../../../../core/hub/records.ts';
 import type { Note } from '../../../../core/operations/notes.ts';
 import { union } from '../../../../core/time/index.ts';
 import { type AuditEntry, auditLogLines } from '../../../cluster/audit-log/index.ts';
@@ -37,7 +37,7 @@ export function itemsOf(
     ...rule,
     selector: typeof selector === 'object' && 'where' in selector ? selectorText(selector as Selector) : selector,
   }));
-  for (const [kind, all] of Object.entries({ rule: sent, place: places, silence: silences }))
+  for (const [kind, all] of Object.entries({ rule: sent, place: places, silence: silences.map(sentSilence) }))
     for (const each of all) if (each.toMs > sinceMs) add(kind as Kind, each);
   for (const note of more.notes) add('note', note, note.id);
   for (const price of more.prices) add('price', price, priceId(price));

@@ -17,12 +17,8 @@ import { actsAfter, itemsOf } from './items.ts';
 
 /** Even if nothing changes, a checksum of the data is sent once in this many send intervals, so that the hub can verify its copy. */
 const CHECK_INTERVALS = 16;
-/**
- * How many send intervals to pause, by error code. The send loop forgets a failure after `INTERVALS.failure` (10) intervals. The pause for
- * HUB_REFUSED is longer, so an older hub's refusals never add up to a reported problem. That for HUB_OVER_QUOTA is shorter, so an exceeded
- * quota stays reported.
- */
-const PAUSE_INTERVALS: Record<string, number> = { HUB_REFUSED: 60, HUB_OVER_QUOTA: 8 };
+/** How many send intervals to pause at an exceeded quota. It is below `INTERVALS.failure`, so that the send loop keeps reporting the failure. */
+const OVER_QUOTA_INTERVALS = 8;
 const READ_TIMEOUT_MS = 2_000;
 
 /** While this node leads the site, sends the rules, notes, prices and audit entries that the hub needs for monthly records and costs. */
@@ -93,7 +89,8 @@ export function recordsSource(site: Site): Source {
         else dueMs = nowMs + checkMs - intervalMs / 2;
       },
       onFailure(error) {
-        [pausedUntilMs, dueMs] = [clock.monotonicMs() + (PAUSE_INTERVALS[codeOf(error)] ?? 0) * intervalMs, 0];
+        const pauseMs = codeOf(error) === 'HUB_OVER_QUOTA' ? OVER_QUOTA_INTERVALS * intervalMs : 0;
+        [pausedUntilMs, dueMs] = [clock.monotonicMs() + pauseMs, 0];
       },
     };
     return outgoing;

@@ -8,6 +8,7 @@ import { type Credential, credentialOf, parseToken } from '../../../../core/hub/
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import { HUB, HUB_KEYS } from '../../../../core/operations/hub.ts';
 import { systemClock } from '../../../../core/time/index.ts';
+import { withClaims } from '../../../../device-sim/sites/claims.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import { hub as hubFeature } from '../../../../gateway/features/hub/feature.ts';
 import type { Receiver } from '../../../../gateway/features/hub/receiver.ts';
@@ -142,14 +143,16 @@ it('fails over among URLs, and refuses bad requests and sections one by one', as
   );
   const client = clientOf(token);
   await client.enrol();
-  const send = (body: Buffer) => client.send([{ kind: 1, body }]);
-  const results = await client.send([
+  expect(String(await client.send([{ kind: 1, body: Buffer.of(1) }]))).toContain('A claim must be');
+  const claiming = withClaims(client, 'first', 1_000);
+  const send = (body: Buffer) => claiming.send([{ kind: 1, body }]);
+  const results = await claiming.send([
     { kind: 9, body: Buffer.of(1) },
     { kind: 1, body: Buffer.of() },
     { kind: 1, body: randomBytes(500_000) },
   ]);
   expect(results.map(String)).toEqual([
-    expect.stringContaining('upgrade'),
+    expect.stringContaining('does not know'),
     expect.not.stringContaining('secret'),
     'shop n1 500000',
   ]);
@@ -160,8 +163,8 @@ it('fails over among URLs, and refuses bad requests and sections one by one', as
     await expect(send(Buffer.alloc(2 * SECTIONS_BYTES_MAX))).rejects.toThrow('HTTP 400');
   });
   await client.enrol();
-  await expect(send(randomBytes(SECTIONS_BYTES_MAX + 2_000))).rejects.toThrow('HTTP 413');
-  for (const body of ['', 'x'.repeat(100)])
+  await expect(client.send([{ kind: 1, body: randomBytes(SECTIONS_BYTES_MAX + 2_000) }])).rejects.toThrow('HTTP 413');
+  for (const body of ['', 'x'.repeat(100), '\x01'.repeat(100)])
     expect((await fetch(hub.url + HUB.receive.path, { method: 'POST', body })).status).toBe(400);
 });
 

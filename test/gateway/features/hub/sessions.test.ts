@@ -17,7 +17,6 @@ function hubNode() {
     // The site pinned the key from before a rotation.
     keys: [new KeyPair(), hubKey],
     members: { get, check: ({ hello }) => get(hello.name), enrol: vi.fn() },
-    pins: Object.assign(new Set<string>(), { isUpgraded: () => true }),
     clock,
     deliver,
   });

@@ -5,6 +5,7 @@ import { LAST_KEY } from '../../../../core/hub/state.ts';
 import { credentialOf, parseToken } from '../../../../core/hub/token.ts';
 import { reportFileName, reportHtml } from '../../../../core/report/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
+import { withClaims } from '../../../../device-sim/sites/claims.ts';
 import { alerts } from '../../../../gateway/features/alerts/feature.ts';
 import { siteViewOf } from '../../../../gateway/features/export/site-view.ts';
 import { reportOf } from '../../../../gateway/features/reports/report.ts';
@@ -66,7 +67,9 @@ it('keeps the figures of a hub and of a site with the same device name apart', a
     range: ['', LAST_KEY],
     figures: { backlog: 7 },
   };
-  await client.send([{ kind: SECTION.state, body: Buffer.from(JSON.stringify(state)) }]);
+  await withClaims(client, credential.id, 1_000).send([
+    { kind: SECTION.state, body: Buffer.from(JSON.stringify(state)) },
+  ]);
 
   expect(await consumption()).toMatchObject({ amounts: ['10 kWh'], warnings: [] });
   expect(await consumption('shop')).toMatchObject({

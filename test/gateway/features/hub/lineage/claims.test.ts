@@ -26,7 +26,7 @@ function setUp() {
   const time = { ms: 0, offsetMs: Date.UTC(2030, 0) };
   const clock = { monotonicMs: () => time.ms, wallMs: () => time.ms + time.offsetMs };
   const claims = new Claims(doc as never, clock as never);
-  const where = { run: 'r', place: 'pi', lock: 'boot', intervalMs: MINUTE_MS };
+  const where = { run: 'r', place: 'pi', lock: 'boot', intervalMs: MINUTE_MS, hasExternalStore: false };
   const pi: Claim = { installation: 'first', gaps: [], position: 0, sitePosition: 0, ...where };
   /**
    * Advances time by a minute, then asks the hub to admit `node` as part of the site `member`: first with its full `claim`, then with a
@@ -45,7 +45,7 @@ function setUp() {
     }
   }
   call(pi);
-  return { claims, time, clock, pi, call };
+  return { claims, leaves, time, clock, pi, call };
 }
 
 it('refuses a clone that looks like the same machine, also after the original has stopped', () => {
@@ -78,15 +78,6 @@ it('admits a replaced node once it has a new position from its peer', () => {
   expect([call(replaced, 'g2'), call(pi)]).toEqual(['HUB_CHECKING', 'admitted']);
   expect(call({ ...replaced, sitePosition: pi.position }, 'g2')).toBe('admitted');
   expect([claims.rival, claims.branches.current?.others]).toEqual([undefined, []]);
-});
-
-it('takes a request without a claim only from a node that has never sent one', () => {
-  const { claims, clock } = setUp();
-  expect(() => claims.admitUnclaimed(SHOP, 'g1')).toThrow('upgrade');
-  claims.admitUnclaimed(SHOP, 'g2');
-  expect(claims.branches.current?.foreign).toEqual([]);
-  claims.admitUnclaimed({ ...SHOP, id: 'second' }, 'g1');
-  expect(claims.branches.current?.foreign).toEqual([[expect.any(Number), clock.wallMs() - MINUTE_MS + HOUR_MS]]);
 });
 
 it("ends an installation's period after its last reading, if its clock was fast", () => {
@@ -132,10 +123,11 @@ it('does not take a lost request for a restore of the hub', () => {
   expect(claims.admit(SHOP, 'g1', { ...pi, position: claims.last + 1 }).isBehind).toBe(true);
 });
 
-it('keeps the branch of a site of 0.4.0 through a new invitation and an upgrade', () => {
-  const { claims, pi, call } = setUp();
+it('keeps the branch that a hub stored for a site of 0.4.0, which has no positions', () => {
+  const { claims, leaves, pi, call } = setUp();
   const [{ id }, again] = [claims.branches.current!, { ...SHOP, id: 'second' }];
-  claims.admitUnclaimed(again, 'g1', { hasToken: true });
+  leaves.delete('=head.g1');
+  leaves.set('=branch', { ...claims.branches.current, enrolment: again.id });
   const upgraded = { ...pi, installation: 'second', position: 0, sitePosition: 0 };
   expect([call(upgraded, 'g1', again), upgraded.installation, claims.branches.current?.id]).toEqual([
     'admitted',

@@ -1,10 +1,8 @@
 import { cpSync, rmSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { LatticeError } from '../../../../../core/errors/index.ts';
 import { HubClient } from '../../../../../core/hub/client.ts';
 import { SECTION } from '../../../../../core/hub/sections.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
-import { RecordStore } from '../../../../../gateway/features/hub/records/store.ts';
 import { connect } from '../../../../server/served-node.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { startSite, TestNode } from '../../../../support/in-process/index.ts';
@@ -70,10 +68,6 @@ it('makes the same record and the same costs at a site and at its hub', async ()
       return own;
     });
 
-  // Simulates an older hub, which refuses the records.
-  const refusing = vi.spyOn(RecordStore.prototype, 'apply').mockImplementation(() => {
-    throw new LatticeError('HUB_REFUSED', 'The hub is older than this site, and needs an upgrade.');
-  });
   await shop.cli('site set --time-zone Europe/Berlin --yes');
   await shop.cli('hub connect --history', (await hub.json('hub invite shop')).token);
   await publish(
@@ -84,10 +78,6 @@ it('makes the same record and the same costs at a site and at its hub', async ()
     })),
     { temperature: 2 },
   );
-  expect((await sentIn(130)).length).toBeLessThanOrEqual(3);
-  expect(await shop.cli('status')).not.toContain('older');
-  expect((await figures(hub, 'room')).alerts.caveat).toContain('shop has not sent');
-  refusing.mockRestore();
 
   await hub.cli('price set electricity 9 --currency USD --from 2054-01-01');
   await shop.cli('device set room --location Dairy');

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { billOf, pricesOf, SpotPrices } from '../../../../../core/history/costs/index.ts';
+import { ALL_TIME } from '../../../../../core/history/index.ts';
 import { recordsSectionSchema } from '../../../../../core/hub/records.ts';
 import { digestOf, hashOf, LAST_KEY } from '../../../../../core/hub/state.ts';
 import { displayUnit } from '../../../../../core/units/index.ts';
@@ -28,6 +29,7 @@ const note = (date: number, device = 'room') => ({
 const settings = (amount: number, limit: number, device = 'room') => ({
   'price/1': { device, metric: 'energy', from: '2026-01-01', amount, currency: 'EUR', per: 'kWh' },
   'rule/1': {
+    ...ALL_TIME,
     name: 'warm',
     rank: 0,
     selector: { devices: [device], exclude: [], locations: [] },
