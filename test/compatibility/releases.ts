@@ -12,10 +12,11 @@ export const RELEASES: Record<string, string> = {
   '0.4.0': 'fa452130',
   '0.5.0': 'ac15b4df',
   '0.6.0': '8768d9785',
+  '0.7.0': '058cd8538',
 };
 
 export type Archive =
-  `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop' | 'aged' | 'snapshot' | 'snapshot-encrypted' | 'barn' | 'barn-hub' | 'trial'}.tar.gz`;
+  `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop' | 'aged' | 'snapshot' | 'snapshot-encrypted' | 'barn' | 'barn-hub' | 'trial' | 'fleet'}.tar.gz`;
 type Fixture =
   | Archive
   | 'surface.json'
@@ -23,6 +24,7 @@ type Fixture =
   | 'import-paths.json'
   | 'site.backup'
   | 'features.backup'
+  | 'fleet.backup'
   | 'library.d.ts'
   | 'library-testing.d.ts'
   | 'dashboards.json.gz'
