@@ -2,10 +2,7 @@
 import type { ErrorFacts } from '../errors/index.ts';
 
 export const RAW_COLUMNS = ['device', 'metric', 'value', 'unit'];
-/**
- * The columns sent in an event's `rows`. A version 0.3.0 client cannot read longer rows, so any further columns are sent in a separate
- * field of the event, `more`.
- */
+/** The columns in an event's `rows`. The rest are in its `more`; see docs/reference/api-formats.md. */
 const ROW_COLUMNS = ['device', 'metric', 'min', 'mean', 'max', 'count', 'consumption', 'unit', 'note'];
 export const MORE_COLUMNS = ['import', 'export', 'coverage'];
 export const AGGREGATE_COLUMNS = [...ROW_COLUMNS, ...MORE_COLUMNS];
@@ -30,7 +27,7 @@ export type ExportEvent =
   | { type: 'end'; warnings: string[] }
   | { type: 'error'; code: string; detail: string; facts?: ErrorFacts };
 
-/** Serializes an event as one line of JSON. Columns beyond ROW_COLUMNS go into `more`, since a 0.3.0 client cannot read longer rows. */
+/** Serializes an event as one line of JSON. */
 export function eventLine(event: ExportEvent): string {
   const length = 1 + ROW_COLUMNS.length;
   if (event.type !== 'rows' || (event.rows[0]?.length ?? 0) <= length) return `${JSON.stringify(event)}\n`;
@@ -40,8 +37,7 @@ export function eventLine(event: ExportEvent): string {
 
 export function parseEvent(line: string): ExportEvent {
   const { more, ...event } = JSON.parse(line) as ExportEvent & { more?: (number | null)[][] };
-  if (event.type !== 'rows' || event.rows[0]?.length !== 1 + ROW_COLUMNS.length) return event;
-  for (const [at, row] of event.rows.entries()) row.push(...(more?.[at] ?? MORE_COLUMNS.map(() => null)));
+  if (event.type === 'rows' && more) for (const [at, row] of event.rows.entries()) row.push(...(more[at] ?? []));
   return event;
 }
 

@@ -74,7 +74,7 @@ export function unguarded(cell: string, separator: string): string {
 /** `time_utc` has the milliseconds, and disambiguates the hour that daylight saving repeats. */
 export function csvEncoder(start: ExportStart, columns = columnsOf(start), dialect: CsvDialect = RFC_4180): Encoder {
   const names = ['time', ...columns, 'time_utc'];
-  // Puts MORE_COLUMNS and the extra columns last, so that the others have the same positions as in CSV files from release 0.3.0.
+  // MORE_COLUMNS and the extra columns follow `time_utc`. Keep this order, since spreadsheets and scripts read columns by position.
   const rank = (at: number): number => Number([...MORE_COLUMNS, ...(start.extra ?? [])].includes(names[at] as string));
   const order = [...names.keys()].sort((one, other) => rank(one) - rank(other));
   const joined = (texts: string[]): string => `${order.map((at) => texts[at]).join(dialect.separator)}\n`;

@@ -123,8 +123,7 @@ export type ChecklistStep = z.output<typeof step> | 'heartbeat';
 const checklistSchema = z.object({
   isShown: z.boolean(),
   done: z.record(step, z.boolean()),
-  // Not a key of `done`, where clients of release 0.5.0 reject unknown ones.
-  hasHeartbeat: z.boolean().optional().describe('Whether the heartbeat step is done.'),
+  hasHeartbeat: z.boolean().describe('Whether the heartbeat step is done.'),
   dhcp: z
     .object({ address: z.string(), mac: z.string() })
     .optional()

@@ -39,19 +39,19 @@ export class Collection<T = unknown> {
   }
 
   async get(id = '', options?: ReadOptions): Promise<T | undefined> {
-    return this.#recordIn(await this.#deps.group.get(this.declaration.prefix + id, options), options);
+    return this.#recordIn(await this.#deps.group.get(this.declaration.prefix + id, options));
   }
 
   /** The records whose ids begin with `under`, by id, and the ids of the damaged ones. */
   async read(options?: ReadOptions, under = '') {
-    const { prefix, isTombstone } = this.declaration;
+    const { prefix } = this.declaration;
     const range = prefix.endsWith('/') ? { prefix: prefix + under } : { key: prefix };
     const { keyValues, revision } = await this.#deps.group.range(range, options);
     const [records, damaged] = [new Map<string, T>(), [] as string[]];
     for (const entry of keyValues) {
-      const [id, record] = [entry.key.slice(prefix.length), await this.#recordIn(entry, options)];
+      const [id, record] = [entry.key.slice(prefix.length), this.#recordIn(entry)];
       if (record !== undefined) records.set(id, record);
-      else if (!isTombstone?.(entry.value, this.#deps.keys)) damaged.push(id);
+      else damaged.push(id);
     }
     return { records, damaged, revision };
   }
@@ -71,7 +71,7 @@ export class Collection<T = unknown> {
    * conditional on that key being unchanged.
    */
   async transact<Result>(plan: (draft: Draft<T>, entryOf: EntryOf) => Promise<Result>): Promise<Result> {
-    const { prefix, head, spare, auditsUnchanged } = this.declaration;
+    const { prefix, head, auditsUnchanged } = this.declaration;
     const { group, keys } = this.#deps;
     for (;;) {
       const [seen, changed] = [new Map<string, KeyValue | undefined>(), new Map<string, T | undefined>()];
@@ -91,10 +91,8 @@ export class Collection<T = unknown> {
         const [key, before] = [prefix + id, await draft.get(id)];
         const isChanged = after === undefined ? seen.get(key) !== undefined : !isSame(before, after);
         if (!isChanged && !auditsUnchanged) continue;
-        for (const each of spare ? [key, spare.key] : [key]) {
-          if (after === undefined) writes.push({ op: 'delete', range: { key: each } });
-          else writes.push({ op: 'put', key: each, value: storedValue(this.declaration, after, keys) });
-        }
+        if (after === undefined) writes.push({ op: 'delete', range: { key } });
+        else writes.push({ op: 'put', key, value: storedValue(this.declaration, after, keys) });
       }
       if (writes.length === 0) return result;
       if (head) writes.push({ op: 'put', key: head, value: '' });
@@ -112,10 +110,7 @@ export class Collection<T = unknown> {
     }
   }
 
-  async #recordIn(entry: KeyValue | undefined, options?: ReadOptions): Promise<T | undefined> {
-    if (entry === undefined) return undefined;
-    const [{ spare }, { group, keys }] = [this.declaration, this.#deps];
-    const value = spare ? spare.repaired(entry.value, (await group.get(spare.key, options))?.value) : entry.value;
-    return recordIn(this.declaration, value, keys);
+  #recordIn(entry: KeyValue | undefined): T | undefined {
+    return entry && recordIn(this.declaration, entry.value, this.#deps.keys);
   }
 }

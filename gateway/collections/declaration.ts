@@ -56,13 +56,6 @@ export interface Declaration<T = unknown> {
   encode?(record: T, keys?: SiteKeyRing): string;
   decode?(value: string, keys?: SiteKeyRing): unknown;
   /**
-   * Protects a single record from an older release that strips unknown fields. Each write is copied to `key`, and `repaired` restores the
-   * stripped fields from that copy.
-   */
-  spare?: { key: string; repaired(value: string, spare?: string): string };
-  /** Whether an older release wrote this value instead of deleting the record. */
-  isTombstone?(value: string, keys?: SiteKeyRing): boolean;
-  /**
    * The record's references to devices, locations and so on. Unless `moved` is given, a rename updates the record by assigning to the
    * returned objects, so they must be parts of the record rather than copies.
    */

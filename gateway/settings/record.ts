@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
 import type { Meter, Price } from '../../core/history/index.ts';
 import { meterSchema } from '../../core/operations/energy.ts';
+import { priceSchema } from '../../core/operations/prices.ts';
 import {
   type Override,
   overrideSchema,
@@ -10,17 +11,15 @@ import {
   savedSettingsSchema,
 } from '../../core/operations/settings.ts';
 import type { KeyValue } from '../cluster/coordination/index.ts';
-import { repaired, storedPricesSchema } from './stored-prices.ts';
 
 export const PREFIX = 'lattice/site/';
 export const KEYS = {
-  /** Each setting has its own key, so that a change cannot erase the settings that only a later release knows. */
+  /** Each setting has its own key, so that a damaged one does not affect the others. */
   value: (name: string) => `${PREFIX}values/${name}`,
   overrides: (gateway: string) => `${PREFIX}overrides/${gateway}`,
   userUnits: (username: string) => `${PREFIX}user-units/${username}`,
   formerZones: `${PREFIX}former-zones`,
   prices: `${PREFIX}prices`,
-  sparePrices: `${PREFIX}spare-prices`,
   meters: `${PREFIX}meters`,
   head: `${PREFIX}head`,
 };
@@ -57,7 +56,6 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
   const values = Object.entries(savedSettingsSchema.shape)
     .filter(([name]) => find(KEYS.value(name)))
     .map(([name, schema]) => [name, parse<unknown>(KEYS.value(name), schema)] as const);
-  const prices = find(KEYS.prices);
   const others = config.members.filter((id) => id !== config.id);
   return {
     saved: Object.fromEntries(values.filter(([, value]) => value !== undefined)),
@@ -67,7 +65,7 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
       ...others.flatMap((id) => parse(KEYS.overrides(id), overrideSchema.array()) ?? []),
     ],
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
-    prices: prices ? tryParseJson(repaired(prices.value, find(KEYS.sparePrices)?.value), storedPricesSchema) : [],
+    prices: find(KEYS.prices) ? parse(KEYS.prices, priceSchema.array()) : [],
     meters: find(KEYS.meters) ? parse(KEYS.meters, meterSchema.array()) : [],
     hasChecklist: parse(KEYS.value('checklist'), z.boolean()),
     unitsOf: (username) => parse(KEYS.userUnits(username), savedSettingsSchema.shape.units),

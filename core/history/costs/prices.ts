@@ -6,7 +6,7 @@ import { type Rate, rateText } from './rates.ts';
 
 export const QUANTITIES = ['electricity', 'water', 'gas'] as const;
 type Quantity = (typeof QUANTITIES)[number];
-/** The value of a price's `per` field for a counter that has no unit. Until 0.5.0, that included one named like `gas_m3`. */
+/** The value of a price's `per` field for a counter that has no unit. For one named like `gas_m3`, it means the unit in that name. */
 export const NO_UNIT = 'unit';
 export const SPOT_MINUTES = [60, 30, 15] as const;
 export const STANDING_PERIODS = ['day', 'month', 'year'] as const;

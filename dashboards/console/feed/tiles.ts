@@ -1,7 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import { readEvents, type TimeRange } from '../../../core/history/index.ts';
 import { periodsOf } from '../../../core/history/periods.ts';
-import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -25,7 +24,7 @@ export interface TileSources {
   connected?: { timeZone: string | undefined; unitChangeOf: UnitChangeOf };
   devices: DeviceTable;
   store: Pick<StoreReader, 'extremes'>;
-  gateways: Pick<GatewayClient, 'read' | 'open'>;
+  gateways: Pick<GatewayClient, 'open'>;
   settings?: Pick<SettingsFeed, 'current' | 'refresh'>;
   clock: Clock;
 }
@@ -33,11 +32,9 @@ export interface TileSources {
 /** Builds the data of device tiles. The device table must be in use (`Demand.use`). */
 export class Tiles {
   readonly #sources: TileSources;
-  #timeZone: string | undefined;
 
   constructor(sources: TileSources) {
     this.#sources = sources;
-    this.#timeZone = sources.connected?.timeZone;
   }
 
   /**
@@ -53,21 +50,21 @@ export class Tiles {
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const tiles = [...new Set(ids)].flatMap((id) => devices.row(id, now, sees) ?? []).map((row): TileData => ({ row }));
     const nowMs = Math.floor(now.wallMs);
-    const today = this.#dayAt(nowMs);
+    const today = await this.#dayAt(nowMs);
+    if (today === undefined) return tiles;
     // The overview reports an outage, and the tiles still have their live values.
     await Promise.allSettled([
-      parts.includes('day') && today.then((range) => this.#addDays(tiles, range, nowMs)),
-      parts.includes('amounts') && today.then((range) => this.#addAmounts(tiles, range)),
+      parts.includes('day') && this.#addDays(tiles, today, nowMs),
+      parts.includes('amounts') && this.#addAmounts(tiles, today),
     ]);
     return tiles;
   }
 
-  async #dayAt(nowMs: number): Promise<TimeRange> {
-    const { gateways, settings } = this.#sources;
+  async #dayAt(nowMs: number): Promise<TimeRange | undefined> {
+    const { connected, settings } = this.#sources;
     await settings?.refresh();
-    // A gateway of release 0.3.0 has no settings API, so the last fallback is the time zone in its response that lists the automations.
-    this.#timeZone = settings?.current?.timeZone ?? this.#timeZone ?? (await gateways.read(AUTOMATIONS.view)).timeZone;
-    return periodsOf('1d', this.#timeZone).at(nowMs);
+    const timeZone = (connected ?? settings?.current)?.timeZone;
+    return timeZone === undefined ? undefined : periodsOf('1d', timeZone).at(nowMs);
   }
 
   /**

@@ -94,16 +94,12 @@ export function historyRoutes({ site: own, sites, store, gateways, clock }: Hist
       const body = { device: [device], metric: [metric], from, to, every: query.every, counter: true, approximate };
       const closed = new AbortController();
       reply.raw.once('close', () => closed.abort());
-      const open = (cost?: boolean) =>
-        gateways.open(
-          EXPORT.readings,
-          { body: { ...body, site: query.site, cost }, signal: closed.signal },
-          request.user?.scope,
-        );
       const change = await unitChangeOf(query);
-      let response = await open(request.user ? query.cost : undefined);
-      // An older gateway refuses `cost`.
-      if (response.status === 400 && query.cost) response = await open();
+      const response = await gateways.open(
+        EXPORT.readings,
+        { body: { ...body, site: query.site, cost: request.user ? query.cost : undefined }, signal: closed.signal },
+        request.user?.scope,
+      );
       if (!response.ok) await readResponse(response);
       const found: Consumption = { timeZone: 'UTC', periods: [] };
       const costs: Cost[] = [];

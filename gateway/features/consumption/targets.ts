@@ -163,9 +163,8 @@ function overwritingTarget(config: StoreConfig, context: Context, member: string
       return (await rowsOf({ columns, table: AMOUNTS, tags, range, grouping })).map((row) => row.map(Number));
     },
     peek: batched<Tags, WatchResponse>(PEEKS_MAX, async ([tags, ...rest]) => {
-      const { others, ...first } = await watch({ tags, action: 'peek', others: rest }, signal);
-      // Falls back to one request per meter if the store is an older release that ignores `others`.
-      return [first, ...(others ?? (await Promise.all(rest.map((tags) => watch({ tags, action: 'peek' }, signal)))))];
+      const { others = [], ...first } = await watch({ tags, action: 'peek', others: rest }, signal);
+      return [first, ...others];
     }),
     async ask(request) {
       // Creates the retention policies before taking the list of changes, since a new policy marks the whole history as changed.

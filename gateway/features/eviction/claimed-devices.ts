@@ -6,7 +6,7 @@ import type { Site } from '../../wiring/index.ts';
 
 /*
  * A device is claimed, and so protected from eviction, if its name occurs anywhere in the site's records. A plain text search may protect a
- * device by accident, but covers the records of every feature, even one that only a newer release has.
+ * device by accident, but covers the records of every feature.
  */
 
 /** Lattice's keys, except for the alert history and the audit log. '0' follows '/' in ASCII. */

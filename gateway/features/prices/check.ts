@@ -35,7 +35,7 @@ export async function checkedPrice(site: Site, typed: Given, meters: readonly Me
     [own ?? meter, credit?.meter].map((name) => name && find(site, name, 'counter', meters)),
   );
   const units = quantity ? UNITS_OF[quantity] : unitsFor(main?.unit ?? '');
-  // Until 0.5.0, a counter named like `water_l` had no unit, and a price was for each of its own units.
+  // A counter named like `water_l` has its unit only from that name, so its price is by default for each of its own units.
   const isPerOwnUnit = own && main?.isNamedUnit && (given.per ?? NO_UNIT) === NO_UNIT;
   const per = isPerOwnUnit ? main.unit : (given.per ?? (units[0] as string));
   if (!units.some((unit) => unitFactor(unit, per)))

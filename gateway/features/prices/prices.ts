@@ -5,7 +5,6 @@ import type { Act } from '../../cluster/audit-log/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 import type { LiveSettings } from '../../settings/live-settings.ts';
 import { KEYS, type SettingsRecord } from '../../settings/record.ts';
-import { repaired, unwrapped, wrapped } from '../../settings/stored-prices.ts';
 
 /**
  * Limit on the number of prices, since all share one KV value. They are not stored separately, because skipping one damaged record would
@@ -19,9 +18,6 @@ export const PRICE_LIST: Declaration<Price[]> = {
   prefix: KEYS.prices,
   head: KEYS.head,
   schema: priceSchema.array(),
-  encode: (prices) => JSON.stringify(prices.map(wrapped)),
-  decode: (value) => unwrapped(JSON.parse(value)),
-  spare: { key: KEYS.sparePrices, repaired },
   refs: (prices) =>
     prices.flatMap((price) => [price, ...namesIn(price).map((name) => ({ ...name, part: `for ${priceId(price)}` }))]),
   moved(prices, { kind, from, to, site, isMerge }) {

@@ -77,7 +77,7 @@ export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSourc
 
 /**
  * The types under which a metric is exported. If its name suggests a counter, but the device declares another kind and no user has set one,
- * it is both a gauge and a counter. That keeps the `_total` series that queries written for release 0.3.0 use.
+ * it is both a gauge and a counter. So the `_total` series that a scraper has stored continues once the device declares a kind.
  */
 function kindsOf({ metrics, roles, kinds, settings }: DeviceEntry, metric: string): Parameters<typeof familyOf>[1][] {
   if (typeof metrics[metric] !== 'number') return [typeof metrics[metric] === 'string' ? 'text' : 'boolean'];

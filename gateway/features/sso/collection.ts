@@ -9,7 +9,6 @@ export const SIGN_ON: Declaration<SsoSettings> = {
   schema: ssoSettingsSchema,
   encode: (settings, keys) => encryptSecret('sso', settings, keys as SiteKeyRing),
   decode: (value, keys) => decryptSecret('sso', value, keys as SiteKeyRing),
-  isTombstone: (value, keys) => decryptSecret('sso', value, keys as SiteKeyRing) === null,
   refs: ({ groups }) => groups.flatMap(({ group, scope }) => scopeRefs(scope).map((ref) => ({ ...ref, part: group }))),
   moved: (settings, change) => ({
     ...settings,

@@ -45,7 +45,8 @@ function site() {
     site: 'home',
     devices,
     store: { extremes: (range, ...rest) => readExtremes(reader, { ...range, measurement: 'reading' }, ...rest) },
-    gateways: { open, read: async () => ({ timeZone: 'Asia/Kathmandu' }) as never },
+    gateways: { open },
+    settings: { current: { timeZone: 'Asia/Kathmandu', trustedProxies: [] }, refresh: async () => {} },
     clock: Object.assign(new VirtualClock(), { wallMs: () => NOW_MS }),
   });
   return { tiles, query, open };

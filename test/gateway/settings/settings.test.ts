@@ -162,21 +162,3 @@ it('keeps concurrent prices, reads them without a quorum, and never takes damage
   await group.put(KEYS.prices, '[{');
   expect(await readPrices(a)).toBeUndefined();
 });
-
-it("keeps a price's terms when release 0.4.0 edits the list", async () => {
-  const { a, group, log } = await site();
-  const plain = { quantity: 'gas' as const, amount: 1, currency: 'EUR', per: 'kWh', rates: [] };
-  const saved = [1, 2, 3].map((amount) => ({
-    ...plain,
-    from: `2026-0${amount}-01`,
-    standing: { amount, per: 'day' as const },
-  }));
-  const change = changePrices.bind(null, new Collection(PRICE_LIST, log), { act: 'price.set', details: {} });
-  await change(() => saved);
-  const [{ terms: _, ...stripped }] = JSON.parse((await group.get(KEYS.prices))!.value);
-  const replaced = { ...plain, from: '2026-02-01' };
-  await group.put(KEYS.prices, JSON.stringify([stripped, replaced]));
-  expect(await readPrices(a)).toEqual([saved[0], replaced]);
-  await change((all) => all.slice(0, 1));
-  expect(await readPrices(a)).toEqual([saved[0]]);
-});

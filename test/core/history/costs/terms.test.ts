@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import { ratesOf, spotOf } from '../../../../cli/commands/price/terms.ts';
 import { billOf, type Price, pricesOf, SpotPrices, withRoles } from '../../../../core/history/index.ts';
 import { priceSchema } from '../../../../core/operations/prices.ts';
-import { storedPricesSchema, wrapped } from '../../../../gateway/settings/stored-prices.ts';
 import { consumption, DAY_MS, HOUR_MS, type Options, type Reading, START_MS } from '../consumption/site.ts';
 
 const METER = { device: 'meter', metric: 'energy', unit: 'kWh', kind: 'total' };
@@ -157,14 +156,6 @@ it("keeps the standing charge when a meter's night register has its own price", 
     [night, NAME].map((name) => ({ ...name, role: 'grid' })),
   );
   expect(pricesOf(prices, METER)).toMatchObject([{ standing: STANDING.standing }]);
-});
-
-it('gives no cost at a node that does not know its terms', async () => {
-  const prices = [BASE, { ...STANDING, from: '2026-03-03' }];
-  const stored = prices.map(wrapped);
-  expect(storedPricesSchema.parse(stored)).toEqual(prices);
-  const released = priceSchema.omit({ meter: true, standing: true }).array();
-  expect((await costsOf(released.parse(stored))).costs).toEqual([1, null]);
 });
 
 it("keeps a price per unit, set before the metric's name gave it a unit", () => {

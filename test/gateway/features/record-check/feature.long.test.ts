@@ -1,7 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { encryptSecret } from '../../../../core/auth/index.ts';
 import { ALERT_RULES } from '../../../../gateway/features/alerts/collection.ts';
-import { SIGN_ON } from '../../../../gateway/features/sso/collection.ts';
 import { Site } from '../../../../gateway/wiring/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestSite } from '../../../support/in-process/index.ts';
@@ -10,12 +8,10 @@ it('names a damaged record in the status until it is removed', async () => {
   const starts = vi.spyOn(Site.prototype, 'start');
   const site = await TestSite.start();
   onTestFinished(() => site.destroy());
-  const { cluster, config } = starts.mock.contexts.at(-1) as Site;
+  const { cluster } = starts.mock.contexts.at(-1) as Site;
   starts.mockRestore();
   const group = cluster.agreement!.coordinator;
   await group.put(`${ALERT_RULES.prefix}warm`, '{"when');
-  // What `sso remove` of 0.4.0 leaves behind.
-  await group.put(SIGN_ON.prefix, encryptSecret('sso', null, config));
   const named = async () => [...new Set((await site.node.cli('status').catch(String)).match(/A saved .*?\./g))];
   await site.clock.advance(61_000, { stepMs: 1_000 });
   await eventually(async () => expect(await named()).toEqual(['A saved alert rule cannot be read: warm.']));
