@@ -1,4 +1,4 @@
-import { derivedPassword } from '../core/auth/index.ts';
+import { loginPassword } from '../core/auth/index.ts';
 import { siteArtifactKey } from '../core/device/artifacts/index.ts';
 import { DeviceLogin } from '../core/device/link/index.ts';
 import type { Scenario } from './scenario.ts';
@@ -31,5 +31,5 @@ function common({ username, password }: Scenario): Credentials | undefined {
 }
 
 function derived({ siteKey }: Scenario, role: 'device' | 'console', username: string): Credentials {
-  return siteKey === undefined ? {} : { username, password: derivedPassword(siteKey, role, username) };
+  return siteKey === undefined ? {} : { username, password: loginPassword(siteKey, role, username) };
 }

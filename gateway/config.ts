@@ -1,5 +1,11 @@
 import { z } from 'zod';
-import { accountSchema, derivedPassword, previousSiteKeysSchema } from '../core/auth/index.ts';
+import {
+  accountSchema,
+  derivedPassword,
+  loginPassword,
+  previousSiteKeysSchema,
+  withVersion,
+} from '../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
@@ -167,10 +173,24 @@ export function otherSitesOf({ agreement }: GatewayConfig): readonly { site: str
   return agreement?.driver === 'raft' ? agreement.sites : [];
 }
 
-/** An embedded primary store without credentials gets the gateway's machine account. */
+/**
+ * An embedded primary store without credentials gets the gateway's machine account. A machine password that an output names gets the
+ * protocol version, without which a store refuses it.
+ */
 export function withStoreAccount(config: GatewayConfig): GatewayConfig {
   const { id, siteKey, store } = config;
-  if (!outputOf(store).isEmbedded || (store.username ?? store.token ?? new URL(store.url).username) !== '')
-    return config;
-  return { ...config, store: { ...store, username: id, password: derivedPassword(siteKey, 'gateway', id) } };
+  const versioned = <Target extends Pick<GatewayConfig['store'], 'username' | 'password'>>(target: Target): Target => {
+    const { username = '', password = '' } = target;
+    const isDerived = (role: 'store' | 'gateway'): boolean => password === derivedPassword(siteKey, role, username);
+    return isDerived('store') || isDerived('gateway') ? { ...target, password: withVersion(password) } : target;
+  };
+  const needsAccount =
+    outputOf(store).isEmbedded && (store.username ?? store.token ?? new URL(store.url).username) === '';
+  return {
+    ...config,
+    store: needsAccount
+      ? { ...store, username: id, password: loginPassword(siteKey, 'gateway', id) }
+      : versioned(store),
+    copies: config.copies.map(versioned),
+  };
 }

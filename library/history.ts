@@ -1,6 +1,6 @@
 import { readDeviceTls } from '../core/device/tls/index.ts';
 import { LatticeError, textOf } from '../core/errors/index.ts';
-import { errorOf, type Input, readResponse, tryGateways } from '../core/gateway-client/index.ts';
+import { checkVersion, errorOf, type Input, readResponse, tryGateways } from '../core/gateway-client/index.ts';
 import { AGGREGATE_COLUMNS, type ExportRow, readEvents } from '../core/history/events.ts';
 import { tlsUrl } from '../core/net/index.ts';
 import { EXPORT } from '../core/operations/export.ts';
@@ -84,6 +84,7 @@ async function open(options: Options, body: object, signal: AbortSignal): Promis
   return tryGateways(gateways, true, async ({ http }) => {
     const url = http.replace(/\/$/, '') + EXPORT.readings.path;
     const response = await post(url, { username, password, tls, body, signal });
+    checkVersion(response);
     return response.ok ? response : readResponse(response).then(() => undefined);
   });
 }

@@ -31,8 +31,15 @@ export function post(url: string, { username, password, tls, body, signal }: Pos
     sent.end(JSON.stringify(body));
   }).then((response) => {
     const stream = Readable.toWeb(response) as ReadableStream;
-    return Object.defineProperty(new Response(stream, { status: response.statusCode as number }), 'url', {
-      value: url,
-    });
+    return Object.defineProperty(
+      new Response(stream, {
+        status: response.statusCode as number,
+        headers: response.headers as Record<string, string>,
+      }),
+      'url',
+      {
+        value: url,
+      },
+    );
   });
 }

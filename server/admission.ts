@@ -67,9 +67,9 @@ export class Admission {
   async offline(secret: string): Promise<OfflineNode[]> {
     await this.#inTurn(() => this.#tokens.check(secret, () => this.#authority()));
     const nodes = await this.#node.list();
-    return nodes.flatMap(({ name, hostname, address, online }) => {
+    return nodes.flatMap(({ name, hostname, address, online, mismatch }) => {
       try {
-        return online ? [] : { name, hostname, address, risks: this.#checkRemoval(nodes, [name], true) };
+        return online || mismatch ? [] : { name, hostname, address, risks: this.#checkRemoval(nodes, [name], true) };
       } catch {
         // Too many nodes are offline to remove only this one.
         return [];
@@ -160,7 +160,8 @@ export class Admission {
     // An earlier attempt may have removed it and then failed.
     if (this.#node.setup.state.nodes.some((each) => each.isRemoved && nodeName(each) === name)) return;
     const nodes = await this.#node.list();
-    if (nodes.some((each) => each.name === name && each.online)) refuse(`${name} is online. Stop it first.`);
+    if (nodes.some((each) => each.name === name && (each.online || each.mismatch)))
+      refuse(`${name} is online. Stop it first.`);
     await this.#remove(nodes, [name], true);
   }
 
@@ -180,8 +181,6 @@ export class Admission {
 
   #checkSite(wanted: string | undefined): void {
     const { site = SITE } = this.#node.setup.secrets;
-    if (wanted === undefined && site !== SITE)
-      refuse(`This site is named ${site}. Upgrade Lattice on the joining node.`);
     if (wanted && wanted !== site) refuse(`The token is for the site ${site}, not ${wanted}. Omit --site to join it.`);
   }
 
@@ -222,8 +221,6 @@ export class Admission {
           `The site does not use that ${COORDINATORS[driver]} cluster. Leave out --${driver}: a joining node gets the site's.`,
         );
     }
-    if (engines.zookeeper && wanted.zookeeper === undefined)
-      refuse('The site uses ZooKeeper. Upgrade Lattice on the new node.');
     const hostIn = (member: string): string => hostOf(member.includes('://') ? member : `http://${member}`);
     const local = [store?.url, store?.queryUrl, ...members].find((url) => url && isLoopback(hostIn(url)));
     if (local === undefined || joining.host === own.host || isLoopback(joining.host)) return;

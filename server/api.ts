@@ -5,10 +5,12 @@ import { Authenticator } from '../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
 import type { Operation } from '../core/gateway-client/index.ts';
 import { accountsOf, brokerUrlsOf, tlsOf } from '../core/local-mesh/index.ts';
-import { isLocalRequest, letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
+import { announceProtocol, isLocalRequest, letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
 import { peerKeyPin } from '../core/net/links/index.ts';
 import { listenError } from '../core/process/index.ts';
+import { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn } from '../core/protocol/versions.ts';
 import { systemClock as clock } from '../core/time/index.ts';
+import { VERSION } from '../core/version.ts';
 import type { Act } from '../gateway/cluster/audit-log/index.ts';
 import { Admission } from './admission.ts';
 import { nodeFile } from './folder.ts';
@@ -79,6 +81,7 @@ export async function startNodeApi(
     forceCloseConnections: true,
   });
   app.server.maxConnections = CONNECTIONS_MAX;
+  announceProtocol(app);
   limitBodyNesting(app);
   app.setErrorHandler((error: Error & { statusCode?: number }, _request, reply) => {
     if (error instanceof z.ZodError) return reply.code(400).send({ code: 'USAGE', detail: z.prettifyError(error) });
@@ -93,14 +96,24 @@ export async function startNodeApi(
     const reason = node.parts.checkHealth(isPeer ? 'peer' : `balancer ${unmapped(ip)}`);
     return reply.code(reason === undefined ? 200 : 503).send({ ok: reason === undefined, reason });
   });
-  app.post(NODE_API.join.path, { config: { operation: NODE_API.join } }, ({ body, socket }) =>
-    admission.join(joinRequestSchema.parse(body), unmapped(socket.localAddress)),
-  );
-  app.post('/v1/join/offline', ({ body }) => admission.offline(offlineRequestSchema.parse(body).secret));
-  app.post('/v1/sync', (request) => exchangeRoster(node, request));
-  app.post('/v1/sync/tokens', (request) => {
-    if (callerOf(node, request).isRemoved) throw new LatticeError('AUTH_FAILED', 'This node was removed.');
-    return admission.openTokens(openTokensRequestSchema.parse(request.body).revoke);
+  app.register(async (nodes: FastifyInstance) => {
+    nodes.addHook('onRequest', async ({ headers }) => {
+      const protocol = protocolIn(headers[PROTOCOL_HEADER]);
+      // A node shows only the errors whose code it knows, and every version knows that of `refuse`.
+      if (protocol !== PROTOCOL_VERSION)
+        refuse(
+          `${nodeName(node.own)} runs Lattice ${VERSION}. Upgrade ${protocol < PROTOCOL_VERSION ? 'this machine' : 'it'} first.`,
+        );
+    });
+    nodes.post(NODE_API.join.path, { config: { operation: NODE_API.join } }, ({ body, socket }) =>
+      admission.join(joinRequestSchema.parse(body), unmapped(socket.localAddress)),
+    );
+    nodes.post('/v1/join/offline', ({ body }) => admission.offline(offlineRequestSchema.parse(body).secret));
+    nodes.post('/v1/sync', (request) => exchangeRoster(node, request));
+    nodes.post('/v1/sync/tokens', (request) => {
+      if (callerOf(node, request).isRemoved) throw new LatticeError('AUTH_FAILED', 'This node was removed.');
+      return admission.openTokens(openTokensRequestSchema.parse(request.body).revoke);
+    });
   });
   app.register(async (users: FastifyInstance) => {
     refuseReplacedLogins(users, setup, authenticator.directory);

@@ -8,6 +8,7 @@ import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '..
 import { entryHeaders } from '../core/gateway-client/index.ts';
 import type { Endpoints } from '../core/local-mesh/index.ts';
 import { pinnedTo } from '../core/net/links/index.ts';
+import { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn } from '../core/protocol/versions.ts';
 
 const RESPONSE_BYTES_MAX = 1024 * 1024;
 const errorSchema = z.object({ code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]), detail: z.string().optional() });
@@ -19,7 +20,23 @@ export interface NodeRequest<T> extends RequestOptions {
   timeoutMs?: number;
 }
 
-/** Sends an HTTPS request to a node's API. Throws the error that the node returned, or NODE_UNREACHABLE. */
+/** A node that runs, but with another protocol version. */
+export class OtherVersion extends LatticeError {
+  readonly isOlder: boolean;
+
+  constructor(host: string, isOlder: boolean) {
+    const advice = isOlder
+      ? 'an older version of Lattice. Upgrade it'
+      : 'a later version of Lattice. Upgrade this machine';
+    super('VERSION_MISMATCH', `The node at ${host} runs ${advice}.`);
+    this.isOlder = isOlder;
+  }
+}
+
+/**
+ * Sends an HTTPS request to a node's API. Throws the error that the node returned, OtherVersion or NODE_UNREACHABLE. The version is known
+ * only from the response, so ask for `/v1/ca` before a change.
+ */
 export async function nodeRequest<T>(url: string, options: NodeRequest<T>): Promise<T> {
   const { body, schema, timeoutMs = 5_000, ...rest } = options;
   const signal = AbortSignal.timeout(timeoutMs);
@@ -28,6 +45,7 @@ export async function nodeRequest<T>(url: string, options: NodeRequest<T>): Prom
       const method = body === undefined ? 'GET' : 'POST';
       request(url, { agent: false, ...rest, method, signal }, resolve)
         .setHeader('content-type', 'application/json')
+        .setHeader(PROTOCOL_HEADER, PROTOCOL_VERSION)
         .on('error', reject)
         .end(JSON.stringify(body));
     });
@@ -36,6 +54,8 @@ export async function nodeRequest<T>(url: string, options: NodeRequest<T>): Prom
       text += chunk;
       if (text.length > RESPONSE_BYTES_MAX) throw new Error('the response is too large');
     }
+    const protocol = protocolIn(response.headers[PROTOCOL_HEADER]);
+    if (protocol !== PROTOCOL_VERSION) throw new OtherVersion(new URL(url).host, protocol < PROTOCOL_VERSION);
     const result = response.statusCode === 200 ? tryParseJson(text, schema) : undefined;
     if (result !== undefined) return result;
     const error = tryParseJson(text, errorSchema);
@@ -48,24 +68,27 @@ export async function nodeRequest<T>(url: string, options: NodeRequest<T>): Prom
   }
 }
 
-/** Sends a user's request to the first node that responds. Throws that node's error, NODE_UNREACHABLE, USAGE. */
+/** Sends a user's request to the first node that responds. Throws that node's error, NODE_UNREACHABLE, VERSION_MISMATCH, USAGE. */
 export async function askNodes<T>(endpoints: Endpoints, path: string, options: NodeRequest<T>): Promise<T> {
   const { nodes, ca, username, password } = endpoints;
   if (nodes === undefined || ca === undefined) {
     throw new LatticeError('USAGE', 'This mesh has no nodes, because it was not started with `lattice serve`.');
   }
   const headers = { authorization: basicAuthHeader(username, password), ...entryHeaders() };
-  const reasons: string[] = [];
+  const errors: unknown[] = [];
   for (const { url, keyPin } of nodes) {
     const trust = { ca, ...pinnedTo(keyPin) };
     try {
       await nodeRequest(`${url}/v1/ca`, { ...trust, schema: z.unknown() });
     } catch (error) {
-      if (codeOf(error) !== 'NODE_UNREACHABLE') throw error;
-      reasons.push(messageOf(error));
+      if (codeOf(error) !== 'NODE_UNREACHABLE' && !(error instanceof OtherVersion)) throw error;
+      errors.push(error);
       continue;
     }
     return nodeRequest(`${url}${path}`, { timeoutMs: 60_000, ...options, ...trust, headers });
   }
-  throw new LatticeError('NODE_UNREACHABLE', reasons.join(' '));
+  throw (
+    errors.find((error) => error instanceof OtherVersion) ??
+    new LatticeError('NODE_UNREACHABLE', errors.map(messageOf).join(' '))
+  );
 }

@@ -53,7 +53,7 @@ export async function joinSite(
   const { publicKey, privateKey: key } = generateKeys();
   const trust = { ca, servername: token.node, ...pinnedTo(token.key), timeoutMs: JOIN_TIMEOUT_MS };
   const asking = { ...trust, body: { secret: token.secret }, schema: offlineNodesSchema };
-  // A node that runs 0.2.0 lacks this route. The join reports any other error.
+  // The join itself reports any error.
   const offline = await nodeRequest(`https://${address}/v1/join/offline`, asking).catch(() => []);
   const isLikely = (node: OfflineNode): number => Number(node.address === apiAddress({ ...own, host }));
   const replace = await chooseReplaced?.(offline.sort((a, b) => isLikely(b) - isLikely(a)));
@@ -63,9 +63,9 @@ export async function joinSite(
     node: { ...own, host },
     store: wanted.store?.target?.url,
     etcd: wanted.etcd?.endpoints,
-    zookeeper: wanted.zookeeper?.endpoints ?? [],
+    zookeeper: wanted.zookeeper?.endpoints,
     replace,
-    site: wantedSite ?? '',
+    site: wantedSite,
   };
   await recordJoin(dataDir, async () => {
     const { engines = {}, ...response } = await nodeRequest(`https://${address}/v1/join`, {
@@ -99,7 +99,7 @@ function findIssuer(token: JoinToken): Promise<{ address: string; ca: string; cl
   });
   return Promise.any(attempts).catch(({ errors }: AggregateError) => {
     throw (
-      errors.find((error) => codeOf(error) === 'TOKEN_INVALID') ??
+      errors.find((error) => ['TOKEN_INVALID', 'VERSION_MISMATCH'].includes(codeOf(error))) ??
       new LatticeError('NODE_UNREACHABLE', errors.map(messageOf).join(' '))
     );
   });

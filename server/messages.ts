@@ -19,9 +19,8 @@ export const joinRequestSchema = z.object({
   /** The joining node's --store, --etcd and --zookeeper, which must match the site's. */
   store: z.string().optional(),
   etcd: z.array(z.string()).optional(),
-  /** Empty without the option. Absent if the node's version has no ZooKeeper driver. */
   zookeeper: z.array(z.string()).optional(),
-  /** The joining node's --site; empty without the option. Absent if its version knows only the default name. */
+  /** The joining node's --site, which must match too. */
   site: z.string().optional(),
   /** An offline node to remove first. */
   replace: z.string().optional(),
@@ -57,8 +56,8 @@ export const syncSchema = z.object({
   /** Sets of stores (see storeSetOf): the one that the node runs with, and the one for which it has copied older readings. */
   runsWith: z.string().optional(),
   seededFor: z.string().optional(),
-  /** True until the node has reconfigured its services for the roster in `nodes`. Release 0.4.0 does not send it. */
-  isReconfiguring: z.boolean().optional(),
+  /** True until the node has reconfigured its services for the roster in `nodes`. */
+  isReconfiguring: z.boolean(),
   /** Identifies the site keys that the node currently runs with; see keyStateOf. */
   keyState: z.string().optional(),
   /** The site's secret keys and built-in users. Sent only to nodes that are in the roster and not removed. */
@@ -83,13 +82,16 @@ export const tokenRequestSchema = z.object({
     .min(1)
     .max(30 * 86_400_000),
 });
-export const tokenResponseSchema = z.object({ token: z.string(), expiresAt: z.string(), id: z.string().optional() });
+export const tokenResponseSchema = z.object({ token: z.string(), expiresAt: z.string(), id: z.string() });
 
 /** A peer asks for a node's open tokens, and may have it revoke one first. */
 export const openTokensRequestSchema = z.object({ revoke: z.string().optional() });
 export const openTokensSchema = z.array(openTokenSchema);
 
 export const removeRequestSchema = z.object({ names: z.array(z.string()).min(1), force: z.boolean() });
+
+const mismatchSchema = z.enum(['older', 'later']);
+export type Mismatch = z.infer<typeof mismatchSchema>;
 
 const nodeViewSchema = z.object({
   name: z.string(),
@@ -98,6 +100,8 @@ const nodeViewSchema = z.object({
   roles: z.array(z.string()),
   online: z.boolean(),
   version: z.string().optional(),
+  /** Set if the node runs, but with another protocol version than the one that responds. It is not `online` then. */
+  mismatch: mismatchSchema.optional(),
   /** A hash of the site-wide settings, to detect nodes whose settings differ. */
   settingsHash: z.string().optional(),
   keyState: z.string().optional(),
@@ -109,4 +113,4 @@ const nodeViewSchema = z.object({
 });
 export type NodeView = z.infer<typeof nodeViewSchema>;
 export const nodeListSchema = z.object({ nodes: z.array(nodeViewSchema), floatingAddress: z.string().optional() });
-export const removeResponseSchema = nodeListSchema.extend({ risks: z.array(z.string()).default([]) });
+export const removeResponseSchema = nodeListSchema.extend({ risks: z.array(z.string()) });

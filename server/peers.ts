@@ -7,9 +7,9 @@ import { isLoopback } from '../core/net/index.ts';
 import { pinnedTo } from '../core/net/links/index.ts';
 import { systemClock as clock } from '../core/time/index.ts';
 import type { MdnsDiscovery } from '../gateway/cluster/membership/discovery/index.ts';
-import { nodeRequest } from './client.ts';
+import { nodeRequest, OtherVersion } from './client.ts';
 import { type Credentials, type NodeState, ownRecord } from './folder.ts';
-import { type Sync, syncSchema } from './messages.ts';
+import { type Mismatch, type Sync, syncSchema } from './messages.ts';
 import { OneWayPeers } from './one-way-peers.ts';
 import { activeNodes, apiAddress, type NodeRecord, nodeName } from './roster.ts';
 
@@ -40,6 +40,8 @@ export class Peers {
   readonly #last = new Map<string, Sync | undefined>();
   /** The last message sent to each peer. */
   readonly #sent = new Map<string, { text: string; atMs: number }>();
+  /** The peers that run with another protocol version. They count as unreachable. */
+  readonly #mismatches = new Map<string, OtherVersion>();
   readonly #hints = new Map<string, string>();
   readonly #oneWay = new OneWayPeers();
   #health: Promise<boolean> | undefined;
@@ -58,6 +60,12 @@ export class Peers {
   /** A node's last response; undefined if it is unreachable. */
   statusOf(node: NodeRecord): Sync | undefined {
     return this.#last.get(nodeName(node));
+  }
+
+  /** Whether a node runs an older or a later protocol version; undefined if it has this one, or is down. */
+  mismatchOf(node: NodeRecord): Mismatch | undefined {
+    const mismatch = this.#mismatches.get(nodeName(node));
+    return mismatch && (mismatch.isOlder ? 'older' : 'later');
   }
 
   noteCall(node: NodeRecord): void {
@@ -133,19 +141,22 @@ export class Peers {
     const { message, receive, log } = this.#options;
     const name = nodeName(node);
     const hosts = new Set([node.host, this.#hints.get(name) ?? node.host]);
-    const request = {
-      agent: this.#agent,
-      servername: name,
-      ...pinnedTo(node.keyPin),
-      body: message(),
-      schema: syncSchema,
+    const trust = { agent: this.#agent, servername: name, ...pinnedTo(node.keyPin) };
+    const exchange = async (host: string): Promise<Sync> => {
+      const url = `https://${apiAddress({ ...node, host })}`;
+      // A node of another version might merge the roster and the keys, so learn the version first.
+      if (this.statusOf(node) === undefined) await nodeRequest(`${url}/v1/ca`, { ...trust, schema: z.unknown() });
+      return nodeRequest(`${url}/v1/sync`, { ...trust, body: message(), schema: syncSchema });
     };
-    const sync = await Promise.any(
-      [...hosts].map((host) => nodeRequest(`https://${apiAddress({ ...node, host })}/v1/sync`, request)),
-    ).catch(({ errors }: AggregateError) => {
-      if (this.statusOf(node) !== undefined) log.warn({ node: name, reason: messageOf(errors[0]) }, 'node unreachable');
+    let mismatch: OtherVersion | undefined;
+    const sync = await Promise.any([...hosts].map(exchange)).catch(({ errors }: AggregateError) => {
+      mismatch = errors.find((error) => error instanceof OtherVersion);
+      const isNews = mismatch ? !this.#mismatches.has(name) : this.statusOf(node) !== undefined;
+      if (isNews) log.warn({ node: name, reason: messageOf(mismatch ?? errors[0]) }, 'node unreachable');
       return undefined;
     });
+    if (mismatch) this.#mismatches.set(name, mismatch);
+    else this.#mismatches.delete(name);
     this.#last.set(name, sync);
     // The node may have been removed while the request was in flight.
     if (sync === undefined || !this.others.some(({ number }) => number === node.number)) return;

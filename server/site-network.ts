@@ -1,6 +1,6 @@
 import { findingOf } from '../core/protocol/wording/problem-text.ts';
 import type { Finding, SiteNetwork } from '../gateway/wiring/index.ts';
-import type { Sync } from './messages.ts';
+import type { NodeView, Sync } from './messages.ts';
 import { unreachableFinding } from './one-way-peers.ts';
 import { type NodeRecord, nodeName } from './roster.ts';
 
@@ -28,4 +28,12 @@ export function siteNetwork(floating: string | undefined, all: readonly Reported
     findings.push(findingOf('FLOATING_ADDRESS', { address: floating }, undefined, advice));
   }
   return { given, served, findings };
+}
+
+/** Names the nodes to upgrade: the peers with an older protocol version, and this node if a peer has a later one. */
+export function upgradeFindings(own: string, peers: readonly Pick<NodeView, 'name' | 'mismatch'>[]): Finding[] {
+  const names = peers.flatMap(({ name, mismatch }) =>
+    mismatch === undefined ? [] : mismatch === 'older' ? name : own,
+  );
+  return [...new Set(names)].map((node) => findingOf('VERSION_MISMATCH', { node }));
 }

@@ -42,7 +42,7 @@ import {
   storeSetOf,
 } from './roster.ts';
 import { sharedSettings } from './shared-settings.ts';
-import { type Reported, siteNetwork, unreachableFrom, usableFloating } from './site-network.ts';
+import { type Reported, siteNetwork, unreachableFrom, upgradeFindings, usableFloating } from './site-network.ts';
 import { hashOf } from './tokens.ts';
 
 const INTERVAL_MS = 1_000;
@@ -96,7 +96,18 @@ export class SiteNode {
     this.#renewCertificate = certificateRenewer(setup.dataDir);
     this.parts = new Parts(log, onFatal);
     this.parts.isPeerHealthy = () => this.#peers.isAnyHealthy();
-    this.parts.network = () => ({ ...siteNetwork(setup.state.floating?.address, this.#reports()), dhcp: this.#dhcp });
+    this.parts.network = () => {
+      const network = siteNetwork(setup.state.floating?.address, this.#reports());
+      const peers = this.#peers.others.map((node) => ({
+        name: nodeName(node),
+        mismatch: this.#peers.mismatchOf(node),
+      }));
+      return {
+        ...network,
+        findings: [...network.findings, ...upgradeFindings(nodeName(this.own), peers)],
+        dhcp: this.#dhcp,
+      };
+    };
     this.keys = new NodeKeys(setup);
     this.floating = new FloatingAddress(() => setup.state, this.parts, log);
     this.#peers = new Peers({
@@ -305,6 +316,7 @@ export class SiteNode {
         roles,
         online: status !== undefined,
         version: status?.version,
+        mismatch: this.#peers.mismatchOf(node),
         settingsHash: status?.settingsHash,
         keyState: status?.keyState,
         raft: status && raft?.leader === gateway ? 'leader' : raft?.members.find(({ name }) => name === gateway)?.role,

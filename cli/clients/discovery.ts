@@ -5,7 +5,7 @@ import { io } from '../../core/command/io.ts';
 import { shellQuote } from '../../core/command/shell-quote.ts';
 import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
-import { gatewayRequest, readResponse, tryGateways } from '../../core/gateway-client/index.ts';
+import { readResponse, siteRequest, tryGateways } from '../../core/gateway-client/index.ts';
 import {
   loadEndpoints,
   remoteEndpoints,
@@ -32,7 +32,7 @@ export interface Discovered {
 /** GET as JSON; undefined for 404. Throws UNREACHABLE, AUTH_FAILED and the server's errors. */
 export async function getFrom(url: string, path: string, account: Credentials): Promise<unknown> {
   const { body } = await tryGateways([{ http: url }], true, async () => {
-    const response = await gatewayRequest(`${url}${path}`, { account, timeoutMs: TIMEOUT_MS });
+    const response = await siteRequest(url, path, { account, timeoutMs: TIMEOUT_MS });
     if (response.status !== 401) return { body: response.status === 404 ? undefined : await readResponse(response) };
     throw new LatticeError('AUTH_FAILED', `${url} rejected the password of ${account.username}.`);
   });

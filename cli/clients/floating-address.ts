@@ -1,6 +1,7 @@
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
+import type { NodeView } from '../../server/messages.ts';
 
 /** During a failover, no node or two nodes may hold the floating address, but for less than this time. */
 const SETTLE_MS = 5_000;
@@ -21,14 +22,20 @@ export async function floatingFault(endpoints: Endpoints, clock: Clock): Promise
         timeoutMs: LIST_TIMEOUT_MS,
       });
       const holders = nodes.filter(({ holdsFloatingAddress }) => holdsFloatingAddress).map(({ name }) => name);
-      if (floatingAddress === undefined || holders.length === 1) return undefined;
+      if (floatingAddress === undefined || isHeldOnce(nodes)) return undefined;
       if (clock.monotonicMs() >= deadlineMs) return holderWarning(floatingAddress, holders);
     }
   } catch (error) {
     // Report no fault if the nodes cannot be queried: a remote user may have access only to the gateways.
-    if (['NODE_UNREACHABLE', 'AUTH_FAILED', 'USAGE'].includes(codeOf(error))) return undefined;
+    if (['NODE_UNREACHABLE', 'VERSION_MISMATCH', 'AUTH_FAILED', 'USAGE'].includes(codeOf(error))) return undefined;
     return `The holder of the floating address ${endpoints.floatingAddress} is unknown: ${messageOf(error)}`;
   }
+}
+
+/** A node of another version does not say whether it holds the address, so it may be the holder. */
+export function isHeldOnce(nodes: readonly NodeView[]): boolean {
+  const holders = nodes.filter(({ holdsFloatingAddress }) => holdsFloatingAddress).length;
+  return holders === 1 || (holders === 0 && nodes.some(({ mismatch }) => mismatch));
 }
 
 export function holderWarning(address: string, holders: readonly string[]): string {

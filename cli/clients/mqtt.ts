@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
-import { ADMIN_USERNAME, derivedPassword } from '../../core/auth/index.ts';
+import { ADMIN_USERNAME, loginPassword } from '../../core/auth/index.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { commandBrokerUrl, type Endpoints, loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { hostOf } from '../../core/net/index.ts';
@@ -41,7 +41,7 @@ export function connectToBroker(endpoints: Endpoints, broker: Endpoints['brokers
 /** A trial copy's broker accepts only the admin account. */
 function loginOf(endpoints: Endpoints): { username: string; password: string } {
   const key = endpoints.isTrial && readSecrets(endpoints.dataDir)?.siteKey;
-  return key ? { username: ADMIN_USERNAME, password: derivedPassword(key, 'operator', ADMIN_USERNAME) } : endpoints;
+  return key ? { username: ADMIN_USERNAME, password: loginPassword(key, 'operator', ADMIN_USERNAME) } : endpoints;
 }
 
 /** Does not retry, so that a command reports a failure at once. */

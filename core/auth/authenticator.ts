@@ -10,6 +10,7 @@ import { LoginThrottle, networkOf } from './login-throttle.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
 import { type LoginSocket, OpenLogins } from './open-logins.ts';
 import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from './passwords.ts';
+import { hasVersion, withoutVersion } from './process-login.ts';
 import { isReleasePassword, releaseIssueOf } from './release-passwords.ts';
 import { sameAccess } from './scope.ts';
 import { isInGrace, keyIdOf, type PreviousSiteKey } from './site-keys.ts';
@@ -26,8 +27,8 @@ export type LoginResult =
   | { outcome: 'known'; identity: Identity }
   /** `isRetired`: the device's password derives from a previous site key whose grace period is over. */
   | { outcome: 'wrong'; isRetired?: true }
-  /** The password was not checked; retry after retryAfterS. */
-  | { outcome: 'throttled'; retryAfterS: number };
+  /** Retry after retryAfterS. The password was not checked, unless it is that of a process with another protocol version. */
+  | { outcome: 'throttled'; retryAfterS: number; isOtherVersion?: true };
 
 /** The site keys and credentials are read at each login, so they may be getters. */
 export interface AuthenticatorOptions extends KeySource {
@@ -127,6 +128,9 @@ export class Authenticator {
     const { address, username, password } = login;
     const account = this.directory.users.get(username);
     const machine = account === undefined ? this.#machine(username, password) : undefined;
+    // A process of another version must wait as for an unreachable server, and not report a wrong password.
+    if (machine !== undefined && machine.role !== 'device' && !hasVersion(password))
+      return { outcome: 'throttled', retryAfterS: 1, isOtherVersion: true };
     if (machine !== undefined) return { outcome: 'known', identity: machine };
     const attempt = JSON.stringify([username, password, account?.passwordHash, account?.role, account?.scope]);
     // A keyed hash is enough, since it never leaves the process.
@@ -145,11 +149,14 @@ export class Authenticator {
     // issued-passwords.ts.
     if (username.includes('/')) return undefined;
     const { siteKey, credentials } = this.#keys;
-    if (siteKey === undefined) return credentials && verifiedMachine(credentials, username, password);
+    if (siteKey === undefined) return credentials && verifiedMachine(credentials, username, withoutVersion(password));
     const issue = issueOf(siteKey, username, password);
     if (issue !== undefined) return { username, role: 'device', issue };
     const roles = username === ADMIN_USERNAME ? (['operator', ...MACHINE_ROLES] as const) : MACHINE_ROLES;
-    const role = roles.find((it) => equalSecrets(password, derivedPassword(siteKey, it, username)));
+    const secret = withoutVersion(password);
+    const role = roles.find((it) =>
+      equalSecrets(it === 'device' ? password : secret, derivedPassword(siteKey, it, username)),
+    );
     return role === undefined ? this.#deviceOfPreviousKey(username, password) : { username, role };
   }
 

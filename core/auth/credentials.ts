@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { accountKeyOf } from './account-record.ts';
 import type { Identity } from './accounts.ts';
 import { derivedPassword } from './passwords.ts';
+import { withVersion } from './process-login.ts';
 import { allSiteKeys, type PreviousSiteKey, previousSiteKeysSchema, type SiteKeyRing } from './site-keys.ts';
 
 /** Held by a store or the console instead of the site key. It cannot derive other passwords or sign account records. */
@@ -74,7 +75,7 @@ export function storeCredentials(keys: SiteKeyRing, name: string, writers: reado
 /** The login in the process's credentials, or else the one derived from the site key for `role` and `name`. */
 export function ownLogin(keys: KeySource, role: VerifiedRole, name: string): { username: string; password: string } {
   const { username, password } = keys.credentials ?? loginOf(keys.siteKey as string, role, name);
-  return { username, password };
+  return { username, password: withVersion(password) };
 }
 
 /** The keys that decrypt account records, the current one first. */

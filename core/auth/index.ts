@@ -60,6 +60,7 @@ export {
   validPassword,
   verifyPassword,
 } from './passwords.ts';
+export { hasVersion, loginPassword, withVersion } from './process-login.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
 export { mergeRecords, tookEffect, withoutIgnoredGrants } from './revocations.ts';
 export {

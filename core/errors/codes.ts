@@ -758,6 +758,10 @@ export const ERROR_CODES = {
     what: 'The API of a node did not respond.',
     remedy: 'Check that `lattice serve` runs there with --listen, and that the firewall allows the port.',
   },
+  VERSION_MISMATCH: {
+    what: 'A node or site runs another version of Lattice, and the two cannot work together.',
+    remedy: 'Upgrade the one with the lower version. `lattice status` on an upgraded node names the nodes that remain.',
+  },
   SITE_MOVED: {
     what: "The site's address has changed, and some devices have not reported since.",
     remedy:

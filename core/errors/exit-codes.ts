@@ -32,6 +32,7 @@ export function exitCodeOf(error: unknown): number {
     case 'TOKEN_EXPIRED':
     case 'TOKEN_USED':
     case 'NODE_UNREACHABLE':
+    case 'VERSION_MISMATCH':
     case 'DEVICE_UNKNOWN':
     case 'DEVICE_OFFLINE':
     case 'DEVICE_CALL_LATE':

@@ -2,8 +2,8 @@ import { LatticeError } from '../errors/index.ts';
 import { entryHeaders } from './audit-entry.ts';
 import { tryGateways } from './failover.ts';
 import type { Input, Operation, Output, PathParams } from './operation.ts';
-import { gatewayRequest } from './request.ts';
 import { readResponse } from './responses.ts';
+import { siteRequest } from './site-request.ts';
 import { urlOf } from './url.ts';
 import { gatewayWarnings, WARNING_HEADER } from './warnings.ts';
 
@@ -56,8 +56,7 @@ export function openAtGateways<Op extends Operation>(account: Account, op: Op, c
 
 async function send(account: Account, { http }: Gateway, op: Operation, call: Call<Operation>): Promise<Response> {
   const { body, timeoutMs = op.timeoutMs ?? TIMEOUT_MS, signal } = call;
-  const url = new URL(http.replace(/\/$/, '') + urlOf(op, call));
-  const response = await gatewayRequest(url, {
+  const response = await siteRequest(http, urlOf(op, call), {
     account,
     method: op.method,
     headers: entryHeaders(),

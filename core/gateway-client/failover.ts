@@ -14,7 +14,7 @@ export function neverSent(error: unknown): boolean {
 
 /**
  * Tries the gateways in turn. A request moves on only if it was certainly never sent or is idempotent; `attempt` skips a gateway
- * by resolving with undefined. Rejects with the gateway's error, UNREACHABLE, or COORDINATION_TIMEOUT if a change may have been made.
+ * by resolving with undefined. Rejects with the gateway's error, UNREACHABLE, VERSION_MISMATCH, or COORDINATION_TIMEOUT if a change may have been made.
  */
 export async function tryGateways<Gateway extends { http: string }, T>(
   gateways: readonly Gateway[],
@@ -29,8 +29,8 @@ export async function tryGateways<Gateway extends { http: string }, T>(
       const result = await attempt(gateway);
       if (result !== undefined) return result;
     } catch (cause) {
-      if (cause instanceof LatticeError && cause.code !== 'UNREACHABLE') throw cause;
-      const wasSent = cause instanceof LatticeError || !neverSent(cause);
+      if (cause instanceof LatticeError && !['UNREACHABLE', 'VERSION_MISMATCH'].includes(cause.code)) throw cause;
+      const wasSent = cause instanceof LatticeError ? cause.code === 'UNREACHABLE' : !neverSent(cause);
       mayBeDone = wasSent && !isIdempotent;
       const what = `${new URL(gateway.http).origin} did not respond: ${fetchFaultOf(cause)}.`;
       if (cause instanceof LatticeError) fault = cause;

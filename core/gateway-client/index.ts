@@ -4,5 +4,6 @@ export { neverSent, tryGateways } from './failover.ts';
 export { type Input, type Operation, type Output, objectOf, operation, type PathParams } from './operation.ts';
 export { gatewayRequest } from './request.ts';
 export { errorOf, errorSchema, readResponse } from './responses.ts';
+export { checkVersion, siteRequest } from './site-request.ts';
 export { urlOf } from './url.ts';
 export { WARNING_HEADER } from './warnings.ts';

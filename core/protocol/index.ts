@@ -385,7 +385,7 @@ export {
   type TopicKind,
 } from './topics.ts';
 export { isUnitSymbol, unitInName } from './unit-names.ts';
-export { negotiateVersion, type VersionRange, versionMismatch, versionTranscript } from './versions.ts';
+export { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn, versionMismatch } from './versions.ts';
 export {
   type ClockFault,
   type ClockRow,

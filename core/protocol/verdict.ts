@@ -13,7 +13,7 @@ export interface SiteFacts {
   brokers: readonly ({ id: string } & BrokerHealth)[];
   gateways: readonly GatewayStatus[];
   brokersDown?: readonly { id: string }[];
-  gatewaysDown?: readonly { id: string }[];
+  gatewaysDown?: readonly { id: string; isTooOld?: true }[];
   delivery?: MeshDelivery | undefined;
   account?: ReadingAccount;
   unownedShards?: number;
@@ -60,6 +60,13 @@ function* outages(site: SiteFacts): Generator<Problem> {
   const { brokersDown = [], gatewaysDown = [] } = site;
   for (const { id } of [...brokersDown, ...(movesShards(site.gateways) ? [] : gatewaysDown)])
     yield { ...findingOf('NODE_DOWN', { part: id }), part: id };
+  // Nodes report this themselves, but gateways that were configured by hand do not.
+  const isReported = site.gateways.some(({ problems }) => problems?.some(({ code }) => code === 'VERSION_MISMATCH'));
+  for (const { id, isTooOld } of gatewaysDown) {
+    if (!isTooOld || isReported) continue;
+    const finding = findingOf('VERSION_MISMATCH', { node: id });
+    yield { ...finding, line: finding.reason };
+  }
   if (site.unownedShards) yield findingOf('NO_SHARD_OWNER');
   if (site.storeError !== undefined) yield findingOf('STORE_DOWN');
 }
@@ -80,8 +87,8 @@ export function* reportedProblems(site: SiteFacts): Generator<Problem> {
   for (const { id, problems = [] } of [...brokers, ...gateways]) {
     for (const problem of problems) {
       const { code, reason } = problem;
-      // Every gateway reports the fleet's certificates, and equal lines are shown once.
-      const source = code === 'CERTIFICATE_EXPIRING' ? code : `${code}, on ${id}`;
+      // Every gateway reports the fleet's certificates and the nodes to upgrade, and equal lines are shown once.
+      const source = code === 'CERTIFICATE_EXPIRING' || code === 'VERSION_MISMATCH' ? code : `${code}, on ${id}`;
       const line = isDeviceProblem(problem) ? `${reason} (${source})` : `${id} is unhealthy (${code}): ${reason}`;
       yield { ...problem, part: id, line };
     }

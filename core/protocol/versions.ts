@@ -1,25 +1,22 @@
-/** The protocol versions that a peer speaks, inclusive. A release that raises `max` keeps the previous release's `max` in its range. */
-export interface VersionRange {
-  min: number;
-  max: number;
-}
-
-/** The highest version that both peers speak; undefined if there is none. */
-export function negotiateVersion(own: VersionRange, peer: VersionRange): number | undefined {
-  const version = Math.min(own.max, peer.max);
-  return version >= Math.max(own.min, peer.min) ? version : undefined;
-}
-
-/** Describes a protocol version mismatch, as the end of the sentence "This broker supports protocol …". */
-export function versionMismatch(own: VersionRange, peer: VersionRange): string {
-  const text = ({ min, max }: VersionRange): string => (min === max ? `${min}` : `${min} to ${max}`);
-  return `version ${text(own)}, not ${text(peer)}; upgrade the older node.`;
-}
-
 /**
- * The part of a handshake's proof that prevents a downgrade: the dialer's offer and the listener's choice.
- * An offer of one version is just its number, as for peers that do not negotiate.
+ * The version of everything that Lattice's processes say to each other: broker links, gateway connections, membership and clock datagrams,
+ * the nodes' roster exchange, and their logins at brokers, gateways and stores. Raise it with any change that the other end must understand.
+ *
+ * Processes of different versions refuse each other, which the site survives like a network partition. All paths share the number, so that
+ * two nodes are never connected on one path and cut off on another. Devices and the link to a hub do not depend on it.
  */
-export function versionTranscript({ min, max }: VersionRange, chosen: number): number | number[] {
-  return min === max ? chosen : [min, max, chosen];
+export const PROTOCOL_VERSION = 7;
+
+/** Gateways, stores, consoles and nodes state PROTOCOL_VERSION in this HTTP header. */
+export const PROTOCOL_HEADER = 'lattice-protocol';
+
+/** The version in a PROTOCOL_HEADER. Without the header it is 0, which is older than any other. */
+export function protocolIn(header: string | string[] | null | undefined): number {
+  return Number(header) || 0;
+}
+
+/** Why a handshake refuses a peer; undefined if the peer has this protocol version. */
+export function versionMismatch(kind: 'broker' | 'gateway', peerVersion: number): string | undefined {
+  if (peerVersion === PROTOCOL_VERSION) return undefined;
+  return `This ${kind} speaks protocol version ${PROTOCOL_VERSION}, not ${peerVersion}; upgrade the node with the lower one.`;
 }

@@ -1,6 +1,8 @@
 import http from 'node:http';
 import https from 'node:https';
+import { hasVersion } from '../auth/process-login.ts';
 import { LatticeError, messageOf } from '../errors/index.ts';
+import { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn } from '../protocol/versions.ts';
 import { withDeadline } from './deadline.ts';
 import { localStoreAt } from './local-store.ts';
 import { retryAfterMsOf } from './retry-after.ts';
@@ -89,7 +91,7 @@ export class HttpClient {
     let outgoing: http.ClientRequest;
     const start = (): Promise<RawAnswer> => {
       outgoing = startRequest(this.#config, request, this.#agent);
-      return readResponse(outgoing, this.#deps.clock);
+      return readResponse(outgoing, this.#deps.clock, (response) => versionFault(this.#config, request, response));
     };
     return this.limit(start, signal, () => outgoing.destroy());
   }
@@ -99,7 +101,10 @@ export class HttpClient {
 export function streamRequest(store: Endpoint, request: HttpRequest): Promise<http.IncomingMessage> {
   return new Promise((resolve, reject) => {
     startRequest(store, request)
-      .once('response', resolve)
+      .once('response', (response) => {
+        const fault = versionFault(store, request, response);
+        return fault ? reject(unreachableAt(store.url, fault)) : resolve(response);
+      })
       .once('error', (cause) => reject(unreachableAt(store.url, cause)));
   });
 }
@@ -125,9 +130,30 @@ function startRequest(store: Endpoint, request: HttpRequest, agent?: http.Agent)
   return transportOf(store).request(url, { method, agent, headers }).end(body);
 }
 
+/**
+ * Treats an embedded store that is too old like an unreachable one, so that a gateway buffers for it and does not report its refusal as a
+ * wrong password. Users may still use its InfluxDB API.
+ */
+function versionFault(
+  store: Endpoint,
+  { path }: HttpRequest,
+  response: http.IncomingMessage,
+): LatticeError | undefined {
+  const { headers } = response;
+  if (headers['x-influxdb-build'] !== 'Lattice' || protocolIn(headers[PROTOCOL_HEADER]) >= PROTOCOL_VERSION)
+    return undefined;
+  if (!hasVersion(store.password) && !path.startsWith('/store/')) return undefined;
+  response.on('error', () => {}).resume();
+  return new LatticeError('STORE_UNREACHABLE', 'The store runs an older version of Lattice. Upgrade its node.');
+}
+
 class StaleConnectionError extends LatticeError {}
 
-function readResponse(outgoing: http.ClientRequest, clock: StoreDeps['clock']): Promise<RawAnswer> {
+function readResponse(
+  outgoing: http.ClientRequest,
+  clock: StoreDeps['clock'],
+  faultOf: (response: http.IncomingMessage) => LatticeError | undefined,
+): Promise<RawAnswer> {
   return new Promise((resolve, reject) => {
     let isAnswered = false;
     outgoing.on('error', (cause) => {
@@ -137,6 +163,8 @@ function readResponse(outgoing: http.ClientRequest, clock: StoreDeps['clock']): 
     });
     outgoing.on('response', (response) => {
       isAnswered = true;
+      const fault = faultOf(response);
+      if (fault !== undefined) return reject(fault);
       const chunks: Buffer[] = [];
       let bytes = 0;
       response.on('data', (chunk: Buffer) => {

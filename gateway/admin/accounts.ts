@@ -5,7 +5,7 @@ import {
   type AccountRecord,
   ADMIN_USERNAME,
   type ConfiguredAccount,
-  derivedPassword,
+  loginPassword,
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Output } from '../../core/gateway-client/index.ts';
@@ -45,7 +45,7 @@ export function changeAccount(site: AccountSite, name: string, record: AccountRe
 }
 
 export function adminAccount(siteKey: string): { username: string; password: string } {
-  return { username: ADMIN_USERNAME, password: derivedPassword(siteKey, 'operator', ADMIN_USERNAME) };
+  return { username: ADMIN_USERNAME, password: loginPassword(siteKey, 'operator', ADMIN_USERNAME) };
 }
 
 /** Runs `work` with a client for every online broker. Rejects with UNREACHABLE if there is none, or one disconnects. */

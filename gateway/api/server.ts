@@ -1,7 +1,14 @@
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import type { Registry } from 'prom-client';
 import type { Authenticator, Identity, SiteKeyRing } from '../../core/auth/index.ts';
-import { letReadersIn, limitBodies, limitBodyNesting, metricsPage, quotasOf } from '../../core/net/http/index.ts';
+import {
+  announceProtocol,
+  letReadersIn,
+  limitBodies,
+  limitBodyNesting,
+  metricsPage,
+  quotasOf,
+} from '../../core/net/http/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
@@ -48,6 +55,7 @@ export function createApi(options: ApiOptions): FastifyInstance {
   const { query: runQuery, trace, fleet, shadows, delivery, keys } = options;
   // Force-closes connections on shutdown, so that a watch client that has stopped reading cannot block it.
   const app = Fastify({ logger: false, bodyLimit: 64 * 1024, forceCloseConnections: true });
+  announceProtocol(app);
   const route = router(app);
   const metrics = metricsPage(async (registry) => {
     fillMetrics(registry, await options.status());

@@ -1,4 +1,4 @@
-import { derivedPassword } from '../../core/auth/index.ts';
+import { loginPassword } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import {
@@ -50,7 +50,7 @@ export class BrokerSession {
       random: deps.random.fork('brokers'),
       connector: this.connector,
       gatewayId: config.id,
-      password: derivedPassword(config.siteKey, 'gateway', config.id),
+      password: loginPassword(config.siteKey, 'gateway', config.id),
       shards: site.fixedShards,
       onSubscribed: (shards) => {
         site.shards?.service.subscribed(shards);

@@ -81,6 +81,10 @@ export async function authenticate(
       }
       return result.identity;
     }
+    if (result.outcome === 'throttled' && result.isOtherVersion) {
+      sendError(reply, 503, 'this store runs another version of Lattice; upgrade the node with the lower one');
+      return undefined;
+    }
     if (result.outcome === 'throttled') {
       sendError(reply.header('retry-after', result.retryAfterS), 429, 'authorization failed: too many attempts');
       return undefined;

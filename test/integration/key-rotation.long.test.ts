@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { connectAsync } from 'mqtt';
 import { pino } from 'pino';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { ADMIN_USERNAME, derivedPassword, releasePassword } from '../../core/auth/index.ts';
+import { ADMIN_USERNAME, loginPassword, releasePassword } from '../../core/auth/index.ts';
 import { checkedManifest, releaseSchema, siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { readSecrets, trustEndpoints } from '../../core/local-mesh/index.ts';
@@ -113,9 +113,9 @@ describe('key rotation under `up`', () => {
     const renewed = await mesh.json('device rotate plain');
     expect(await connack(mesh, renewed)).toBe(0);
     expect(await releaseKeyFor(renewed)).toBe(siteArtifactKey(siteKeyOf(mesh)).publicKey);
-    expect(
-      await connack(mesh, { username: 'lost', password: derivedPassword(siteKeyOf(mesh), 'device', 'lost') }),
-    ).toBe(4);
+    expect(await connack(mesh, { username: 'lost', password: loginPassword(siteKeyOf(mesh), 'device', 'lost') })).toBe(
+      4,
+    );
     const query = `${mesh.endpoints.store.url}/query?q=SHOW+DATABASES`;
     expect((await gatewayRequest(query, { account: accounts['grafana']! })).status).toBe(200);
     expect(await mesh.json('artifact verify app')).toMatchObject({ isSigned: true });
@@ -167,7 +167,7 @@ it('rotates a `serve` site from a login context: an offline node catches up, and
   expect(nodes.map((node) => siteKeyOf(node) === oldKey)).toEqual([false, false, false, true]);
   const admin = (siteKey: string) => ({
     username: ADMIN_USERNAME,
-    password: derivedPassword(siteKey, 'operator', ADMIN_USERNAME),
+    password: loginPassword(siteKey, 'operator', ADMIN_USERNAME),
   });
   for (const node of [first, second, offline]) {
     const logins = [admin(oldKey), admin(siteKeyOf(first)), user];

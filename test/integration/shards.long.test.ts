@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { gatewayShards, gatewayStatus } from '../../cli/clients/gateway-api.ts';
-import { derivedPassword } from '../../core/auth/index.ts';
+import { loginPassword } from '../../core/auth/index.ts';
 import type { GatewayStatus, ShardsView } from '../../core/protocol/index.ts';
 import { countOf, expectClosedAccount, runFleet } from '../support/fleet-account.ts';
 import { freeze } from '../support/freeze.ts';
@@ -135,7 +135,7 @@ async function join4(): Promise<void> {
     id: 'gateway-4',
     dataDir: join(mesh.dataDir, 'gateway-4'),
     http: { ...config.http, port },
-    store: { ...config.store, username: 'gateway-4', password: derivedPassword(siteKey, 'gateway', 'gateway-4') },
+    store: { ...config.store, username: 'gateway-4', password: loginPassword(siteKey, 'gateway', 'gateway-4') },
     agreement: { ...config.agreement, listen: { ...config.agreement.listen, port: peerPort } },
     time: {},
   };

@@ -10,21 +10,19 @@ const filterList = z.array(z.string().min(1).max(1_024)).max(1_000).readonly().o
 /** Sent by both ends in the handshake. */
 const abilities = {
   /** A leaf forwards no transit traffic. */
-  isLeaf: z.boolean().default(false),
+  isLeaf: z.boolean(),
   /** Supported codecs besides the mandatory `deflate`. */
-  accepts: z.array(z.string().min(1).max(32)).max(16).default([]),
+  accepts: z.array(z.string().min(1).max(32)).max(16),
 };
 
-/** Validates only HELLO's protocol versions, because other versions may have different fields. */
-const helloSchema = z.looseObject({ type: z.literal('hello'), protocol: z.int(), protocolMax: z.int().optional() });
+/** Validates only HELLO's protocol version, because other versions may have different fields. */
+const helloSchema = z.looseObject({ type: z.literal('hello'), protocol: z.int() });
 export const helloDetailsSchema = z.object({ node: name, incarnation: token, nonce: token, ...abilities });
 
 const controlSchema = z.discriminatedUnion('type', [
   helloSchema,
   z.object({
     type: z.literal('challenge'),
-    /** The protocol version that the listener chose from the range offered in HELLO; absent means the lowest. */
-    protocol: z.int().optional(),
     node: name,
     incarnation: token,
     nonce: token,

@@ -1,14 +1,9 @@
 import { createHmac, hkdfSync } from 'node:crypto';
 import { equalSecrets } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import {
-  negotiateVersion,
-  type VersionRange,
-  versionMismatch,
-  versionTranscript,
-} from '../../../core/protocol/index.ts';
+import { PROTOCOL_VERSION, versionMismatch } from '../../../core/protocol/index.ts';
 import { type ControlFrame, helloDetailsSchema } from './control.ts';
-import { LINK_PROTOCOL_VERSIONS, linkProtocolError } from './protocol.ts';
+import { linkProtocolError } from './protocol.ts';
 
 export interface LinkIdentity {
   node: string;
@@ -23,8 +18,6 @@ export interface HandshakeStep {
   send: ControlFrame[];
   /** Set once both ends are authenticated. */
   peer?: LinkIdentity;
-  /** The negotiated protocol version; set with `peer`. */
-  version?: number;
   /** The handshake failed; `send` holds the refusal for the peer. */
   refused?: LatticeError;
 }
@@ -34,8 +27,6 @@ export interface HandshakeOptions {
   role: 'dialer' | 'listener';
   own: LinkIdentity;
   key: Buffer;
-  /** Default: LINK_PROTOCOL_VERSIONS. */
-  versions?: VersionRange;
   /** Returns a reason to refuse the peer, if there is one. */
   objection: (peer: LinkIdentity) => string | undefined;
 }
@@ -47,22 +38,16 @@ export function linkKey(siteKey: string): Buffer {
 
 /**
  * Mutual challenge-response authentication: HELLO (dialer), CHALLENGE (with the listener's proof), AUTH (the dialer's proof),
- * WELCOME. A proof is an HMAC-SHA256 over the role and both identities, including nonces, so it cannot be replayed or reflected.
+ * WELCOME. A proof is an HMAC-SHA256 over the version, the role and both identities, including nonces, so it cannot be replayed or reflected.
  * Does no I/O.
  */
 export class Handshake {
   readonly #options: HandshakeOptions;
   #peer: LinkIdentity | undefined;
   #claimed: string | undefined;
-  readonly #versions: VersionRange;
-  /** The range of protocol versions that the dialer offered. */
-  #offer: VersionRange;
-  #version = 0;
 
   constructor(options: HandshakeOptions) {
     this.#options = options;
-    this.#versions = options.versions ?? LINK_PROTOCOL_VERSIONS;
-    this.#offer = this.#versions;
   }
 
   /** The peer's id, possibly unverified. */
@@ -72,7 +57,7 @@ export class Handshake {
 
   begin(): ControlFrame[] {
     if (this.#options.role === 'listener') return [];
-    return [{ type: 'hello', protocol: this.#offer.min, protocolMax: this.#offer.max, ...this.#introduction() }];
+    return [{ type: 'hello', protocol: PROTOCOL_VERSION, ...this.#introduction() }];
   }
 
   on(frame: ControlFrame): HandshakeStep {
@@ -87,14 +72,13 @@ export class Handshake {
     }
     if (role === 'dialer' && frame.type === 'challenge' && this.#peer === undefined) return this.#onChallenge(frame);
     if (role === 'dialer' && frame.type === 'welcome' && this.#peer !== undefined)
-      return { send: [], peer: this.#peer, version: this.#version };
+      return { send: [], peer: this.#peer };
     return refusal(linkProtocolError(`Unexpected "${frame.type}" frame in the handshake.`));
   }
 
   #onHello(frame: Extract<ControlFrame, { type: 'hello' }>): HandshakeStep {
-    this.#offer = { min: frame.protocol, max: frame.protocolMax ?? frame.protocol };
-    const mismatch = this.#negotiate(this.#offer);
-    if (mismatch !== undefined) return mismatch;
+    const mismatch = versionMismatch('broker', frame.protocol);
+    if (mismatch !== undefined) return refusal(linkProtocolError(mismatch));
     const details = helloDetailsSchema.safeParse(frame);
     if (!details.success) return refusal(linkProtocolError('HELLO lacks its node, incarnation or nonce.'));
     this.#claimed = details.data.node;
@@ -102,14 +86,12 @@ export class Handshake {
     if (objection !== undefined) return refusal(new LatticeError('LINK_REFUSED', objection));
     this.#peer = details.data;
     const proof = this.#proof('listener', details.data);
-    return { send: [{ type: 'challenge', protocol: this.#version, ...this.#introduction(), proof }] };
+    return { send: [{ type: 'challenge', ...this.#introduction(), proof }] };
   }
 
   #onChallenge(frame: Extract<ControlFrame, { type: 'challenge' }>): HandshakeStep {
-    const { type: _type, proof, protocol = this.#offer.min, ...peer } = frame;
+    const { type: _type, proof, ...peer } = frame;
     this.#claimed = peer.node;
-    const mismatch = this.#negotiate({ min: protocol, max: protocol });
-    if (mismatch !== undefined) return mismatch;
     const objection = this.#options.objection(peer);
     if (objection !== undefined) return refusal(new LatticeError('LINK_REFUSED', objection));
     if (!equalSecrets(proof, this.#proof('listener', peer))) return wrongSecret(peer.node);
@@ -122,16 +104,7 @@ export class Handshake {
     // Check the peer again, because it may have been removed since its HELLO.
     const objection = this.#options.objection(peer);
     if (objection !== undefined) return refusal(new LatticeError('LINK_REFUSED', objection));
-    return { send: [{ type: 'welcome' }], peer, version: this.#version };
-  }
-
-  /** Returns the refusal if there is no common version. */
-  #negotiate(peer: VersionRange): HandshakeStep | undefined {
-    const version = negotiateVersion(this.#versions, peer);
-    if (version === undefined)
-      return refusal(linkProtocolError(`This broker supports link protocol ${versionMismatch(this.#versions, peer)}`));
-    this.#version = version;
-    return undefined;
+    return { send: [{ type: 'welcome' }], peer };
   }
 
   #introduction(): Omit<LinkIdentity, 'accepts'> & { accepts: string[] } {
@@ -143,7 +116,7 @@ export class Handshake {
     const [dialer, listener] = role === 'dialer' ? [own, peer] : [peer, own];
     const ends = [dialer, listener].map((end) => [end.node, end.incarnation, end.nonce, end.isLeaf, end.accepts]);
     return createHmac('sha256', key)
-      .update(JSON.stringify([versionTranscript(this.#offer, this.#version), prover, ends]))
+      .update(JSON.stringify([PROTOCOL_VERSION, prover, ends]))
       .digest('base64');
   }
 }

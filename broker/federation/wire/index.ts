@@ -9,4 +9,4 @@ export { DataEncoder } from './data-encoder.ts';
 export { DATAGRAM_BYTES_MAX, type Datagram, decodeDatagram, encodeDatagram } from './datagram.ts';
 export { encodeFrame, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, type Frame, FrameReader } from './frames.ts';
 export { Handshake, type HandshakeOptions, type HandshakeStep, type LinkIdentity, linkKey } from './handshake.ts';
-export { LINK_PROTOCOL_VERSION, linkProtocolError } from './protocol.ts';
+export { linkProtocolError } from './protocol.ts';

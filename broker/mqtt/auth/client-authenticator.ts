@@ -18,6 +18,7 @@ const CONNACK_CODES: Partial<Record<ErrorCode, 2 | 3 | 4 | 5>> = {
   TRIAL_COPY: 3,
   // Use 3 (server unavailable), because clients report 4 and 5 as a wrong password, and many stop retrying.
   AUTH_THROTTLED: 3,
+  VERSION_MISMATCH: 3,
   AUTH_FAILED: 4,
 };
 
@@ -32,7 +33,7 @@ export interface Login {
   certificate?: ClientCertificate | undefined;
 }
 
-/** Throws AUTH_REQUIRED, AUTH_FAILED, AUTH_THROTTLED or TRIAL_COPY. */
+/** Throws AUTH_REQUIRED, AUTH_FAILED, AUTH_THROTTLED, VERSION_MISMATCH or TRIAL_COPY. */
 export class ClientAuthenticator {
   readonly #authenticator: Authenticator;
   readonly #allowAnonymous: boolean;
@@ -63,6 +64,8 @@ export class ClientAuthenticator {
       case 'known':
         return result.identity;
       case 'throttled':
+        if (result.isOtherVersion)
+          throw new LatticeError('VERSION_MISMATCH', `"${username}" at ${address} runs another version of Lattice.`);
         throw new LatticeError(
           'AUTH_THROTTLED',
           `Too many failed logins as "${username}" from ${address}; retry in ${result.retryAfterS} s.`,

@@ -9,9 +9,10 @@ import { askNodes } from '../../../server/client.ts';
 import { nodeListSchema, removeResponseSchema, tokenResponseSchema } from '../../../server/messages.ts';
 import { unreachableFinding } from '../../../server/one-way-peers.ts';
 import { refuse } from '../../../server/refuse.ts';
+import { upgradeFindings } from '../../../server/site-network.ts';
 import { decodeToken, isLocalToken } from '../../../server/tokens.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
-import { holderWarning } from '../../clients/floating-address.ts';
+import { holderWarning, isHeldOnce } from '../../clients/floating-address.ts';
 import { printJson } from '../../clients/site.ts';
 
 interface Options {
@@ -39,16 +40,18 @@ export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: n
 
 export async function listNodes({ data, json }: Options): Promise<number> {
   const { nodes, floatingAddress } = await askNodes(gatewayNodes(data), '/v1/nodes', { schema: nodeListSchema });
-  const rows = nodes.map(({ name, hostname, address, online, raft = '–', history = '–', version = '–', roles }) => [
-    name,
-    oneLine(hostname),
-    address,
-    online ? 'online' : 'OFFLINE',
-    raft,
-    history,
-    version,
-    roles.join(),
-  ]);
+  const rows = nodes.map(
+    ({ name, hostname, address, online, raft = '–', history = '–', mismatch, version = mismatch ?? '–', roles }) => [
+      name,
+      oneLine(hostname),
+      address,
+      online ? 'online' : mismatch ? 'CUT OFF' : 'OFFLINE',
+      raft,
+      history,
+      version,
+      roles.join(),
+    ],
+  );
   if (new Set(nodes.flatMap(({ settingsHash }) => settingsHash ?? [])).size > 1) {
     io().stderr.write('The nodes run with different settings.yaml files, so they may treat a device differently.\n');
   }
@@ -60,7 +63,8 @@ export async function listNodes({ data, json }: Options): Promise<number> {
     io().stdout.write(
       `${table(['NODE', 'HOSTNAME', 'ADDRESS', 'STATE', 'RAFT', 'HISTORY', 'VERSION', 'ROLES'], rows)}\n`,
     );
-  if (floatingAddress !== undefined && holders.length !== 1)
+  for (const { reason } of upgradeFindings('The node that responded', nodes)) io().stderr.write(`${reason}\n`);
+  if (floatingAddress !== undefined && !isHeldOnce(nodes))
     io().stderr.write(`${holderWarning(floatingAddress, holders)}\n`);
   else if (holders[0] && !json) io().stdout.write(`\nThe floating address ${floatingAddress} is on ${holders[0]}.\n`);
   return EXIT.ok;

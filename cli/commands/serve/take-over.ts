@@ -3,7 +3,7 @@
  * others may hold readings or changes that the first ones lack. So all brokers and gateways run once more, on loopback ports that no device
  * knows, until that data has been passed on. This is an ordinary run of `up`, so it is safe to kill at any time.
  */
-import { derivedPassword } from '../../../core/auth/index.ts';
+import { loginPassword } from '../../../core/auth/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import {
@@ -98,6 +98,6 @@ function overridesOf({ kind, name }: ProcessConfig, layout: MeshLayout): object 
 
 /** Ends a gateway's persistent session, for which the broker would go on queuing messages. */
 async function endSession(url: string, id: string, siteKey: string): Promise<void> {
-  const login = { clientId: id, username: id, password: derivedPassword(siteKey, 'gateway', id), clean: true };
+  const login = { clientId: id, username: id, password: loginPassword(siteKey, 'gateway', id), clean: true };
   for (const client of await new BrokerConnector({ brokers: [url] }).connectAll(login)) await client.endAsync();
 }

@@ -75,7 +75,7 @@ export interface MeshStatus {
   /** Absent if no broker responds, and for a single node that does not replicate. */
   ack?: 'local' | 'replicated';
   gateways: GatewayStatus[];
-  gatewaysDown: { id: string; reason: string }[];
+  gatewaysDown: { id: string; reason: string; isTooOld?: true }[];
   /** Delivery accounting from the brokers to the store; undefined if no gateway responds. */
   delivery?: MeshDelivery | undefined;
   /** Delivery accounting by the devices' sequence numbers. */
@@ -224,14 +224,25 @@ export async function meshStatus(endpoints: Endpoints, clock: Clock): Promise<Me
   for (const each of gateways)
     if (each.status === 'rejected' && codeOf(each.reason) === 'OUT_OF_SCOPE') throw each.reason;
   const gatewaysUp = fulfilled(gateways);
-  const brokersUp = fulfilled(brokers);
+  const gatewaysDown = rejected(gateways, endpoints.gateways);
+  const tooOld = gatewaysDown.filter(({ isTooOld }) => isTooOld);
+  if (tooOld[0] && gatewaysUp.length === 0) throw new LatticeError('VERSION_MISMATCH', tooOld[0].reason);
+  // The broker of a node that is too old answers an operator, but the other nodes cannot use it.
+  const cutOff = endpoints.nodes
+    ? tooOld.map(({ id, reason }) => ({ id: id.replace('gateway', 'broker'), reason }))
+    : [];
+  const brokersUp = fulfilled(brokers).filter(({ node }) => !cutOff.some(({ id }) => id === node));
+  const brokersDown = [
+    ...rejected(brokers, endpoints.brokers),
+    ...cutOff.filter(({ id }) => fulfilled(brokers).some(({ node }) => node === id)),
+  ];
   const { account, unowned } = meshAccount(gatewaysUp);
   const mesh: Omit<MeshStatus, 'closed'> = {
     site: endpoints.site,
     brokers: brokersUp.map((health) => ({ id: health.node, up: true, ...health })),
-    brokersDown: rejected(brokers, endpoints.brokers),
+    brokersDown,
     gateways: gatewaysUp,
-    gatewaysDown: rejected(gateways, endpoints.gateways),
+    gatewaysDown,
     delivery: meshDelivery(gatewaysUp),
     account,
     unownedShards: unowned,
@@ -486,8 +497,16 @@ function fulfilled<T>(results: readonly PromiseSettledResult<T>[]): T[] {
 function rejected(
   results: readonly PromiseSettledResult<unknown>[],
   parts: readonly { id: string }[],
-): { id: string; reason: string }[] {
+): MeshStatus['gatewaysDown'] {
   return results.flatMap((result, index) =>
-    result.status === 'rejected' ? [{ id: parts[index]?.id ?? '', reason: messageOf(result.reason) }] : [],
+    result.status === 'rejected'
+      ? [
+          {
+            id: parts[index]?.id ?? '',
+            reason: messageOf(result.reason),
+            ...(codeOf(result.reason) === 'VERSION_MISMATCH' && { isTooOld: true as const }),
+          },
+        ]
+      : [],
   );
 }

@@ -43,6 +43,7 @@ export function letReadersIn(app: FastifyInstance, authenticator: Authenticator,
     if (request.routeOptions.config.isForDevices && authenticator.mayReadReleases(login)) return undefined;
     const result = await authenticator.login(login);
     if (result.outcome === 'throttled') {
+      if (result.isOtherVersion) return refuse(reply, 503, 'VERSION_MISMATCH');
       return refuse(reply.header('retry-after', result.retryAfterS), 429, 'AUTH_THROTTLED');
     }
     if (result.outcome === 'wrong' || !READERS.has(result.identity.role)) return refuse(reply, 401, 'AUTH_FAILED');
@@ -53,7 +54,7 @@ export function letReadersIn(app: FastifyInstance, authenticator: Authenticator,
   });
 }
 
-function refuse(reply: FastifyReply, status: 401 | 403 | 429, code: ErrorCode): FastifyReply {
+function refuse(reply: FastifyReply, status: 401 | 403 | 429 | 503, code: ErrorCode): FastifyReply {
   if (status === 401) reply.header('www-authenticate', 'Basic realm="lattice"');
   return reply.code(status).send({ code, ...ERROR_CODES[code] });
 }

@@ -211,7 +211,7 @@ export function meshAccount(statuses: readonly Pick<GatewayStatus, 'account' | '
   };
 }
 
-/** Whether a problem lies with a device or a switch, so that the gateway that reports it is still healthy. */
+/** Whether a problem lies with a device, a switch or another node, so that the gateway that reports it is still healthy. */
 export function isDeviceProblem({ code }: { code: string }): boolean {
   return [
     'POLL_FAILED',
@@ -220,6 +220,7 @@ export function isDeviceProblem({ code }: { code: string }): boolean {
     'AUTOMATION_UNCONFIRMED',
     'AUTOMATION_UNSAVED',
     'ROLLOUT_HALTED',
+    'VERSION_MISMATCH',
     'DEVICE_REFUSED',
     'ALERT_NO_DATA',
     'ALERT_UNDELIVERED',

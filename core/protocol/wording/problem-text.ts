@@ -14,6 +14,10 @@ const notBack = (count: unknown): string => `${count} ${count === 1 ? 'device ha
 
 const BY_CODE: Record<string, Wording> = {
   NODE_DOWN: ({ part }) => `${part} is off or cannot be reached.`,
+  VERSION_MISMATCH: ({ node }) => [
+    `${node} runs an older version of Lattice, so it is cut off from the upgraded nodes.`,
+    `Upgrade ${node}.`,
+  ],
   NO_SHARD_OWNER: 'Some devices are neither recorded nor watched.',
   BROKER_DRAINING: 'Devices cannot connect: every node is drained for maintenance.',
   FLOATING_ADDRESS: ({ address }) =>

@@ -8,6 +8,7 @@ import {
 import { LatticeError } from '../../../core/errors/index.ts';
 import {
   type Call,
+  checkVersion,
   gatewayRequest,
   type Operation,
   type Output,
@@ -96,12 +97,15 @@ export class GatewayClient {
   }
 }
 
-/** Probes the gateway first, because a change that gets no response cannot be retried elsewhere. */
+/** Probes the gateway first, because a change that gets no response cannot be retried elsewhere. Rejects with VERSION_MISMATCH. */
 async function responds(http: string): Promise<boolean> {
+  let response: Response;
   try {
-    await (await gatewayRequest(new URL('/health', http), { timeoutMs: PROBE_TIMEOUT_MS })).arrayBuffer();
-    return true;
+    response = await gatewayRequest(new URL('/health', http), { timeoutMs: PROBE_TIMEOUT_MS });
+    await response.arrayBuffer();
   } catch {
     return false;
   }
+  checkVersion(response);
+  return true;
 }

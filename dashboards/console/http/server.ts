@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { escapeHtml } from '../../../core/bytes/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { limitBodies, quotasOf } from '../../../core/net/http/index.ts';
+import { announceProtocol, limitBodies, quotasOf } from '../../../core/net/http/index.ts';
 import { deviceFilterSchema } from '../../../core/operations/devices.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -147,6 +147,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     forceCloseConnections: true,
     ...proxyOptions(settings),
   });
+  announceProtocol(app);
   app.addContentTypeParser('application/x-www-form-urlencoded', { parseAs: 'string' }, (_request, body, done) => {
     done(null, Object.fromEntries(new URLSearchParams(String(body))));
   });

@@ -3,7 +3,7 @@
  *
  *     at   bytes
  *      0       3  "LCP"
- *      3       1  version, 1
+ *      3       1  PROTOCOL_VERSION
  *      4       1  kind: 1 PROBE, 2 REPLY
  *      5       1  flags: 1, the probe may have waited for the peer's event loop; 0 in a PROBE
  *      6     130  sender: site and name, each a length byte and 64 zero-padded bytes
@@ -17,6 +17,7 @@
  *
  * Numbers are big-endian. t3 comes last so that the rest can be hashed before t3 is read from the clock.
  */
+
 import {
   createHmac,
   createSecretKey,
@@ -26,10 +27,10 @@ import {
   randomBytes,
   timingSafeEqual,
 } from 'node:crypto';
+import { PROTOCOL_VERSION } from '../../../core/protocol/versions.ts';
 import type { GatewayIdentity } from '../../cluster/transport/index.ts';
 
 const MAGIC = Buffer.from('LCP');
-const VERSION = 1;
 const KINDS = { probe: 1, reply: 2 } as const;
 const NAME_BYTES_MAX = 64;
 const TOKEN_BYTES = 8;
@@ -114,7 +115,7 @@ export function draftReply(reply: Omit<Reply, 't3Ms'>, key: KeyObject): (t3Ms: n
 export function decodePacket(bytes: Buffer, key: KeyObject): Decoded {
   if (bytes.length !== PACKET_BYTES) return { fault: 'length' };
   if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return { fault: 'magic' };
-  if (bytes[AT.version] !== VERSION) return { fault: 'version' };
+  if (bytes[AT.version] !== PROTOCOL_VERSION) return { fault: 'version' };
   const sender = readIdentity(bytes, AT.sender);
   const receiver = readIdentity(bytes, AT.receiver);
   if (sender === undefined || receiver === undefined) return { fault: 'identity' };
@@ -146,7 +147,7 @@ export function decodePacket(bytes: Buffer, key: KeyObject): Decoded {
 
 function writeHead(bytes: Buffer, head: Head & { kind: keyof typeof KINDS }): void {
   MAGIC.copy(bytes);
-  bytes[AT.version] = VERSION;
+  bytes[AT.version] = PROTOCOL_VERSION;
   bytes[AT.kind] = KINDS[head.kind];
   writeIdentity(bytes, AT.sender, head.sender);
   writeIdentity(bytes, AT.receiver, head.receiver);

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { derivedPassword } from '../../../core/auth/index.ts';
+import { loginPassword } from '../../../core/auth/index.ts';
 import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
@@ -21,7 +21,7 @@ export async function brokerTopics(
     gatewayId: name,
     shards: [],
     filters: [meshTopic(SITE, name, 'time')],
-    password: derivedPassword(SITE_KEY, 'gateway', name),
+    password: loginPassword(SITE_KEY, 'gateway', name),
     take: async (topic, payload) => {
       topics.deliver(topic, payload);
     },

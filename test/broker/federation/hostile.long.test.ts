@@ -15,9 +15,9 @@ import {
   FRAME_BYTES_MAX,
   FrameReader,
   Handshake,
-  LINK_PROTOCOL_VERSION,
   linkKey,
 } from '../../../broker/federation/wire/index.ts';
+import { PROTOCOL_VERSION } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { SteppedClock } from '../../support/stepped-clock.ts';
 import type { FakeBroker } from './fake-broker.ts';
@@ -98,7 +98,14 @@ function dial(federation: LinkFederation): Line {
   return { socket, closed, received: () => received, messages: () => messages };
 }
 
-const HELLO = { type: 'hello', protocol: LINK_PROTOCOL_VERSION, incarnation: 'i', nonce: 'n' } as const;
+const HELLO = {
+  type: 'hello',
+  protocol: PROTOCOL_VERSION,
+  incarnation: 'i',
+  nonce: 'n',
+  isLeaf: false,
+  accepts: [],
+} as const;
 const NOTHING_MORE = { isLeaf: false, accepts: [] };
 
 /** Completes the handshake with the right key, then leaves the connection to the test. */

@@ -2,9 +2,9 @@ import {
   type AccountRecord,
   ADMIN_USERNAME,
   accountTopic,
-  derivedPassword,
   encodeAccount,
   issuedPassword,
+  loginPassword,
 } from '../../../core/auth/index.ts';
 import { connect, SITE_KEY } from './harness.ts';
 
@@ -20,7 +20,7 @@ let updatedMs = 1;
 export async function accountWriter(
   ...ports: number[]
 ): Promise<(name: string, record: Partial<AccountRecord>) => Promise<void>> {
-  const login = { username: ADMIN_USERNAME, password: derivedPassword(SITE_KEY, 'operator', ADMIN_USERNAME) };
+  const login = { username: ADMIN_USERNAME, password: loginPassword(SITE_KEY, 'operator', ADMIN_USERNAME) };
   const admins = await Promise.all(ports.map((port) => connect(port, login)));
   return async (name, record) => {
     const topic = accountTopic('home', name);

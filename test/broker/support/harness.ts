@@ -4,7 +4,7 @@ import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { pino } from 'pino';
 import { it, onTestFinished } from 'vitest';
 import { type Broker, type BrokerDeps, brokerConfigSchema, createBroker } from '../../../broker/index.ts';
-import { type Account, derivedPassword, hashPassword } from '../../../core/auth/index.ts';
+import { type Account, hashPassword, loginPassword } from '../../../core/auth/index.ts';
 import { systemRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -159,7 +159,7 @@ async function startOne(
 /** Credentials for a machine account, with an unused client id that it may use. */
 export function credentials(role: MachineRole, name: string): { username: string; password: string; clientId: string } {
   clientIds += 1;
-  return { username: name, password: derivedPassword(SITE_KEY, role, name), clientId: `${name}/${clientIds}` };
+  return { username: name, password: loginPassword(SITE_KEY, role, name), clientId: `${name}/${clientIds}` };
 }
 
 export interface Received {

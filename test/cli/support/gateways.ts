@@ -5,7 +5,10 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { saveEndpoints } from '../../../core/local-mesh/index.ts';
-import { type GatewayStatus, sumAccounts } from '../../../core/protocol/index.ts';
+import { type GatewayStatus, PROTOCOL_HEADER, PROTOCOL_VERSION, sumAccounts } from '../../../core/protocol/index.ts';
+
+/** The headers of a gateway's response. */
+export const JSON_HEADERS = { 'content-type': 'application/json', [PROTOCOL_HEADER]: PROTOCOL_VERSION };
 
 type Time = GatewayStatus['time'];
 
@@ -75,7 +78,7 @@ export class FakeGateways {
     const server = createServer(({ url }, response) => {
       const time = this.times.get(id)?.();
       const answer = url === '/time' ? time : url === '/status' ? plainStatus(id, time) : undefined;
-      response.writeHead(answer === undefined ? 404 : 200, { 'content-type': 'application/json' });
+      response.writeHead(answer === undefined ? 404 : 200, JSON_HEADERS);
       response.end(JSON.stringify(answer ?? { code: 'NOT_FOUND' }));
     }).listen(0, '127.0.0.1');
     await once(server, 'listening');

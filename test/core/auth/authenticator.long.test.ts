@@ -2,10 +2,10 @@ import { createHook } from 'node:async_hooks';
 import { beforeAll, describe, expect, it } from 'vitest';
 import {
   Authenticator,
-  derivedPassword,
   hashPassword,
   issuedPassword,
   type LoginResult,
+  loginPassword,
 } from '../../../core/auth/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 
@@ -44,12 +44,12 @@ describe('authentication', () => {
 
   it('authenticates machines by the password derived from key, role and name', async () => {
     const { login } = setUp();
-    const password = derivedPassword(SITE_KEY, 'device', 'd1');
+    const password = loginPassword(SITE_KEY, 'device', 'd1');
     const known = (role: string) => ({ outcome: 'known', identity: { username: 'd1', role } });
     expect(await login('d1', password)).toEqual(known('device'));
     expect(await login('d2', password)).toEqual(WRONG);
-    expect(await login('d1', derivedPassword('another key', 'device', 'd1'))).toEqual(WRONG);
-    expect(await login('d1', derivedPassword(SITE_KEY, 'gateway', 'd1'))).toEqual(known('gateway'));
+    expect(await login('d1', loginPassword('another key', 'device', 'd1'))).toEqual(WRONG);
+    expect(await login('d1', loginPassword(SITE_KEY, 'gateway', 'd1'))).toEqual(known('gateway'));
   });
 
   it('authenticates devices by issued passwords, until an issue is revoked with all earlier ones', async () => {
@@ -57,7 +57,7 @@ describe('authentication', () => {
     const outcome = async (username: string, password: string) =>
       (await authenticator.login({ address: '10.0.0.1', username, password })).outcome;
     const [old, young] = [issuedPassword(SITE_KEY, 'd1', 100), issuedPassword(SITE_KEY, 'd1', 200)];
-    const plain = derivedPassword(SITE_KEY, 'device', 'd1');
+    const plain = loginPassword(SITE_KEY, 'device', 'd1');
     for (const password of [old, young, plain]) expect(await outcome('d1', password)).toBe('known');
     // A password is invalid for another device, or with a changed issue number.
     expect(await outcome('d2', old)).toBe('wrong');
@@ -70,7 +70,7 @@ describe('authentication', () => {
 
   it("does not let a machine take a person's name", async () => {
     const { login } = setUp();
-    expect(await login('operator', derivedPassword(SITE_KEY, 'device', 'operator'))).toEqual(WRONG);
+    expect(await login('operator', loginPassword(SITE_KEY, 'device', 'operator'))).toEqual(WRONG);
   });
 });
 
@@ -82,7 +82,7 @@ describe('login rate limits', () => {
     // Even the right password is throttled, or an eleventh guess could still be tested.
     expect(await login(name, 'right')).toEqual({ outcome: 'throttled', retryAfterS: 29 });
     expect(await login('operator', 'right', '10.0.0.2')).toEqual(OPERATOR);
-    expect(await login('d1', derivedPassword(SITE_KEY, 'device', 'd1'))).toMatchObject({ outcome: 'known' });
+    expect(await login('d1', loginPassword(SITE_KEY, 'device', 'd1'))).toMatchObject({ outcome: 'known' });
     clock.advance(28_500);
     expect(await login(name, 'right')).toEqual(name === 'operator' ? OPERATOR : WRONG);
   });
@@ -106,7 +106,7 @@ describe('login rate limits', () => {
     const { login } = setUp();
     const guesses = Array.from({ length: 40 }, (_, at) => login(`name ${at}`, 'guess', `10.0.1.${at}`));
     // Machine logins bypass the hashing queue.
-    expect(await login('d1', derivedPassword(SITE_KEY, 'device', 'd1'))).toMatchObject({ outcome: 'known' });
+    expect(await login('d1', loginPassword(SITE_KEY, 'device', 'd1'))).toMatchObject({ outcome: 'known' });
     expect(outcomesOf(await Promise.all(guesses))).toEqual({ wrong: 17, throttled: 23 });
     expect(await login('name 39', 'guess', '10.0.1.39')).toEqual(WRONG);
   });

@@ -8,6 +8,8 @@ import {
   decodeAccount,
   derivedPassword,
   encodeAccount,
+  loginPassword,
+  ownLogin,
   storeCredentials,
 } from '../../../core/auth/index.ts';
 import { meshConfigs, planMesh } from '../../../core/local-mesh/index.ts';
@@ -32,7 +34,7 @@ it('generates no store or console configuration with the site key or a password 
 it('accepts only the machine logins that it has verifiers for', async () => {
   const authenticator = new Authenticator({ accounts: [], credentials: store, clock });
   const login = (role: 'store' | 'gateway' | 'console' | 'device', username: string) =>
-    authenticator.login({ address: '::1', username, password: derivedPassword(SITE_KEY, role, username) });
+    authenticator.login({ address: '::1', username, password: loginPassword(SITE_KEY, role, username) });
   expect(await login('store', 'gateway-1')).toMatchObject({ identity: { role: 'store' } });
   expect(await login('gateway', 'gateway-1')).toMatchObject({ identity: { role: 'gateway' } });
   expect(await login('console', 'console')).toMatchObject({ identity: { role: 'console' } });
@@ -60,7 +62,7 @@ it.each([store, consoleCredentials(keys)])('follows account changes as $username
 
 it("gives a store's login no readings and no publishing at a broker", async () => {
   const broker = await startBroker();
-  const { mqtt } = await connect(broker.port, { username: store.username, password: store.password });
+  const { mqtt } = await connect(broker.port, ownLogin({ credentials: store }, 'store', 'store-1'));
   await expect(mqtt.subscribeAsync('mesh/v1/home/+/state')).rejects.toThrow('Subscribe error');
   const closed = new Promise<void>((resolve) => mqtt.once('close', resolve));
   mqtt.publish(accountTopic('home', 'eve'), 'x', { qos: 1, retain: true }, () => {});

@@ -1,63 +1,88 @@
-import { describe, expect, it } from 'vitest';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { Handshake } from '../../../broker/federation/wire/index.ts';
-import type { VersionRange } from '../../../core/protocol/index.ts';
-import { type HandshakeFrame, hello, onHello, onHelloReply } from '../../../gateway/cluster/transport/wire/index.ts';
+import { Authenticator, derivedPassword, loginPassword } from '../../../core/auth/index.ts';
+import { callGateways, operation } from '../../../core/gateway-client/index.ts';
+import { PROTOCOL_HEADER, PROTOCOL_VERSION } from '../../../core/protocol/index.ts';
+import { HttpClient } from '../../../core/store-client/index.ts';
+import { systemClock as clock } from '../../../core/time/index.ts';
+import { hello, onHello } from '../../../gateway/cluster/transport/wire/index.ts';
+import { upgradeFindings } from '../../../server/site-network.ts';
 
-const key = Buffer.alloc(32, 1);
-const range = (min: number, max: number): VersionRange => ({ min, max });
-const gateway = (name: string) => ({ site: 'home', name });
+const SITE_KEY = 'the site key of this test';
 
-interface End<Frame> {
-  on(frame: Frame): { send: Frame[]; refused?: Error; version?: number };
+/** Responds to everything with these headers, and lists the requests. */
+async function serve(status: number, headers: Record<string, string | number>) {
+  const requests: string[] = [];
+  const server = createServer(({ method, url }, response) => {
+    requests.push(`${method} ${url}`);
+    response.writeHead(status, { 'content-type': 'application/json', ...headers }).end('{}');
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => void server.close().closeAllConnections());
+  return { http: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, requests };
 }
 
-/** The version that each end settles on, or its error. */
-function exchange<Frame>(hello: Frame, listener: End<Frame>, dialer: End<Frame>): unknown[] {
-  const results: unknown[] = [];
-  let frame: Frame | undefined = hello;
-  for (let turn = 0; frame !== undefined; turn = 1 - turn) {
-    const step: ReturnType<End<Frame>['on']> = (turn === 0 ? listener : dialer).on(frame);
-    results[turn] = step.refused?.message ?? step.version;
-    frame = step.send[0];
-  }
-  return results;
-}
+describe.each([PROTOCOL_VERSION - 1, PROTOCOL_VERSION + 1])('a peer with protocol version %i', (version) => {
+  const message = expect.stringContaining(`version ${PROTOCOL_VERSION}, not ${version}; upgrade`);
 
-function link(offer: VersionRange, accepted: VersionRange, max = offer.max): unknown[] {
-  const end = (role: 'dialer' | 'listener', versions: VersionRange) => {
-    const own = { node: role, incarnation: role, nonce: role, isLeaf: false, accepts: [] };
-    return new Handshake({ role, own, key, versions, objection: () => undefined });
-  };
-  const dialer = end('dialer', offer);
-  return exchange(Object.assign(dialer.begin()[0]!, { protocolMax: max }), end('listener', accepted), dialer);
-}
-
-function transport(offer: VersionRange, accepted: VersionRange): unknown[] {
-  const listener = onHello(hello(gateway('a'), gateway('b'), offer), gateway('b'), () => undefined, accepted);
-  const dialer = onHelloReply(listener.reply as HandshakeFrame, gateway('b'), offer);
-  return [listener, dialer].map((end) => ('refused' in end ? end.refused.message : end.version));
-}
-
-describe.each([
-  ['broker links', link],
-  ['the gateway transport', transport],
-])('version negotiation of %s', (_name, shake) => {
-  it.each([
-    [range(6, 7), range(6, 6), 6],
-    [range(6, 6), range(6, 7), 6],
-    [range(6, 8), range(7, 9), 8],
-  ])('%o and %o settle on %i', (offer, accepted, version) => {
-    expect(shake(offer, accepted)).toEqual([version, version]);
+  it('gets no broker link', () => {
+    const own = { node: 'a', incarnation: 'i', nonce: 'n', isLeaf: false, accepts: [] };
+    const listener = new Handshake({ role: 'listener', own, key: Buffer.alloc(32), objection: () => undefined });
+    expect(listener.on({ type: 'hello', protocol: version, ...own }).refused).toMatchObject({ message });
   });
 
-  it('names both ranges when they do not overlap', () => {
-    const message = expect.stringContaining('version 6, not 7 to 8; upgrade the older node');
-    expect(shake(range(7, 8), range(6, 6))).toEqual([message, message]);
+  it('gets no gateway connection', () => {
+    const [a, b] = [
+      { site: 'home', name: 'a' },
+      { site: 'home', name: 'b' },
+    ];
+    const frame = Object.assign(hello(a, b), { version });
+    expect(onHello(frame, b, () => undefined)).toMatchObject({ refused: { message } });
   });
 });
 
-// Only broker links need this test: on gateway connections, TLS protects the offered versions.
-it('refuses a broker link whose offer is lowered in transit', () => {
-  const message = expect.stringContaining('secret');
-  expect(link(range(6, 7), range(6, 7), 6)).toEqual([message, message]);
+it.each(['gateway', 'console', 'store'] as const)('defers the login of a %s of another version', async (role) => {
+  const authenticator = new Authenticator({ accounts: [], siteKey: SITE_KEY, clock });
+  const login = (password: string) => authenticator.login({ address: '::1', username: 'a', password });
+  const bare = derivedPassword(SITE_KEY, role, 'a');
+  for (const password of [bare, `${bare}~v${PROTOCOL_VERSION + 1}`])
+    expect(await login(password)).toMatchObject({ outcome: 'throttled', isOtherVersion: true });
+  expect(await login(loginPassword(SITE_KEY, role, 'a'))).toMatchObject({ identity: { role } });
+  expect(await login(derivedPassword(SITE_KEY, 'device', 'a'))).toMatchObject({ identity: { role: 'device' } });
+});
+
+it('names a gateway that is too old, sends it no change, and moves on to a current one', async () => {
+  const [old, later] = [await serve(200, {}), await serve(200, { [PROTOCOL_HEADER]: PROTOCOL_VERSION + 1 })];
+  const account = { username: 'operator', password: 'right' };
+  const refusal = { code: 'VERSION_MISMATCH', message: expect.stringContaining(old.http) };
+  for (const op of [operation('GET /things', ''), operation('POST /things', '')]) {
+    await expect(callGateways({ ...account, gateways: [old] }, op)).rejects.toMatchObject(refusal);
+    expect(await callGateways({ ...account, gateways: [old, later] }, op)).toEqual({});
+  }
+  expect(old.requests).not.toContain('POST /things');
+  expect(later.requests).toEqual(['GET /things', 'POST /things']);
+});
+
+it("takes an older store for unreachable, except for a user's InfluxDB request", async () => {
+  const { http: url } = await serve(401, { 'x-influxdb-build': 'Lattice' });
+  const send = (password: string, path: string) => {
+    const client = new HttpClient({ url, username: 'a', password, timeoutMs: 5_000 }, { clock });
+    return client.send({ method: 'POST', path }).finally(() => client.close());
+  };
+  const refusal = { code: 'STORE_UNREACHABLE', message: expect.stringContaining('older version') };
+  await expect(send(loginPassword(SITE_KEY, 'store', 'a'), '/write')).rejects.toMatchObject(refusal);
+  await expect(send('of a user', '/store/snapshot')).rejects.toMatchObject(refusal);
+  expect(await send('of a user', '/query')).toMatchObject({ status: 401 });
+});
+
+it('names the older peers, and this node once if peers are later', () => {
+  const mismatches = ['older', undefined, 'later', 'later'] as const;
+  const peers = mismatches.map((mismatch, at) => ({ name: `node-${at + 2}`, mismatch }));
+  expect(upgradeFindings('node-1', peers).map(({ subject }) => subject)).toEqual([
+    { node: 'node-2' },
+    { node: 'node-1' },
+  ]);
 });

@@ -1,6 +1,6 @@
 import { request as httpRequest } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
+import { basicAuthHeader, loginPassword } from '../../../core/auth/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { bundleScript } from '../../../dashboards/console/http/assets.ts';
 import { isKnownHost, isSameOrigin } from '../../../dashboards/console/http/origin.ts';
@@ -115,8 +115,7 @@ describe('the console over HTTP', () => {
   });
 
   it('takes the passwords of people and of the console, and of no device', async () => {
-    const of = (role: 'device' | 'console', name: string) =>
-      basicAuthHeader(name, derivedPassword(SITE_KEY, role, name));
+    const of = (role: 'device' | 'console', name: string) => basicAuthHeader(name, loginPassword(SITE_KEY, role, name));
     expect((await get('/api/mesh', { authorization })).status).toBe(200);
     expect((await get('/api/mesh', { authorization: of('console', 'console') })).status).toBe(200);
     const device = await get('/api/mesh', { authorization: of('device', 'sim-001') });

@@ -8,6 +8,7 @@ import {
   DELEGATION_HEADER,
   type Delegation,
   type KeySource,
+  ownLogin,
   signDelegation,
 } from '../../../core/auth/index.ts';
 import { gatewayRequest } from '../../../core/gateway-client/index.ts';
@@ -111,7 +112,11 @@ describe('the console acts as its user', () => {
     const credentials = consoleCredentials({ siteKey: readSecrets(mesh.dataDir)?.siteKey as string });
     const direct = async (url: string, user?: Delegation, keys: KeySource = { credentials }): Promise<number> => {
       const headers = user && { [DELEGATION_HEADER]: signDelegation(keys, user, { method: 'POST', url }) };
-      const request = { account: credentials, headers: headers ?? {}, body: { ids: 'all' } };
+      const request = {
+        account: ownLogin({ credentials }, 'console', 'console'),
+        headers: headers ?? {},
+        body: { ids: 'all' },
+      };
       return (await gatewayRequest(mesh.endpoints.gateways[0]?.http + url, request)).status;
     };
     const operator = { username: 'ada', role: 'operator', isLocal: true } as const;

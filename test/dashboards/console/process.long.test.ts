@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { stringify } from 'yaml';
-import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
+import { basicAuthHeader, loginPassword } from '../../../core/auth/index.ts';
 import type { ChildMessage } from '../../../core/process/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import type { History } from '../../../dashboards/console/model/history.ts';
@@ -60,7 +60,7 @@ describe('the process of the console', () => {
     const nowMs = Date.now();
     const [device] = fleetOf(1);
     if (device === undefined) throw new Error('no device');
-    const credentials = { username: 'g1', password: derivedPassword(SITE_KEY, 'gateway', 'g1') };
+    const credentials = { username: 'g1', password: loginPassword(SITE_KEY, 'gateway', 'g1') };
     const writer = createStore(storeTargetSchema.parse({ url: store.detail.url, ...credentials }), {
       clock: systemClock,
     });
@@ -70,7 +70,7 @@ describe('the process of the console', () => {
     const [message] = (await once(child, 'message')) as [ChildMessage];
     expect(message.type).toBe('ready');
     const { url } = (message as Extract<ChildMessage, { type: 'ready' }>).detail;
-    const authorization = basicAuthHeader('console', derivedPassword(SITE_KEY, 'console', 'console'));
+    const authorization = basicAuthHeader('console', loginPassword(SITE_KEY, 'console', 'console'));
     const path = `/api/history?device=${device.id}&metric=temperature&sinceMs=300000&points=60`;
     const response = await fetch(`${url}${path}`, { headers: { authorization } });
     const history = (await response.json()) as History;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
-import { derivedPassword } from '../../../core/auth/index.ts';
+import { loginPassword } from '../../../core/auth/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { DASHBOARDS } from '../../../dashboards/grafana/index.ts';
@@ -20,7 +20,7 @@ it.each([0, -900, 900])('shows the readings per minute, also in a browser whose 
   const dataDir = mkdtempSync(join(tmpdir(), 'lattice-minute-'));
   const config = storeConfigSchema.parse({ site: SITE, dataDir, listen: { port: 0 }, siteKey: SITE_KEY });
   const service = await startStore(config, { clock, log: pino({ level: 'silent' }) });
-  const credentials = { username: 'gateway-1', password: derivedPassword(SITE_KEY, 'gateway', 'gateway-1') };
+  const credentials = { username: 'gateway-1', password: loginPassword(SITE_KEY, 'gateway', 'gateway-1') };
   const store = createStore(storeTargetSchema.parse({ url: service.detail.url, ...credentials }), { clock });
   onTestFinished(async () => {
     await store.close();

@@ -2,8 +2,9 @@ import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { Aedes } from 'aedes';
-import { basicAuthHeader, derivedPassword } from '../../../core/auth/index.ts';
+import { basicAuthHeader, loginPassword } from '../../../core/auth/index.ts';
 import type { BrokerHealth, GatewayStatus, ReadingAccount } from '../../../core/protocol/index.ts';
+import { JSON_HEADERS } from '../../cli/support/gateways.ts';
 import { deliveryStatus } from '../../support/delivery-status.ts';
 
 export const SITE = 'home';
@@ -26,7 +27,7 @@ export interface TestBroker {
 export async function startBroker(id: string, port = 0, opened = Promise.resolve()): Promise<TestBroker> {
   const aedes = await Aedes.createBroker({
     authenticate: (_client, username, password, done) => {
-      const expected = derivedPassword(SITE_KEY, 'console', 'console');
+      const expected = loginPassword(SITE_KEY, 'console', 'console');
       void opened.then(() => done(null, username === 'console' && password?.toString() === expected));
     },
   });
@@ -155,18 +156,18 @@ export async function startGateway(id: string, account: Partial<ReadingAccount> 
     refused: 0,
     ...account,
   };
-  const expected = basicAuthHeader('console', derivedPassword(SITE_KEY, 'console', 'console'));
+  const expected = basicAuthHeader('console', loginPassword(SITE_KEY, 'console', 'console'));
   const server = createHttpServer((request, response) => {
     const route = gateway.routes[`${request.method} ${request.url?.split('?')[0]}`];
     if (route !== undefined && request.headers.authorization === expected) {
-      response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(route()));
+      response.writeHead(200, JSON_HEADERS).end(JSON.stringify(route()));
       return;
     }
     if (request.url !== '/status' || request.headers.authorization !== expected) {
       response.writeHead(401).end();
       return;
     }
-    response.writeHead(200, { 'content-type': 'application/json' });
+    response.writeHead(200, JSON_HEADERS);
     const status: GatewayStatus = {
       id,
       site: SITE,

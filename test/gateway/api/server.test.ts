@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Authenticator, basicAuthHeader, derivedPassword, hashPassword } from '../../../core/auth/index.ts';
+import { Authenticator, basicAuthHeader, hashPassword, loginPassword } from '../../../core/auth/index.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
@@ -72,7 +72,7 @@ beforeEach(async () => {
 afterEach(() => api.close());
 
 const as = (role: 'console' | 'device', name: string) => ({
-  authorization: basicAuthHeader(name, derivedPassword(SITE_KEY, role, name)),
+  authorization: basicAuthHeader(name, loginPassword(SITE_KEY, role, name)),
 });
 
 describe('the API of a gateway', () => {

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { derivedPassword } from '../../../core/auth/index.ts';
+import { loginPassword } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { seededRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -37,7 +37,7 @@ const countsIn = async (url: string): Promise<number[]> => {
 };
 
 test('readings that a store could not take are answered from another, until it has them', async () => {
-  const account = { username: 'g1', password: derivedPassword(SITE_KEY, 'gateway', 'g1') };
+  const account = { username: 'g1', password: loginPassword(SITE_KEY, 'gateway', 'g1') };
   const members = group.urls.map((url, at) => ({ name: `s${at + 1}`, url }));
   const config = storeTargetSchema.parse({ url: group.urls[0], group: { members }, ...account });
   const store = createStore(config, { clock: systemClock });

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { InfluxDB, Point } from '@influxdata/influxdb-client';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { basicAuthHeader, derivedPassword, hashPassword } from '../../../core/auth/index.ts';
+import { basicAuthHeader, hashPassword, loginPassword } from '../../../core/auth/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import {
   ask,
@@ -19,7 +19,7 @@ import {
 } from '../servers.ts';
 
 const TOKEN = `${USERNAME}:${PASSWORD}`;
-const CONSOLE_TOKEN = `c1:${derivedPassword(SITE_KEY, 'console', 'c1')}`;
+const CONSOLE_TOKEN = `c1:${loginPassword(SITE_KEY, 'console', 'c1')}`;
 
 let server: TestServer;
 
@@ -120,7 +120,7 @@ test('/metrics needs an account that may read, and counts points', async () => {
     );
   };
   expect((await get('')).status).toBe(401);
-  expect((await get(basicAuthHeader('d1', derivedPassword(SITE_KEY, 'device', 'd1')))).status).toBe(401);
+  expect((await get(basicAuthHeader('d1', loginPassword(SITE_KEY, 'device', 'd1')))).status).toBe(401);
   const before = await counts();
   await sendLines(server.url, 'db', 'counted v=1 1\ncounted v=2 2\nbad\ncounted v=3 3');
   expect((await counts()).map((count, at) => count - (before[at] as number))).toEqual([3, 1, 1]);

@@ -3,7 +3,7 @@ import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { InfluxDB } from 'influx';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { derivedPassword } from '../../../core/auth/index.ts';
+import { loginPassword } from '../../../core/auth/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { ask, PASSWORD, SITE_KEY, sendLines, startEmbedded, type TestServer, USERNAME } from '../servers.ts';
 
@@ -26,7 +26,7 @@ async function newDatabase(): Promise<string> {
 }
 
 const headersOf = (role: 'device' | 'gateway' | 'console', name: string, password?: string) => ({
-  authorization: `Basic ${Buffer.from(`${name}:${password ?? derivedPassword(SITE_KEY, role, name)}`).toString('base64')}`,
+  authorization: `Basic ${Buffer.from(`${name}:${password ?? loginPassword(SITE_KEY, role, name)}`).toString('base64')}`,
 });
 
 describe('the HTTP API of the embedded store', () => {

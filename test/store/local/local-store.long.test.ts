@@ -3,7 +3,7 @@ import { MessageChannel } from 'node:worker_threads';
 import * as fc from 'fast-check';
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { Authenticator, derivedPassword } from '../../../core/auth/index.ts';
+import { Authenticator, loginPassword } from '../../../core/auth/index.ts';
 import { ReadingPoint, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import { LocalStore, storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
@@ -22,7 +22,7 @@ import { SITE_KEY, startEmbedded, startLocal, storeConfig, type TestServer, temp
 
 const NOW_MS = Math.floor(Date.now() / 3_600_000) * 3_600_000;
 const DAY_MS = 86_400_000;
-const LOGIN = { username: 'gateway-1', password: derivedPassword(SITE_KEY, 'store', 'gateway-1') };
+const LOGIN = { username: 'gateway-1', password: loginPassword(SITE_KEY, 'store', 'gateway-1') };
 
 function clientOf(url: string, settings: object = {}, member?: string): EmbeddedStoreClient {
   const config = storeTargetSchema.parse({ url, ...LOGIN, ...settings });
@@ -200,7 +200,7 @@ describe('a store in the same process', () => {
   test('checks the password and the permission to write', async () => {
     const { url } = await started(startLocal(folder()));
     await write(clientOf(url), [reading('d1', 1)]);
-    const reader = { username: 'console', password: derivedPassword(SITE_KEY, 'console', 'console') };
+    const reader = { username: 'console', password: loginPassword(SITE_KEY, 'console', 'console') };
     for (const login of [{ password: 'wrong' }, { username: undefined }, reader]) {
       await expect(write(clientOf(url, login), [reading('d1', 2)])).rejects.toMatchObject({ code: 'STORE_AUTH' });
     }

@@ -1,7 +1,7 @@
 /*
  * A datagram between two members:
  *
- *     "LSM", version 1
+ *     "LSM", PROTOCOL_VERSION
  *     sender, receiver: names, each with a length byte; an empty receiver means anyone
  *     session: 8 random bytes, new for each run of the sender
  *     counter: 6 bytes, increasing within the session
@@ -12,10 +12,9 @@
  * of earlier packets, but a higher incarnation overrides anything they claim.
  */
 import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes, timingSafeEqual } from 'node:crypto';
-import { isMeshName } from '../../../../core/protocol/index.ts';
+import { isMeshName, PROTOCOL_VERSION } from '../../../../core/protocol/index.ts';
 
 const MAGIC = Buffer.from('LSM');
-const VERSION = 1;
 const SESSION_BYTES = 8;
 const COUNTER_BYTES = 6;
 const TAG_BYTES = 16;
@@ -65,7 +64,7 @@ export class PacketSealer {
     const headBytes = MAGIC.length + 1 + names.reduce((sum, name) => sum + 1 + name.length, 0);
     const bytes = Buffer.alloc(headBytes + SESSION_BYTES + COUNTER_BYTES + body.length + TAG_BYTES);
     let at = MAGIC.copy(bytes);
-    bytes[at++] = VERSION;
+    bytes[at++] = PROTOCOL_VERSION;
     for (const name of names) {
       bytes[at++] = name.length;
       at += name.copy(bytes, at);
@@ -83,7 +82,7 @@ export class PacketSealer {
 export function openPacket(key: KeyObject, bytes: Buffer): Opened {
   if (bytes.length < BYTES_MIN || bytes.length > PACKET_BYTES_MAX) return { fault: 'length' };
   if (!MAGIC.equals(bytes.subarray(0, MAGIC.length))) return { fault: 'magic' };
-  if (bytes[MAGIC.length] !== VERSION) return { fault: 'version' };
+  if (bytes[MAGIC.length] !== PROTOCOL_VERSION) return { fault: 'version' };
   const from = readName(bytes, MAGIC.length + 1);
   const to = from && readName(bytes, from.end);
   if (from === undefined || from.name === '' || to === undefined) return { fault: 'name' };

@@ -154,7 +154,7 @@ export function socketError(cause: Error & { reason?: string }, isEstablished: b
   const reason = cause.reason ?? messageOf(cause);
   if (isEstablished) return frameFault(`TLS failed: ${reason}.`, cause);
   const hint = errnoOf(cause)?.startsWith('ERR_SSL')
-    ? ' The other end may have the key of another site, require a certificate, or run an older release.'
+    ? ' The other end may have the key of another site, or require a certificate.'
     : '';
   return new LatticeError('PEER_REFUSED', `TLS handshake failed: ${reason}.${hint}`, { cause });
 }

@@ -1,11 +1,11 @@
 import { z } from 'zod';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { negotiateVersion, type VersionRange, versionMismatch } from '../../../../core/protocol/index.ts';
+import { PROTOCOL_VERSION, versionMismatch } from '../../../../core/protocol/index.ts';
 import type { GatewayIdentity } from '../types.ts';
-import { frameFault, TRANSPORT_PROTOCOL_VERSIONS } from './protocol.ts';
+import { frameFault } from './protocol.ts';
 
 /*
- * The first exchange inside TLS: the dialer sends HELLO with its name, the gateway it wants and its protocol versions, and
+ * The first exchange inside TLS: the dialer sends HELLO with its name, the gateway it wants and its protocol version, and
  * the listener responds with WELCOME or REFUSE. TLS has already authenticated both ends, and protects these frames.
  */
 
@@ -14,20 +14,17 @@ const name = z.string().min(1).max(64);
 const identity = { site: name, name };
 
 /** Only HELLO's version is parsed at first, because another protocol version may have other fields. */
-const helloSchema = z.looseObject({ type: z.literal('hello'), version: z.int(), versionMax: z.int().optional() });
+const helloSchema = z.looseObject({ type: z.literal('hello'), version: z.int() });
 const helloDetailsSchema = z.object({ ...identity, to: z.object(identity) });
 const handshakeSchema = z.discriminatedUnion('type', [
   helloSchema,
-  z.object({ type: z.literal('welcome'), version: z.int() }),
+  z.object({ type: z.literal('welcome') }),
   z.object({ type: z.literal('refuse'), reason: z.string().max(REASON_CHARS_MAX) }),
 ]);
 export type HandshakeFrame = z.infer<typeof handshakeSchema>;
 
 /** The outcome for one end, with the frame that reports it to the other. */
-export type HandshakeResult = { reply?: HandshakeFrame } & (
-  | { peer: GatewayIdentity; version: number }
-  | { refused: LatticeError }
-);
+export type HandshakeResult = { reply?: HandshakeFrame } & ({ peer: GatewayIdentity } | { refused: LatticeError });
 
 export function encodeHandshake(frame: HandshakeFrame): Buffer {
   return Buffer.from(JSON.stringify(frame));
@@ -46,12 +43,8 @@ export function decodeHandshake(content: Buffer): HandshakeFrame {
   return parsed.data;
 }
 
-export function hello(
-  own: GatewayIdentity,
-  to: GatewayIdentity,
-  versions: VersionRange = TRANSPORT_PROTOCOL_VERSIONS,
-): HandshakeFrame {
-  return { type: 'hello', version: versions.min, versionMax: versions.max, ...own, to };
+export function hello(own: GatewayIdentity, to: GatewayIdentity): HandshakeFrame {
+  return { type: 'hello', version: PROTOCOL_VERSION, ...own, to };
 }
 
 /** Validates HELLO at the accepting end. `objection` returns why the peer may not use the identity that it claims, if it may not. */
@@ -59,12 +52,10 @@ export function onHello(
   frame: HandshakeFrame,
   own: GatewayIdentity,
   objection: (peer: GatewayIdentity) => string | undefined,
-  versions: VersionRange = TRANSPORT_PROTOCOL_VERSIONS,
 ): HandshakeResult {
   if (frame.type !== 'hello') return unexpected(frame);
-  const offer = { min: frame.version, max: frame.versionMax ?? frame.version };
-  const version = negotiateVersion(versions, offer);
-  if (version === undefined) return noCommonVersion(versions, offer);
+  const mismatch = versionMismatch('gateway', frame.version);
+  if (mismatch !== undefined) return refusal(mismatch);
   const details = helloDetailsSchema.safeParse(frame);
   if (!details.success) return refusal('HELLO lacks a valid sender or recipient.');
   const { to, ...peer } = details.data;
@@ -73,25 +64,14 @@ export function onHello(
     return refusal(`This is ${own.name} of site ${own.site}, not ${to.name} of site ${to.site}.`);
   }
   const reason = objection(peer);
-  return reason === undefined ? { reply: { type: 'welcome', version }, peer, version } : refusal(reason);
+  return reason === undefined ? { reply: { type: 'welcome' }, peer } : refusal(reason);
 }
 
 /** Handles the server's reply to HELLO at the connecting end. */
-export function onHelloReply(
-  frame: HandshakeFrame,
-  peer: GatewayIdentity,
-  versions: VersionRange = TRANSPORT_PROTOCOL_VERSIONS,
-): HandshakeResult {
+export function onHelloReply(frame: HandshakeFrame, peer: GatewayIdentity): HandshakeResult {
   if (frame.type === 'refuse')
     return { refused: new LatticeError('PEER_REFUSED', `${peer.name} refused: ${frame.reason}`) };
-  if (frame.type !== 'welcome') return unexpected(frame);
-  const chosen = { min: frame.version, max: frame.version };
-  const version = negotiateVersion(versions, chosen);
-  return version === undefined ? noCommonVersion(versions, chosen) : { peer, version };
-}
-
-function noCommonVersion(own: VersionRange, peer: VersionRange): HandshakeResult {
-  return refusal(`This gateway supports protocol ${versionMismatch(own, peer)}`);
+  return frame.type === 'welcome' ? { peer } : unexpected(frame);
 }
 
 function unexpected(frame: HandshakeFrame): HandshakeResult {

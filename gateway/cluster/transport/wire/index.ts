@@ -20,5 +20,4 @@ export {
   frameFault,
   HANDSHAKE_FRAME_BYTES_MAX,
   lengthPrefix,
-  TRANSPORT_PROTOCOL_VERSION,
 } from './protocol.ts';

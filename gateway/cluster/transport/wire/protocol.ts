@@ -1,9 +1,6 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { MESSAGE_BYTES_MAX } from '../types.ts';
 
-export const TRANSPORT_PROTOCOL_VERSION = 3;
-export const TRANSPORT_PROTOCOL_VERSIONS = { min: 3, max: TRANSPORT_PROTOCOL_VERSION };
-
 /** Maximum frame size: the largest message plus its frame header. */
 export const FRAME_BYTES_MAX = MESSAGE_BYTES_MAX + 1_024;
 /** The frame limit until the handshake completes. */

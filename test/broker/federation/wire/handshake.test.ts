@@ -1,11 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import {
-  type ControlFrame,
-  Handshake,
-  type HandshakeStep,
-  LINK_PROTOCOL_VERSION,
-  linkKey,
-} from '../../../../broker/federation/wire/index.ts';
+import { type ControlFrame, Handshake, type HandshakeStep, linkKey } from '../../../../broker/federation/wire/index.ts';
+import { PROTOCOL_VERSION } from '../../../../core/protocol/index.ts';
 
 const A = { node: 'a', incarnation: 'life-a', nonce: 'nonce-a', isLeaf: true, accepts: ['zstd'] };
 const B = { node: 'b', incarnation: 'life-b', nonce: 'nonce-b', isLeaf: false, accepts: [] };
@@ -75,7 +70,7 @@ describe('the handshake', () => {
 
   it('does not accept the listener’s own proof as the dialer’s', () => {
     const [, listener] = ends();
-    const { send } = listener.on({ type: 'hello', protocol: LINK_PROTOCOL_VERSION, ...A });
+    const { send } = listener.on({ type: 'hello', protocol: PROTOCOL_VERSION, ...A });
     const reflected = send[0]?.type === 'challenge' ? send[0].proof : '';
     expect(listener.on({ type: 'auth', proof: reflected }).refused).toMatchObject({ code: 'LINK_REFUSED' });
   });
@@ -88,7 +83,7 @@ describe('the handshake', () => {
       {
         type: 'refuse',
         code: 'LINK_PROTOCOL',
-        reason: expect.stringContaining(`link protocol version ${LINK_PROTOCOL_VERSION}, not 1`),
+        reason: expect.stringContaining(`protocol version ${PROTOCOL_VERSION}, not 1`),
       },
     ]);
   });
@@ -105,7 +100,7 @@ describe('the handshake', () => {
     { type: 'welcome' },
     { type: 'auth', proof: 'x' },
     { type: 'ping', id: 1, hlcMs: 0 },
-    { type: 'hello', protocol: LINK_PROTOCOL_VERSION },
+    { type: 'hello', protocol: PROTOCOL_VERSION },
   ])('refuses $type where it does not belong', (frame) => {
     for (const end of ends()) {
       end.begin();

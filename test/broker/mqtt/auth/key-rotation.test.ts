@@ -3,9 +3,9 @@ import { expect, it } from 'vitest';
 import {
   ADMIN_USERNAME,
   accountTopic,
-  derivedPassword,
   encodeAccount,
   issuedPassword,
+  loginPassword,
 } from '../../../../core/auth/index.ts';
 import { KEY_OFFER_TOPIC } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
@@ -25,7 +25,7 @@ const device = (siteKey: string, username: string, issue = 5) => ({
 });
 const admin = (siteKey: string) => ({
   username: ADMIN_USERNAME,
-  password: derivedPassword(siteKey, 'operator', ADMIN_USERNAME),
+  password: loginPassword(siteKey, 'operator', ADMIN_USERNAME),
 });
 
 it.each([4, 5] as const)(

@@ -86,9 +86,9 @@ async function fromBackup(): Promise<Record<string, Credential>> {
   ]);
   expect(Object.keys(secrets).sort()).toEqual(['consoleToken', 'operator', 'reader', 'serverKey', 'siteKey']);
   const { siteKey, serverKey } = secrets;
-  const derived = (role: Parameters<typeof auth.derivedPassword>[1], username: string) => ({
+  const derived = (role: Parameters<typeof auth.loginPassword>[1], username: string) => ({
     username,
-    password: auth.derivedPassword(siteKey, role, username),
+    password: auth.loginPassword(siteKey, role, username),
   });
   const authority = { ca: String(files.get('node/ca.crt')), caKey: String(files.get('node/ca.key')) };
   const auditKey = (await loadOrCreateSigningKey(join(first.dataDir, 'operator.key'))).publicKey;

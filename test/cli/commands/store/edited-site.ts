@@ -3,12 +3,13 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
 import type { Endpoints } from '../../../../core/local-mesh/index.ts';
+import { JSON_HEADERS } from '../../support/gateways.ts';
 
 /** A site whose gateway lists these finished edits. */
 export async function siteWith(edits: object[], renamed: string[][] = []): Promise<Endpoints> {
   const server = createServer(({ url }, response) => {
     const body = url?.endsWith('/log') ? edits.map((edit) => ({ edit, isDone: true })) : { edits: [], renamed };
-    response.setHeader('content-type', 'application/json').end(JSON.stringify(body));
+    response.writeHead(200, JSON_HEADERS).end(JSON.stringify(body));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close());

@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { describe, expect, it } from 'vitest';
-import { derivedPassword } from '../../../../core/auth/index.ts';
+import { loginPassword } from '../../../../core/auth/index.ts';
 import { BrokerConnector } from '../../../../core/net/mqtt/index.ts';
 import { shardOf } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
@@ -23,7 +23,7 @@ async function setUp(): Promise<{ client: MeshClient; first: TestBroker; second:
     log: pino({ level: 'silent' }),
     connector: new BrokerConnector({ brokers: [first, second].map(({ port }) => `mqtt://127.0.0.1:${port}`) }),
     gatewayId: 'g1',
-    password: derivedPassword(SITE_KEY, 'gateway', 'g1'),
+    password: loginPassword(SITE_KEY, 'gateway', 'g1'),
     shards: ALL_SHARDS,
     filters: [],
     take: async (topic, payload) => {
@@ -114,7 +114,7 @@ describe("a gateway's connection", () => {
       gatewayId: 'g1',
       filters: [],
       connector: new BrokerConnector({ brokers: [`mqtt://127.0.0.1:${broker.port}`] }),
-      password: derivedPassword(SITE_KEY, 'gateway', 'g1'),
+      password: loginPassword(SITE_KEY, 'gateway', 'g1'),
       shards: [],
       onSubscribed: (shards) => told.push(shards),
       take: async (topic) => {

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import { ClockEras } from '../../../../broker/clock-eras/index.ts';
-import { derivedPassword } from '../../../../core/auth/index.ts';
+import { loginPassword } from '../../../../core/auth/index.ts';
 import type { ClockEra } from '../../../../core/protocol/index.ts';
 import { type Clock, StepLog, systemClock } from '../../../../core/time/index.ts';
 import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
@@ -23,7 +23,7 @@ export async function embeddedStore() {
     siteKey: SITE_KEY,
   });
   const service = await startStore(config, { clock: systemClock, log: pino({ level: 'silent' }) });
-  const target = { url: service.detail['url'], username: 'g1', password: derivedPassword(SITE_KEY, 'gateway', 'g1') };
+  const target = { url: service.detail['url'], username: 'g1', password: loginPassword(SITE_KEY, 'gateway', 'g1') };
   const client = createStore(storeTargetSchema.parse(target), { clock: systemClock });
   onTestFinished(() => client.close().then(() => service.stop()));
   await client.ensureDatabase();

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { z } from 'zod';
 import { LatticeError } from '../../../../../core/errors/index.ts';
-import { ENTRY_HEADER, gatewayRequest } from '../../../../../core/gateway-client/index.ts';
+import { ENTRY_HEADER, siteRequest } from '../../../../../core/gateway-client/index.ts';
 import type { Random } from '../../../../../core/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../../../../core/time/index.ts';
 import type { CallOptions } from '../../types.ts';
@@ -185,7 +185,13 @@ export class GatewaysCaller {
     for (const [name, value] of Object.entries(query))
       if (value !== undefined) url.searchParams.set(name, String(value));
     const audit = entry === undefined ? {} : { [ENTRY_HEADER]: String(entry) };
-    return gatewayRequest(url, { account: this.#target, method, body, headers: { ...audit, ...headers }, signal });
+    return siteRequest(url.origin, url.pathname + url.search, {
+      account: this.#target,
+      method,
+      body,
+      headers: { ...audit, ...headers },
+      signal,
+    });
   }
 }
 
@@ -194,6 +200,7 @@ export function closedError(what: string): LatticeError {
 }
 
 function asFault(cause: unknown, base: string): Fault {
+  if (cause instanceof LatticeError && cause.code === 'VERSION_MISMATCH') return { outcome: 'undone', error: cause };
   return isFault(cause) ? cause : transportFault(cause, base);
 }
 

@@ -1,9 +1,10 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { PROTOCOL_VERSION } from '../../../../../core/protocol/index.ts';
 import type { TcpTransport } from '../../../../../gateway/cluster/transport/index.ts';
 import { GatewayTls } from '../../../../../gateway/cluster/transport/tcp/gateway-tls.ts';
-import { lengthPrefix, TRANSPORT_PROTOCOL_VERSION } from '../../../../../gateway/cluster/transport/wire/index.ts';
+import { lengthPrefix } from '../../../../../gateway/cluster/transport/wire/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { Gateways, SITE_KEY } from '../gateways.ts';
 
@@ -81,7 +82,7 @@ describe('a transport with unauthenticated connections', () => {
   it('tells an unknown version why it is refused', async () => {
     const b = await gateways.open(B);
     const socket = await dialTls(b);
-    socket.write(framed({ type: 'hello', version: TRANSPORT_PROTOCOL_VERSION + 1 }));
+    socket.write(framed({ type: 'hello', version: PROTOCOL_VERSION + 1 }));
     expect(await textUntilClosed(socket)).toContain('supports protocol version');
   });
 
