@@ -83,7 +83,7 @@ describe('a transport with unauthenticated connections', () => {
     const b = await gateways.open(B);
     const socket = await dialTls(b);
     socket.write(framed({ type: 'hello', version: PROTOCOL_VERSION + 1 }));
-    expect(await textUntilClosed(socket)).toContain('supports protocol version');
+    expect(await textUntilClosed(socket)).toContain('speaks protocol version');
   });
 
   it('limits how many are pending', async () => {
@@ -95,7 +95,7 @@ describe('a transport with unauthenticated connections', () => {
     expect(others.some(({ closed }) => closed)).toBe(false);
     const next = await dialTls(b);
     next.write(framed({ type: 'hello', version: 99 }));
-    expect(await textUntilClosed(next)).toContain('supports protocol version');
+    expect(await textUntilClosed(next)).toContain('speaks protocol version');
   });
 
   it('admits a gateway even when all pre-auth slots are taken', async () => {

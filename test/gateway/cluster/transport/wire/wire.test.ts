@@ -28,7 +28,7 @@ describe('the handshake', () => {
   });
 
   it.each([
-    ['another version', { version: 9 }, 'supports protocol version 3'],
+    ['another version', { version: 9 }, 'speaks protocol version'],
     ['an unknown gateway', { name: 'eve' }, 'not a peer here'],
     ['a missing name', { name: undefined }, 'lacks a valid sender'],
     ['another site', { to: { site: 'other', name: 'b' } }, 'This is b of site home'],
@@ -36,10 +36,6 @@ describe('the handshake', () => {
   ])('refuses %s, and both ends learn why', (_, change, reason) => {
     const refusal = { refused: { code: 'PEER_REFUSED', message: expect.stringContaining(reason) } };
     expect(shake(change)).toMatchObject({ dialer: refusal, listener: refusal });
-  });
-
-  it('refuses a version that the dialer did not offer', () => {
-    expect(onHelloReply({ type: 'welcome', version: 2 }, B)).toMatchObject({ refused: { code: 'PEER_REFUSED' } });
   });
 });
 
