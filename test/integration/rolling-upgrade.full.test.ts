@@ -1,9 +1,11 @@
-import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import { fullStatus } from '../../cli/commands/status/status.ts';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { queryStore } from '../../cli/clients/store-query.ts';
 import { VERSION } from '../../core/version.ts';
 import { checkOut } from '../compatibility/check-out.ts';
 import { RELEASES } from '../compatibility/releases.ts';
@@ -11,103 +13,193 @@ import { command, connectTo } from '../compatibility/scenario.ts';
 import { prepareNode, publishAs } from '../compatibility/serve-scenario.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { eventually } from '../support/eventually.ts';
-import { ENTRY, ROOT, type TestMesh } from '../support/mesh.ts';
+import { ENTRY, lattice, ROOT, type TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { TasmotaPlug } from '../support/tasmota-plug.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 
-const [RELEASE, COMMIT] = Object.entries(RELEASES).at(-1)!;
+const [SITE_RELEASE, SHIM_RELEASE] = ['0.7.0', '0.6.0'];
+const SETTLE_MS = 120_000;
 
-it(`upgrades a three-node site from ${RELEASE}, one node at a time, under load`, async ({ skip }) => {
-  const hasCommit = spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).status === 0;
-  skip(!hasCommit, `needs the git history of ${RELEASE}`);
-  const folder = mkdtempSync(join(tmpdir(), 'lattice-release-'));
-  checkOut(COMMIT, folder);
-  // One build costs less than loading the source in each node and command.
-  execFileSync(process.execPath, [join(folder, 'scripts/build.ts')]);
-  const released = join(folder, 'dist/lattice.js');
-  const nodes: TestMesh[] = [];
-  const webhook = await WebhookReceiver.start();
-  onTestFinished(async () => {
-    await Promise.all([...nodes.map((node) => node.destroy()), webhook.stop()]);
-    rmSync(folder, { recursive: true });
-  });
-  const json = async (node: TestMesh, line: string) =>
-    (await patiently(() => command(node, ...line.split(' '))))[0] as {
-      token: string;
-      password: string;
-      nodes: { raft: string }[];
-    };
-  const untilWhole = (node: TestMesh, versions: string[]) =>
-    patiently(
-      async () => {
-        const { gateways, brokersDown, gatewaysDown } = await fullStatus(node.dataDir);
-        expect([...brokersDown, ...gatewaysDown]).toEqual([]);
-        expect(gateways.map(({ shards }) => shards.length > 0)).toEqual([true, true, true]);
-        // `node list` starts a process, which is slow, so run it only once the cheaper checks above have passed.
-        const listed = (await json(node, 'node list')).nodes;
-        expect(listed).toMatchObject(versions.map((version) => ({ online: true, history: 'complete', version })));
-        expect(listed.map(({ raft }) => raft).sort()).toEqual(['leader', 'voter', 'voter']);
-      },
-      90_000,
-      500,
-    );
+const hasCommit = (release: string): boolean =>
+  spawnSync('git', ['cat-file', '-e', RELEASES[release]!], { cwd: ROOT }).status === 0;
 
-  for (const index of [0, 1, 2]) {
-    const node = await prepareNode(released);
-    nodes.push(node);
-    await node.up(
-      ...(index === 0 ? ['--ack', 'replicated'] : ['--join', (await json(nodes[0]!, 'token create')).token]),
-    );
-  }
-  const [first, , last] = nodes as [TestMesh, TestMesh, TestMesh];
-  const versions = nodes.map(() => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')).version);
-  await untilWhole(last, versions);
-  await json(first, `alert add thaw --when temperature>-15 --device freezer --webhook ${webhook.url}`);
-  const { password } = await json(first, 'device add freezer');
-  const plugLogin = { username: 'plug', password: (await json(first, 'device add plug --kind tasmota')).password };
-  const bedLogin = { username: 'bed', password: (await json(first, 'device add bed')).password };
-  const site = { passwords: { plug: plugLogin.password, bed: bedLogin.password } };
-  await eventually(() => publishAs(first, site, 'plug', [['stat/plug/POWER', 'OFF']]));
-  await eventually(() => publishAs(first, site, 'bed', [['mesh/v1/home/bed/state', '{"temperature":20}']]));
-  await json(first, 'automation add heat --when temperature<5 --device bed --switch plug');
-  await json(first, 'metric set bed temperature --offset -10');
-  /** Checks that the automation switches the plug, and uses the calibration: 12 is below the limit of 5 only with the offset of -10. */
-  const expectControl = async (sensorNode: TestMesh, plugNode: TestMesh) => {
-    const { client: bed } = await eventually(() => connectTo(sensorNode, bedLogin));
-    const { client } = await eventually(() => connectTo(plugNode, plugLogin));
+interface Printed {
+  token: string;
+  password: string;
+  nodes: { raft: string; mismatch?: string }[];
+}
+
+const json = async (node: TestMesh, line: string, ...more: string[]) =>
+  (await patiently(() => command(node, ...line.split(' '), ...more), SETTLE_MS))[0] as Printed;
+
+describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${SITE_RELEASE}`, () => {
+  let folder: string;
+  const entryOf = (release: string): string => join(folder, release, 'dist/lattice.js');
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), 'lattice-release-'));
+    for (const release of [SITE_RELEASE, SHIM_RELEASE]) {
+      mkdirSync(join(folder, release));
+      checkOut(RELEASES[release]!, join(folder, release));
+      // One build costs less than loading the source in each node and command.
+      execFileSync(process.execPath, [join(folder, release, 'scripts/build.ts')]);
+    }
+  }, 600_000);
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  it.each([
+    [2, 'local'],
+    [2, 'replicated'],
+    [3, 'local'],
+    [3, 'replicated'],
+  ])(
+    'upgrades %i nodes with --ack %s, one at a time and under load',
+    async (size, ack) => {
+      const nodes: TestMesh[] = [];
+      const webhook = await WebhookReceiver.start();
+      onTestFinished(async () => void (await Promise.all([...nodes.map((node) => node.destroy()), webhook.stop()])));
+      while (nodes.length < size) {
+        const args = nodes[0] ? ['--join', (await json(nodes[0], 'token create')).token] : ['--ack', ack];
+        nodes.push(await prepareNode(entryOf(SITE_RELEASE)));
+        await nodes.at(-1)!.up(...args);
+      }
+      const [first, last] = [nodes[0]!, nodes.at(-1)!];
+      await untilWhole(last, nodes, SITE_RELEASE);
+      const rule = ['--when', 'temperature - setpoint > 3', '--webhook', webhook.url];
+      await json(first, 'alert add thaw --device freezer-*', ...rule);
+      const expectControl = await addAutomation(first);
+      const shim = await startShim(entryOf(SHIM_RELEASE), nodes);
+      const fleets = [new CountingDevices(last, 'plain'), new CountingDevices(last, 'numbered', { isNumbered: true })];
+      const stops = fleets.map((fleet) => fleet.flow(100, 2));
+      onTestFinished(async () => void (await Promise.all(fleets.map((fleet) => fleet.close()))));
+
+      const refused = await lattice('kv', 'put', 'a', 'b', '--data', first.dataDir);
+      expect(refused).toMatchObject({ code: 3, stderr: expect.stringContaining('too old') });
+
+      for (const [index, node] of nodes.entries()) {
+        expect(await node.interrupt()).toBe(0);
+        node.entry = ENTRY;
+        await node.launch();
+        const [upgraded, old] = [nodes.slice(0, index + 1), nodes.slice(index + 1)];
+        if (old.length === 0) break;
+        await untilNamed(node, index + 1, size);
+        for (const side of [upgraded, old]) {
+          const member = side.at(-1)!;
+          const { username, password } = member.endpoints;
+          // As in a partition, a lone node of three cannot get a second copy, so it sends devices to the others.
+          if (ack === 'replicated' && size === 3 && side.length === 1) {
+            const connect = () => connectTo(member, { username: 'pi', password: shim.password });
+            await eventually(() => expect(connect().then(({ client }) => client.end())).rejects.toMatchObject({ code: 3 }));
+            continue;
+          }
+          const device = `freezer-${index}-${side === old ? 'old' : 'new'}`;
+          const reading: [string, string] = [`mesh/v1/home/${device}/state`, '{"temperature":3,"setpoint":-18}'];
+          await eventually(() => publishAs(member, { passwords: { [username]: password } }, username, [reading]));
+          await eventually(() => expect(firing(webhook)).toContain(device), SETTLE_MS);
+          if (side === upgraded) await expectControl(member, member);
+        }
+        await shim.expectReport(nodes);
+      }
+
+      await untilWhole(last, nodes, VERSION);
+      await expectControl(first, last);
+      await shim.expectReport(nodes);
+      await Promise.all(stops.map((stop) => stop()));
+      for (const fleet of fleets) {
+        expect(new Set(fleet.sent.filter((sent) => sent.acknowledgedMs).map((sent) => sent.broker)).size).toBe(size);
+        await patiently(async () => {
+          expect(await fleet.compare()).toMatchObject({ missing: [], twice: [], mistimed: [] });
+        }, SETTLE_MS);
+      }
+      await patiently(async () => expect(await shimValues(last)).toEqual(shim.sent), SETTLE_MS);
+      for (const node of nodes) await json(node, 'status');
+    },
+    900_000,
+  );
+});
+
+const firing = ({ requests, states }: WebhookReceiver): string =>
+  requests.flatMap(({ body }, at) => (states[at] === 'firing' ? body : [])).join();
+
+/** Waits until all nodes are online with the version, have the history, and the Raft group has its voters. */
+function untilWhole(node: TestMesh, nodes: TestMesh[], version: string): Promise<void> {
+  return patiently(async () => {
+    const listed = (await json(node, 'node list')).nodes;
+    expect(listed).toMatchObject(nodes.map(() => ({ online: true, history: 'complete', version })));
+    const roles = nodes.length === 3 ? ['leader', 'voter', 'voter'] : ['leader', 'learner'];
+    expect(listed.map(({ raft }) => raft).sort()).toEqual(roles);
+  }, SETTLE_MS);
+}
+
+/** Waits until `status` fails and names exactly the nodes that are not upgraded yet. */
+function untilNamed(node: TestMesh, upgraded: number, size: number): Promise<void> {
+  const names = Array.from({ length: size }, (_, index) => `node-${index + 1}`).slice(upgraded);
+  return patiently(async () => {
+    const { code, stdout } = await lattice('status', '--data', node.dataDir);
+    expect([code, stdout.match(/(?<=Upgrade )node-\d/g)], stdout).toEqual([1, names]);
+  }, SETTLE_MS);
+}
+
+/** Adds a heater, and returns a check that it is switched, using the calibration: 12 is below 5 only with the offset of -10. */
+async function addAutomation(node: TestMesh): Promise<(sensorNode: TestMesh, plugNode: TestMesh) => Promise<void>> {
+  const passwords = {
+    plug: (await json(node, 'device add plug --kind tasmota')).password,
+    bed: (await json(node, 'device add bed')).password,
+  };
+  await eventually(() => publishAs(node, { passwords }, 'plug', [['stat/plug/POWER', 'OFF']]));
+  await eventually(() => publishAs(node, { passwords }, 'bed', [['mesh/v1/home/bed/state', '{"temperature":20}']]));
+  await json(node, 'automation add heat --when temperature<5 --device bed --switch plug');
+  await json(node, 'metric set bed temperature --offset -10');
+  return async (sensorNode, plugNode) => {
+    const { client: bed } = await eventually(() => connectTo(sensorNode, { username: 'bed', password: passwords.bed }));
+    const { client } = await eventually(() => connectTo(plugNode, { username: 'plug', password: passwords.plug }));
     const plug = await TasmotaPlug.attach(client, 'plug');
     for (const [state, temperature] of Object.entries({ ON: 12, OFF: 20 })) {
       await bed.publishAsync('mesh/v1/home/bed/state', JSON.stringify({ temperature }), { qos: 1 });
-      await expect.poll(() => plug.toggles.at(-1)).toBe(state);
+      await expect.poll(() => plug.toggles.at(-1), { timeout: SETTLE_MS }).toBe(state);
     }
     await Promise.all([bed.endAsync(), client.endAsync()]);
   };
-  const fleets = [new CountingDevices(last, 'plain'), new CountingDevices(last, 'numbered', { isNumbered: true })];
-  const stops = fleets.map((fleet) => fleet.flow(100, 2));
+}
 
-  for (const [index, node] of nodes.entries()) {
-    expect(await node.interrupt()).toBe(0);
-    node.entry = ENTRY;
-    await node.up();
-    versions[index] = VERSION;
-    await untilWhole(node, versions);
-    // Consensus works between the versions.
-    await json(node, `kv put upgraded ${index}`);
-    expect(await json(nodes[(index + 1) % 3]!, 'kv get upgraded')).toMatchObject({
-      keyValues: [{ value: `${index}` }],
-    });
-    await expectControl(node, nodes[(index + 1) % 3]!);
-  }
-  await Promise.all(stops.map((stop) => stop()));
+async function shimValues(node: TestMesh): Promise<unknown[]> {
+  const [series] = await queryStore(node.endpoints, "SELECT v FROM reading WHERE device = 'pi'");
+  return series?.values.map(([, v]) => v) ?? [];
+}
 
-  const { client } = await connectTo(last, { username: 'freezer', password }, 1);
-  await client.publishAsync('mesh/v1/home/freezer/state', '{"temperature":3}', { qos: 1 });
-  await client.endAsync();
-  await expect.poll(() => webhook.states).toContain('firing');
-  for (const fleet of fleets) {
-    expect(new Set(fleet.sent.filter((sent) => sent.acknowledgedMs).map((sent) => sent.broker)).size).toBe(3);
-    await patiently(async () => expect(await fleet.compare()).toMatchObject({ missing: [], twice: [], mistimed: [] }));
-  }
-  for (const node of nodes) await json(node, 'status');
-});
+/** Starts the shim of the device `pi`, and gives it a reading four times a second until its last report has been checked. */
+async function startShim(entry: string, nodes: TestMesh[]) {
+  const { password } = await json(nodes[0]!, 'device add pi');
+  const dataDir = mkdtempSync(join(tmpdir(), 'lattice-shim-'));
+  const [file, socketPath] = [join(dataDir, 'shim.yaml'), join(dataDir, 'shim.sock')];
+  const brokers = nodes.map((node) => `mqtt://${node.broker(0).host}:${node.broker(0).port}`);
+  const sensors = { sysfsRoot: join(dataDir, 'no-sensors'), drivers: { disk: false } };
+  writeFileSync(file, JSON.stringify({ device: 'pi', username: 'pi', password, brokers, dataDir, socketPath, ...sensors }));
+  const shim = spawn(process.execPath, [entry, 'shim', '--config', file], { stdio: ['ignore', 'ignore', 'ignore', 'ipc'] });
+  const exited = once(shim, 'exit');
+  await once(shim, 'message');
+  const socket = createConnection(socketPath).on('error', () => {});
+  const sent: number[] = [];
+  const report = (): number => {
+    socket.write(`${JSON.stringify({ v: sent.length })}\n`);
+    return sent.push(sent.length) - 1;
+  };
+  const timer = setInterval(report, 250);
+  onTestFinished(async () => {
+    clearInterval(timer);
+    socket.destroy();
+    shim.kill('SIGKILL');
+    await exited;
+    rmSync(dataDir, { recursive: true });
+  });
+  return {
+    password,
+    sent,
+    /** Waits until a new reading is in the store of some node. */
+    async expectReport(at: TestMesh[]): Promise<void> {
+      const v = report();
+      if (at.every((node) => node.entry === ENTRY)) clearInterval(timer);
+      await patiently(async () => expect((await Promise.all(at.map(shimValues))).flat()).toContain(v), SETTLE_MS);
+    },
+  };
+}
