@@ -36,7 +36,7 @@ export class Rejoin {
   readonly #askCleanStarts: (to: string, none: null) => Promise<string[]>;
   /** The peers that have become reachable, and were not asked for their clean starts yet. */
   readonly #unasked = new Set<string>();
-  /** The reachable peers that do not know these requests, as with release 0.6.0. */
+  /** The reachable peers that failed to respond, as a frozen one does. They are not asked again until the links change. */
   readonly #mute = new Set<string>();
   /** At most one for each stored will. */
   readonly #held = new Map<string, HeldWill>();

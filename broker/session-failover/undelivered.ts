@@ -105,7 +105,7 @@ export class Undelivered {
       for (const filter of unknownGroups(message, adopted)) getOrCreate(byGroup, filter, () => []).push(message);
     for (const [filter, unassigned] of byGroup) {
       const sequences = unassigned.map(({ sequence = 0 }) => sequence);
-      // Release 0.6.0 does not know this request. Without an answer, risk a duplicate rather than a loss.
+      // Without an answer, risk a duplicate rather than a loss.
       const brokers = await this.#choose(origin, { filter, sequences, broker: lost }).catch(() => []);
       for (const [index, message] of unassigned.entries())
         message.shares = [...(message.shares ?? []), { filter, broker: brokers[index] ?? lost }];

@@ -67,7 +67,7 @@ export class Evacuation {
     // Refused sessions come last, so that they do not starve the others.
     for (const { offer, attempt } of all.sort((a, b) => a.attempt.failures - b.attempt.failures)) {
       if (attempt.to && nowMs - attempt.heardMs > SILENCE_MS_MAX)
-        this.#note(attempt, 'It does not respond. Upgrade it if it runs 0.4.0 or older.');
+        this.#note(attempt, 'It does not respond.');
       if (!attempt.to && nowMs - attempt.heardMs >= RETRY_MS && free-- > 0) {
         // The hash spreads the sessions, and picks the same peer after a restart.
         attempt.to = peers[(crc32(offer.clientId) + attempt.failures) % peers.length];

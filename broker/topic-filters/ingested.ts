@@ -4,7 +4,7 @@ const INGESTED_KINDS: ReadonlySet<TopicKind> = new Set(['state', 'backfill', 'ga
 
 /**
  * A gateway's subscription `$shard/{n}/mesh/v1/#` is indexed and advertised as `$shard/{n}/$unfed`. That filter matches the
- * shard's messages that gateways cannot fetch from the journal feed: non-ingested topics, and readings journalled in the legacy
+ * shard's messages that gateways cannot fetch from the journal feed: non-ingested topics, and readings journalled in
  * format 1.
  */
 export const UNFED = '$unfed';

@@ -18,7 +18,7 @@ import type { Site } from './site.ts';
 
 /**
  * The topic kinds whose messages the gateway fetches from the brokers' journals (the feed). They arrive by MQTT subscription only if they
- * were journaled in the legacy format 1.
+ * were journaled in format 1.
  */
 const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
 

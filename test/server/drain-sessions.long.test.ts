@@ -203,20 +203,4 @@ describe('in processes of their own [full]', () => {
     await kill(second);
     expect(await queueOf(first)).toEqual([...QUEUE, 'meanwhile']);
   });
-
-  it('keeps the sessions until a peer of 0.4.0 is upgraded', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'lattice-release-'));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
-    const [first, second] = await start(checkOut(RELEASES['0.4.0'] as string, folder));
-    await leaveSession(second);
-    await publish(second, 'kept');
-    expect(await drain(second)).toMatchObject({ code: 1, stderr: expect.stringContaining('Upgrade it') });
-    expect((await lattice('drain', 'broker-1', '--data', second.dataDir)).stderr).toContain('too old');
-    await second.cli('drain broker-1 --undo');
-    await first.interrupt();
-    await Object.assign(first, { entry: ENTRY }).up();
-    expect(await drain(second)).toMatchObject({ code: 0 });
-    await kill(second);
-    expect(await queueOf(first)).toEqual(['kept']);
-  });
 });

@@ -16,6 +16,7 @@ export function clockStatus(fields: Partial<ClockStatus> = {}): ClockStatus {
     frequencyPpm: -12.5,
     behindMs: 0.004,
     steps: 1,
+    isPinned: false,
     isSettled: true,
     isAlarmed: false,
     uncertaintyMsMax: 50,

@@ -165,7 +165,7 @@ export class MovedSessions implements MoveStore {
   }
 
   install = async (clientId: string, from: string, image: SessionImage): Promise<void> => {
-    const { incoming, digests = [], inflight, removed = [], adopted } = image;
+    const { incoming, digests, inflight, removed = [], adopted } = image;
     const session = this.#sessionOf(clientId);
     const filters = new Set<string>();
     // A copy has had all of a filter's messages if it had the filter before any other copy existed, and not with QoS 0.

@@ -50,7 +50,7 @@ interface Arrival extends PromiseWithResolvers<void> {
 
 /** In place of a holder: the broker that will adopt the session. */
 const STAND_IN = '/';
-const EMPTY: SessionImage = { subscriptions: [], incoming: [], inflight: [], known: [] };
+const EMPTY: SessionImage = { subscriptions: [], incoming: [], digests: [], inflight: [], known: [] };
 /** How long a transfer waits for the other brokers to apply the session's subscriptions. */
 const SETTLE_TIMEOUT_MS = 2_000;
 /** The time within which a broker's claim on a client id is assumed to reach every other broker. */

@@ -10,8 +10,8 @@ export function fingerprintOf(position: number, { topic, payload }: Content): Me
 
 /**
  * Whether a QoS 2 message is a retransmission of the one stored under its packet id; a client that lost its state reuses ids.
- * `known` holds a payload digest, or the full payload (legacy checkpoint). In a migrated session it has no topic, and holds a `movedDigest`,
- * or nothing if it came from release 0.6.0 or earlier.
+ * `known` holds a payload digest, or the full payload in a checkpoint of format 1. In a migrated session it has no topic, and holds a
+ * `movedDigest`, or nothing if the journal record of the migration has no `digests`.
  */
 export function isRetransmission(known: Message, { topic, payload }: Content): boolean {
   const kept = Buffer.from(known.payload as string);

@@ -70,7 +70,7 @@ export const sessionImageSchema = z.object({
   /** Packet ids of incoming QoS 2 messages awaiting PUBREL. */
   incoming: z.array(packetId).max(65_535),
   /** The `movedDigest` of each, in base64. */
-  digests: z.array(z.string().max(64)).optional(),
+  digests: z.array(z.string().max(64)),
   /** Packet ids in flight to the client. */
   inflight: z.array(packetId).max(65_535),
   /** For a session that was still migrating: ids of delivered messages that a third broker may still hold. */

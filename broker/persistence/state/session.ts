@@ -29,7 +29,7 @@ export class Session {
   /** The owning account; undefined until a client has connected. */
   username: string | undefined;
   /**
-   * Whether this is a gateway's main session, named after its account. Undefined if stored in the legacy format 1, which lacks
+   * Whether this is a gateway's main session, named after its account. Undefined if stored in format 1, which lacks
    * the flag.
    */
   isGateway: boolean | undefined;

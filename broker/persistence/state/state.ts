@@ -207,7 +207,7 @@ export class BrokerState {
     this.restoreSession(session);
   }
 
-  /** Flags gateways' sessions stored in the legacy format 1, recognized by name and subscriptions. Returns whether it found any. */
+  /** Flags gateways' sessions stored in format 1, recognized by name and subscriptions. Returns whether it found any. */
   classifySessions(): boolean {
     let isChanged = false;
     for (const session of this.sessions.values()) {

@@ -64,8 +64,6 @@ export async function drain({ data, broker: id, undo, wait, json }: DrainOptions
         throw new LatticeError('DRAIN_INCOMPLETE', `${id} cannot move its offline sessions. ${state.obstacle}`);
     }
     if (undo || isAlone) return EXIT.ok;
-    if (state.sessionsLeft === undefined)
-      io().stderr.write(`${id} is too old to move the sessions of offline clients. Upgrade it before you remove it.\n`);
     if (state.clientsLeft === 0 && state.sessionsConnected)
       io().stderr.write(
         `${id} keeps ${counted(state.sessionsConnected, 'persistent session')} of connected operators or switches. Disconnect them before you remove it.\n`,

@@ -11,9 +11,7 @@ export const clockEraSchema = z.object({
   tag: z.int(),
   /** When the era began, by the era's own clock. */
   fromMs: z.int(),
-  /**
-   * The position in the broker's journal of the first record of this era (a period between clock steps). Absent in data from release 0.4.0.
-   */
+  /** The position in the broker's journal of this era's first record. An era that was saved without one keeps none. */
   fromPosition: z.int().optional(),
   /** The earliest timestamp that a device can have derived from its clock. */
   earliestMs: z.int(),

@@ -11,7 +11,7 @@ const position = z.int().nonnegative();
 /** Identifies the history of a journal's records before the position `end`. */
 export const lineageSchema = z.object({
   end: position,
-  /** The id and first position of the latest runs, oldest first. Absent in data from 0.3.0. */
+  /** The id and first position of the latest runs, oldest first. Absent for a copy or checkpoint that was saved without them. */
   runs: z
     .array(z.tuple([z.string().max(16), position]))
     .max(RUNS_MAX)

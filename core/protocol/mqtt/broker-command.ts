@@ -12,10 +12,7 @@ export const brokerCommandSchema = z.object({
 });
 export type BrokerCommand = z.infer<typeof brokerCommandSchema>;
 
-/**
- * A draining broker's progress in moving its sessions to other brokers. The fields are absent if the broker is not draining, or runs
- * release 0.4.0, which does not move offline clients' sessions.
- */
+/** A draining broker's progress in moving its sessions to other brokers. The fields are absent if the broker is not draining. */
 const sessionsLeftSchema = z.object({
   /** How many persistent sessions of offline clients this draining broker has yet to move to other brokers. */
   sessionsLeft: z.int().min(0).optional(),

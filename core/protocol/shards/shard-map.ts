@@ -52,12 +52,9 @@ export const shardMapSchema = z.object({
   /** The gateways that share the shards, sorted. */
   members: z.array(name),
   /** The weights of the members whose weight is not 1. */
-  weights: z.record(z.string(), shardWeightSchema).default({}),
-  /** Indexed by shard. Empty in maps from earlier versions, which listed only members. */
-  shards: z
-    .array(entrySchema)
-    .refine(({ length }) => length === 0 || length === SHARD_COUNT, `must have 0 or ${SHARD_COUNT} shards`)
-    .default([]),
+  weights: z.record(z.string(), shardWeightSchema),
+  /** Indexed by shard. */
+  shards: z.array(entrySchema).length(SHARD_COUNT),
 });
 export type ShardMap = z.output<typeof shardMapSchema>;
 

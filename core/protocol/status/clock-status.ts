@@ -42,7 +42,7 @@ export const clockStatusSchema = z.object({
   /** Why mesh time may be wrong: `implausible`, `unsynchronized`, `behind` or `disagrees`. */
   doubt: z.string().optional(),
   /** An operator set mesh time, so it does not follow the system clocks. */
-  isPinned: z.boolean().optional(),
+  isPinned: z.boolean(),
   master: z.string().optional(),
   term: z.number(),
   round: z.number(),

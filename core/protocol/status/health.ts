@@ -16,15 +16,15 @@ const count = z.number().min(0);
 export const refusalsSchema = z.array(z.object({ limit: z.string(), account: z.string(), count })).optional();
 const meshName = z.string().refine(isMeshName, 'not a valid mesh name');
 
-/** How far another broker lags behind this one. Older brokers report only the first field. */
+/** How far another broker lags behind this one. */
 const behindFields = {
   /** Journal records that the peer may need and has not acknowledged. */
   backlogMessages: count,
   /** The backlog's approximate size, and the age of its oldest record, capped at this broker's uptime. */
-  backlogBytes: count.default(0),
-  backlogAgeMs: count.default(0),
+  backlogBytes: count,
+  backlogAgeMs: count,
   /** How many versions of this broker's subscriptions the peer has yet to apply. */
-  interestLag: count.default(0),
+  interestLag: count,
 };
 
 export const linkStateSchema = z.object({
@@ -36,18 +36,18 @@ export const linkStateSchema = z.object({
   /** Messages from this broker's clients, from the peer, and in transit through this broker. */
   sent: count,
   received: count,
-  forwarded: count.default(0),
+  forwarded: count,
   duplicates: count,
   dropped: count,
-  droppedBy: z.record(z.string(), count).default({}),
-  resends: count.default(0),
-  bytesSent: count.default(0),
-  bytesReceived: count.default(0),
+  droppedBy: z.record(z.string(), count),
+  resends: count,
+  bytesSent: count,
+  bytesReceived: count,
   /** The peer's remaining flow-control credit, and the bytes queued for it. */
-  creditBytes: z.number().default(0),
-  queuedBytes: count.default(0),
+  creditBytes: z.number(),
+  queuedBytes: count,
   /** Retained messages repaired by anti-entropy with the peer. */
-  retainedHealed: count.default(0),
+  retainedHealed: count,
 });
 export type LinkState = z.infer<typeof linkStateSchema>;
 
@@ -59,8 +59,8 @@ export const streamStateSchema = z.object({
   path: z.array(z.string()),
   ...behindFields,
   /** Dropped while there was no route. Losses on a link are counted by that link. */
-  dropped: count.default(0),
-  droppedBy: z.record(z.string(), count).default({}),
+  dropped: count,
+  droppedBy: z.record(z.string(), count),
 });
 export type StreamState = z.infer<typeof streamStateSchema>;
 
@@ -106,6 +106,7 @@ const intakeStateSchema = z.object({
 });
 export type IntakeState = z.infer<typeof intakeStateSchema>;
 
+/** Gateways' buffers hold reports on disk, so a field that is added here must be optional. */
 export const brokerHealthSchema = z.object({
   kind: z.literal('broker'),
   node: meshName,
@@ -114,7 +115,7 @@ export const brokerHealthSchema = z.object({
   rssBytes: count,
   connections: count,
   sessions: count,
-  /** Abandoned sessions that made room for new ones since startup, and their queued messages. Older brokers omit both. */
+  /** Abandoned sessions that made room for new ones since startup, and their queued messages. */
   sessionsEvictedTotal: count.optional(),
   evictedMessagesTotal: count.optional(),
   /**
@@ -127,7 +128,7 @@ export const brokerHealthSchema = z.object({
   replayedTotal: count.optional(),
   subscriptions: count,
   retained: count,
-  /** Retained-message storage; older brokers omit these fields. `retainedRefusedTotal` counts rejections at a limit since startup. */
+  /** Retained-message storage. `retainedRefusedTotal` counts rejections at a limit since startup. */
   retainedBytes: count.optional(),
   retainedBytesMax: count.optional(),
   retainedRefusedTotal: count.optional(),
@@ -158,19 +159,18 @@ export const brokerHealthSchema = z.object({
     .optional(),
   /** Other faults that need an operator, such as a loss from a damaged file. */
   problems: z.array(findingSchema).optional(),
-  /** Omitted by older brokers, and by one whose feed no gateway has used. */
+  /** Absent until a gateway has used this broker's feed. */
   intake: intakeStateSchema.optional(),
   /** p99 of the last minute, ms from arrival to sync. */
   commitP99Ms: count,
-  /** Client URLs. This and the next two have defaults because older brokers omit them. */
-  urls: z.array(brokerUrlSchema).max(BROKER_URLS_MAX).default([]),
+  /** Client URLs. */
+  urls: z.array(brokerUrlSchema).max(BROKER_URLS_MAX),
   /** Spare capacity for clients, 0 to 1; see broker/load-balancing. */
-  weight: z.number().min(0).max(1).default(1),
-  isDraining: z.boolean().default(false),
+  weight: z.number().min(0).max(1),
+  isDraining: z.boolean(),
   links: z.array(linkStateSchema),
-  /** Older brokers omit these. */
-  streams: z.array(streamStateSchema).default([]),
-  bridges: z.array(bridgeStateSchema).default([]),
+  streams: z.array(streamStateSchema),
+  bridges: z.array(bridgeStateSchema),
 });
 export type BrokerHealth = z.infer<typeof brokerHealthSchema>;
 

@@ -6,10 +6,10 @@ export const stateStatusSchema = z.object({
   replica: z.string(),
   /** False while this gateway is partway through applying a large delta from another. */
   isWhole: z.boolean(),
-  /** The version vector: how many writes of each replica this one has. Absent up to 0.5.0, like `digest`. */
-  version: z.record(z.string(), z.int()).optional(),
+  /** The version vector: how many writes of each replica this one has. */
+  version: z.record(z.string(), z.int()),
   /** A hash of the live entries. Replicas at the same version must have the same one. */
-  digest: z.string().optional(),
+  digest: z.string(),
   docs: z.int(),
   entries: z.int(),
   /** Tombstones that not every replica has acknowledged. */

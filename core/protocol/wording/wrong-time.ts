@@ -14,8 +14,7 @@ const UNITS = [
 
 /** Describes a wrong mesh time or system clock and its remedy, without a final full stop; undefined if none is detected. */
 export function wrongTimeText(id: string, { ms, aheadOfWallMs, doubt, isPinned }: ClockStatus): string | undefined {
-  // Report nothing if an operator set mesh time, or if that is unknown: a gateway of release 0.2.0 omits isPinned.
-  if (isPinned !== false) return undefined;
+  if (isPinned) return undefined;
   const shows = (): string => `${id}'s clock shows ${new Intl.DateTimeFormat('en-GB', UTC).format(ms)} UTC`;
   const wrongTimes = 'so readings get wrong timestamps; set the system clock';
   if (doubt === 'implausible') return `${shows()}, which is before this release, ${wrongTimes}`;

@@ -33,8 +33,8 @@ export class Replicas {
     if (members === 1) return { state: 'only replica' };
     const connected = own.peers.filter(({ name }) => !name.startsWith('site/'));
     if ((connected.length + 1) * 2 <= members) return { state: 'cut off' };
-    const peers = connected.map(({ name }) => this.#recent(name, nowMs)).filter(([newest]) => newest?.version);
-    if (own.version === undefined || peers.length === 0) return { state: 'unknown' };
+    const peers = connected.map(({ name }) => this.#recent(name, nowMs)).filter(({ length }) => length > 0);
+    if (peers.length === 0) return { state: 'unknown' };
     const behind = lacks(
       own,
       peers.flat().filter(({ atMs }) => own.atMs - atMs >= GRACE_MS),
@@ -63,7 +63,7 @@ export class Replicas {
 /** The number of writes that any of `others` has and `own` does not. */
 function lacks(own: Sample, others: readonly Sample[]): number {
   const missing = new Map<string, number>();
-  for (const [replica, counter] of others.flatMap(({ version = {} }) => Object.entries(version)))
-    missing.set(replica, Math.max(missing.get(replica) ?? 0, counter - (own.version?.[replica] ?? 0)));
+  for (const [replica, counter] of others.flatMap(({ version }) => Object.entries(version)))
+    missing.set(replica, Math.max(missing.get(replica) ?? 0, counter - (own.version[replica] ?? 0)));
   return [...missing.values()].reduce((sum, count) => sum + count, 0);
 }

@@ -76,14 +76,14 @@ export class MemberView {
     if (report === undefined || (round !== undefined && report.round !== round)) return undefined;
     const shownMs = stretchAt(report.stretch, estimate.line.shownMs);
     const ownMs = report.uncertaintyMs ?? Number.POSITIVE_INFINITY;
-    const { kind, epoch, isPinned = false } = report;
+    const { kind, epoch, isPinned } = report;
     return { shownMs, uncertaintyMs: ownMs + estimate.uncertaintyMs, kind, epoch, isPinned };
   }
 
   /** The member's system clock relative to meshMs, from a report no older than sinceRound. */
   systemClock(estimate: Estimate, meshMs: number, sinceRound: number): SystemClock | undefined {
     const report = this.#report;
-    if (report?.system === undefined || report.round < sinceRound) return undefined;
+    if (report === undefined || report.round < sinceRound) return undefined;
     const { aheadMs, isSuspect } = report.system;
     return { name: this.name, offsetMs: estimate.line.shownMs + aheadMs - meshMs, isSuspect };
   }

@@ -41,10 +41,10 @@ const reportSchema = z.object({
   uncertaintyMs: z.number().min(0).nullable(),
   /** The term of the master that the member follows; -1 if none. */
   followedTerm: z.number(),
-  /** The member's system clock minus its monotonic clock, and whether it is evidently wrong. Absent in 0.2.0, like `isPinned`. */
-  system: z.object({ aheadMs: wall, isSuspect: z.boolean() }).optional(),
+  /** The member's system clock minus its monotonic clock, and whether it is evidently wrong. */
+  system: z.object({ aheadMs: wall, isSuspect: z.boolean() }),
   /** Whether an operator set the member's time. */
-  isPinned: z.boolean().optional(),
+  isPinned: z.boolean(),
 });
 
 /** The master's correction: mesh time as a function of the member's monotonic clock, so it may safely arrive late or twice. */
@@ -68,12 +68,12 @@ const adjustSchema = z.object({
   correctionMs: finite.optional(),
   /** How often mesh time has been stepped (set abruptly instead of slewed). */
   stepCount: z.int().min(0),
-  /** Cause of the last step. Absent in 0.2.0, like the fields below. */
-  stepCause: z.enum(STEP_CAUSES).optional().catch(undefined),
+  /** Cause of the last step, if there was one. */
+  stepCause: z.enum(STEP_CAUSES).optional(),
   /** Whether an operator set the time. If so, mesh time is not corrected towards the members' system clocks. */
-  isPinned: z.boolean().optional(),
+  isPinned: z.boolean(),
   /** Why the members' system clocks do not confirm mesh time; absent if they do. */
-  doubt: z.enum(['behind', 'disagrees']).optional().catch(undefined),
+  doubt: z.enum(['behind', 'disagrees']).optional(),
 });
 
 export const clockMessageSchema = z.discriminatedUnion('type', [askSchema, reportSchema, adjustSchema]);

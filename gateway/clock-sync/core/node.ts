@@ -6,7 +6,7 @@ import {
   SlewedClock,
   shownAt,
 } from '../../../core/clock-sync/mesh-time/index.ts';
-import { DISAGREEMENT_MS, type StepCause, type TimeDoubt } from '../../../core/time/index.ts';
+import type { StepCause, TimeDoubt } from '../../../core/time/index.ts';
 import { type ClockEffect, type ClockEvent, type ClockNote, REFUSAL_REASONS, type RefusalReason } from './events.ts';
 import { type Correction, Master, type Step } from './master.ts';
 import type { Adjust, ClockMessage } from './messages.ts';
@@ -333,12 +333,8 @@ export class ClockNode {
     const wasNone = this.clock.kind === 'none';
     const isNewStep = rest.stepCount > Math.max(0, this.#stepCount);
     this.#stepCount = rest.stepCount;
-    const toMs = shownAt(target, nowMs);
-    const isOffSystem = Math.abs(toMs - this.#system.at(nowMs)) > DISAGREEMENT_MS;
-    // A 0.2.0 master sends no `isPinned` or `doubt`, so infer both. It steps away from the system clocks only for an operator.
-    const isOldMaster = rest.isPinned === undefined;
-    this.#isPinned = rest.isPinned ?? (isNewStep ? isOffSystem && quality.kind === 'relative' : this.#isPinned);
-    this.#systemDoubt = isOldMaster && isOffSystem ? 'disagrees' : rest.doubt;
+    this.#isPinned = rest.isPinned;
+    this.#systemDoubt = rest.doubt;
     const beforeMs = this.#shownMs(nowMs);
     const stepCause = isNewStep ? (rest.stepCause ?? 'mesh') : undefined;
     const cause = wasNone ? 'first' : this.#causeToStep(target, quality.uncertaintyMs, stepCause, nowMs);

@@ -7,8 +7,7 @@ import { decodeShardMap, encodeShardMap, type ShardMap } from '../../../core/pro
 /** Undefined on the first start or for an invalid file; shards are then assigned by hashing. */
 export async function loadMap(path: string): Promise<ShardMap | undefined> {
   try {
-    const map = await loadMirrored(path, (content) => decodeShardMap(content.toString()), { isPlain: true });
-    return map !== undefined && map.shards.length > 0 ? map : undefined;
+    return await loadMirrored(path, (content) => decodeShardMap(content.toString()), { isPlain: true });
   } catch (error) {
     if (errnoOf(error) !== undefined) throw error;
     return undefined;

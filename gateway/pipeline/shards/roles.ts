@@ -11,14 +11,12 @@ export interface RoleChange {
 
 export class Roles {
   readonly #gateway: string;
-  readonly #members: readonly string[];
   #map: ShardMap | undefined;
   #entries: readonly ShardEntry[];
 
   /** Without a shard map from the leader, shards are assigned by hashing, as in a new cluster's initial map. */
   constructor(gateway: string, members: readonly string[], map: ShardMap | undefined) {
     this.#gateway = gateway;
-    this.#members = members;
     this.#map = map;
     this.#entries = map?.shards ?? firstShards(members);
   }
@@ -63,7 +61,7 @@ export class Roles {
   change(map: ShardMap, covered: readonly string[] = [], handovers?: Handovers): RoleChange {
     const before = this.#entries;
     this.#map = map;
-    this.#entries = (map.shards.length > 0 ? map.shards : firstShards(this.#members)).map((planned, shard) => {
+    this.#entries = map.shards.map((planned, shard) => {
       const entry: ShardEntry = covered.includes(planned.owner)
         ? { owner: this.#gateway, standBy: planned.owner }
         : planned;

@@ -158,7 +158,7 @@ export class ShardService {
 
   /** Replaces the saved map with a peer's newer one, unless this gateway has read the KV store since it started. Returns true if it did. */
   offer(map: ShardMap): boolean {
-    if (this.#hasReadKv || map.shards.length === 0 || map.epoch <= (this.#latest?.epoch ?? Infinity)) return false;
+    if (this.#hasReadKv || map.epoch <= (this.#latest?.epoch ?? Infinity)) return false;
     this.#latest = map;
     this.#apply(map);
     return true;
@@ -187,7 +187,7 @@ export class ShardService {
         this.#hasReadKv = true;
         const [map] = [...records.values()].map(mapIn);
         // Accepts any changed map, even one with a lower epoch, because epochs go back when the KV store is restored from a snapshot.
-        if (map === undefined || map.shards.length === 0 || isDeepStrictEqual(map, this.#latest)) return;
+        if (map === undefined || isDeepStrictEqual(map, this.#latest)) return;
         this.#latest = map;
         this.#apply(map);
       },

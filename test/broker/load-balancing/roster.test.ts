@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type HealthMessage, Roster } from '../../../broker/load-balancing/roster.ts';
-import { type BrokerHealth, brokerHealthSchema, HEALTH_INTERVAL_MS } from '../../../core/protocol/index.ts';
+import { type BrokerHealth, HEALTH_INTERVAL_MS } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { brokerHealth } from '../../dashboards/support/mesh.ts';
 
@@ -60,10 +60,5 @@ describe('the brokers of a site', () => {
     retained.set('mesh/v1/home/g1/health', Buffer.from('{"kind":"gateway"}'));
     say('b5');
     expect(ids()).toEqual(['b1', 'b5']);
-  });
-
-  it('may be of a version that reports neither address nor weight', () => {
-    const { urls: _urls, weight: _weight, isDraining: _isDraining, ...old } = brokerHealth('b2', []);
-    expect(brokerHealthSchema.parse(old)).toMatchObject({ urls: [], weight: 1, isDraining: false });
   });
 });

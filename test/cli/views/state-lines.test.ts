@@ -5,6 +5,8 @@ import type { StateStatus } from '../../../core/protocol/index.ts';
 const well: StateStatus = {
   replica: 'home/a~1',
   isWhole: true,
+  version: {},
+  digest: '',
   docs: 34,
   entries: 183,
   removals: 2,

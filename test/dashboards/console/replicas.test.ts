@@ -28,8 +28,6 @@ it.each([
   [[{}], 'only replica'],
   [[{}, {}, null], 'converged,converged,no response'],
   [[{}, {}, { peers: [{ name: 'site/north', lag: 0 }] }], 'converged,converged,cut off'],
-  [[{}, {}, { version: undefined, digest: undefined }], 'converged,converged,unknown'],
-  [[{}, { version: undefined, digest: undefined }], 'unknown,unknown'],
   [[{}, { digest: 'other' }], 'diverged,diverged'],
   [[{}, { digest: 'other', isWhole: false }], 'converged,syncing'],
 ])('judges %j as %s', (states, verdicts) => expect(poller()(states)).toBe(verdicts));

@@ -7,7 +7,7 @@ import type { GroupNodeDeps } from './types.ts';
 const CHANNEL = 'raft-commit';
 /** How long a group's only voter waits at startup for its learners' responses before it elects itself anyway. */
 const ELECTION_DELAY_MS = 2_000;
-/** A connected learner that does not respond in this time is exempt from the check: it has no log, or runs release 0.4.0 or earlier. */
+/** A connected learner that does not respond in this time has no log, and is exempt from the check. */
 const RESPONSE_MS_MAX = 5_000;
 
 const frameSchema = z.union([z.literal('request'), z.object({ index: z.int(), checksum: z.int().optional() })]);

@@ -229,6 +229,7 @@ describe('a site of clocks', () => {
 describe('a node rejects', () => {
   const adjust = (more: Partial<ClockMessage & { type: 'adjust' }> = {}): ClockMessage => ({
     type: 'adjust',
+    isPinned: false,
     term: 1,
     round: 1_000,
     boot: 'none',
@@ -275,6 +276,6 @@ describe('a node rejects', () => {
 
   function reportOf(boot: string): ClockMessage {
     const stretch = { atMs: 0, shownMs: 0, rate: 1, slew: 0, slewUntilMs: 0 };
-    return { type: 'report', term: 1, round: 1, boot, stretch, kind: 'relative', uncertaintyMs: 0, followedTerm: 1 };
+    return { type: 'report', system: { aheadMs: 0, isSuspect: true }, isPinned: false, term: 1, round: 1, boot, stretch, kind: 'relative', uncertaintyMs: 0, followedTerm: 1 };
   }
 });

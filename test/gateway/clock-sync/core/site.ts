@@ -25,8 +25,6 @@ export class Site {
   readonly notes: [string, string][] = [];
   readonly saved = new Map<string, SavedClock>();
   readonly steps: [string, ClockStep][] = [];
-  /** Members that send messages in the 0.2.0 format. */
-  readonly released = new Set<string>();
   probes = 0;
   /** Added to each probe's way to its member. */
   probeDelayMs = 0;
@@ -122,7 +120,7 @@ export class Site {
     if (to === undefined || this.#away.has(to) || this.#away.has(from)) return;
     const peer = this.get(to);
     if (effect.type === 'send') {
-      const message = this.released.has(from) ? asReleased(effect.message) : effect.message;
+      const message = effect.message;
       this.do(to, { type: 'message', from, message: decodeClockMessage(encodeClockMessage(message)) });
       return;
     }
@@ -131,11 +129,6 @@ export class Site {
     const exchange = { t1Ms, t2Ms, t3Ms: t2Ms, t4Ms: this.nowMs + aheadMs };
     this.do(from, { type: 'exchange', peer: to, boot: peer.boot, path: 'udp', exchange });
   }
-}
-
-function asReleased(message: ClockMessage): ClockMessage {
-  const added = ['system', 'isPinned', 'stepCause', 'doubt'];
-  return Object.fromEntries(Object.entries(message).filter(([key]) => !added.includes(key))) as ClockMessage;
 }
 
 export const spread = (site: Site): number => {

@@ -185,23 +185,4 @@ describe('a time that an operator set', () => {
     restart(site, { a: 0 });
     expect(site.errorsS()).toEqual([0]);
   });
-
-  it('stays when a leader of 0.2.0 set it', () => {
-    const site = new Site({ a: 0, b: 1, c: 2 });
-    site.released.add('a');
-    site.lead('a', 1);
-    site.run(5_000);
-    setByOperator(site, 'a', HOUR_MS);
-    site.lead('b', 2);
-    site.run(20_000);
-    expect(site.errorsS()).toEqual([3_600, 3_600, 3_600]);
-  });
-});
-
-it('does not let a leader decide alone among members of 0.2.0, which report no system clock', () => {
-  const site = running({ a: 0, b: 1, c: 2 });
-  site.released.add('b').add('c');
-  site.setSystem('a', YEAR_MS);
-  site.run(30_000);
-  expect(site.errorsS()).toEqual([0, 0, 0]);
 });

@@ -144,14 +144,6 @@ describe('the shard map reconciler', () => {
     await mapThat((map) => expect(map.weights['g1']?.factor).toBeLessThan(1));
   });
 
-  it("continues from an earlier version's map, which had only members", async () => {
-    await group.put(SHARDS_KEY, JSON.stringify({ epoch: 7, members: ['g1'], term: 2 }));
-    const { reconciler, lead } = openReconciler('a');
-    reconciler.setMembers(['g1']);
-    lead(5);
-    await mapThat((map) => expect([map.epoch, map.shards.length]).toEqual([8, 64]));
-  });
-
   it('lets no old leader slip in between the claim and the write', async () => {
     const delayed: Coordinator = Object.assign(Object.create(group), {
       transaction: async (...args: Parameters<Coordinator['transaction']>) => {

@@ -59,7 +59,7 @@ it("replaces the only voter's forked log with its learner's, and ends its watche
   await rollBack(site, name);
   site.cut(name, other);
   const voter = await site.startMember(name);
-  // Makes the voter see the learner as disconnected. A learner that is connected but does not respond is assumed to run an older release,
+  // Makes the voter see the learner as disconnected. A learner that is connected but does not respond is assumed to have no log,
   // and the voter would stop trying to compare logs with it.
   voter.transport.isUp = () => false;
   for (let nth = 0; nth < 5; nth++) await eventually(() => voter.coordinator.put('mode', 'forked'));
