@@ -1,14 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { IConnectPacket } from 'mqtt-packet';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { PacketClient, publishPacket } from '../broker/support/packet-client.ts';
-import { checkOut } from '../compatibility/check-out.ts';
-import { RELEASES } from '../compatibility/releases.ts';
 import { eventually } from '../support/eventually.ts';
 import { startSite, TestClock, type TestNode } from '../support/in-process/index.ts';
-import { ENTRY, lattice, TestMesh } from '../support/mesh.ts';
+import { lattice, TestMesh } from '../support/mesh.ts';
 import { sweep } from '../support/tier.ts';
 import { kill, type Login, scrape } from './served-node.ts';
 
@@ -184,10 +179,10 @@ it.each(['target', 'both'])('delivers once what an absent node owes to %s [full]
 });
 
 describe('in processes of their own [full]', () => {
-  async function start(entry = ENTRY): Promise<[TestMesh, TestMesh]> {
+  async function start(): Promise<[TestMesh, TestMesh]> {
     const [first, second] = [await TestMesh.prepare(), await TestMesh.prepare()];
     onTestFinished(async () => void (await Promise.all([first.destroy(), second.destroy()])));
-    await Object.assign(first, { command: 'serve', entry }).up();
+    await Object.assign(first, { command: 'serve' }).up();
     await Object.assign(second, { command: 'serve' }).up('--join', (await first.json('token create')).token);
     return [first, second];
   }

@@ -69,6 +69,10 @@ describe("a gateway's connection", () => {
       journalBytes: 0,
       commitP99Ms: 0,
       links: [],
+      streams: [],
+      bridges: [],
+      weight: 1,
+      isDraining: false,
       urls: [`mqtt://127.0.0.1:${second.port}`],
     };
     await operator.publishAsync('mesh/v1/home/b2/health', JSON.stringify(health), { qos: 1, retain: true });
