@@ -66,8 +66,7 @@ export class Evacuation {
     let free = AT_ONCE_MAX - all.filter(({ attempt }) => attempt.to).length;
     // Refused sessions come last, so that they do not starve the others.
     for (const { offer, attempt } of all.sort((a, b) => a.attempt.failures - b.attempt.failures)) {
-      if (attempt.to && nowMs - attempt.heardMs > SILENCE_MS_MAX)
-        this.#note(attempt, 'It does not respond.');
+      if (attempt.to && nowMs - attempt.heardMs > SILENCE_MS_MAX) this.#note(attempt, 'It does not respond.');
       if (!attempt.to && nowMs - attempt.heardMs >= RETRY_MS && free-- > 0) {
         // The hash spreads the sessions, and picks the same peer after a restart.
         attempt.to = peers[(crc32(offer.clientId) + attempt.failures) % peers.length];

@@ -48,7 +48,13 @@ describe('a removed node', () => {
     return () => (transport.isUp('gateway-1') ? 'accepted' : transport.peers()[0]?.lastError);
   }
 
-  const message = (nodes: NodeRecord[]) => ({ siteId: state.siteId, nodes, version: '', settingsHash: '', isReconfiguring: false });
+  const message = (nodes: NodeRecord[]) => ({
+    siteId: state.siteId,
+    nodes,
+    version: '',
+    settingsHash: '',
+    isReconfiguring: false,
+  });
   const sync = (files: TlsFiles, nodes: NodeRecord[]) =>
     nodeRequest(`https://${apiAddress(target)}/v1/sync`, {
       ...readTlsFiles(files),

@@ -89,7 +89,9 @@ describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${
           // As in a partition, a lone node of three cannot get a second copy, so it sends devices to the others.
           if (ack === 'replicated' && size === 3 && side.length === 1) {
             const connect = () => connectTo(member, { username: 'pi', password: shim.password });
-            await eventually(() => expect(connect().then(({ client }) => client.end())).rejects.toMatchObject({ code: 3 }));
+            await eventually(() =>
+              expect(connect().then(({ client }) => client.end())).rejects.toMatchObject({ code: 3 }),
+            );
             continue;
           }
           const device = `freezer-${index}-${side === old ? 'old' : 'new'}`;
@@ -174,8 +176,13 @@ async function startShim(entry: string, nodes: TestMesh[]) {
   const [file, socketPath] = [join(dataDir, 'shim.yaml'), join(dataDir, 'shim.sock')];
   const brokers = nodes.map((node) => `mqtt://${node.broker(0).host}:${node.broker(0).port}`);
   const sensors = { sysfsRoot: join(dataDir, 'no-sensors'), drivers: { disk: false } };
-  writeFileSync(file, JSON.stringify({ device: 'pi', username: 'pi', password, brokers, dataDir, socketPath, ...sensors }));
-  const shim = spawn(process.execPath, [entry, 'shim', '--config', file], { stdio: ['ignore', 'ignore', 'ignore', 'ipc'] });
+  writeFileSync(
+    file,
+    JSON.stringify({ device: 'pi', username: 'pi', password, brokers, dataDir, socketPath, ...sensors }),
+  );
+  const shim = spawn(process.execPath, [entry, 'shim', '--config', file], {
+    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+  });
   const exited = once(shim, 'exit');
   await once(shim, 'message');
   const socket = createConnection(socketPath).on('error', () => {});

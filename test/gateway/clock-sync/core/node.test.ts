@@ -276,6 +276,17 @@ describe('a node rejects', () => {
 
   function reportOf(boot: string): ClockMessage {
     const stretch = { atMs: 0, shownMs: 0, rate: 1, slew: 0, slewUntilMs: 0 };
-    return { type: 'report', system: { aheadMs: 0, isSuspect: true }, isPinned: false, term: 1, round: 1, boot, stretch, kind: 'relative', uncertaintyMs: 0, followedTerm: 1 };
+    return {
+      type: 'report',
+      system: { aheadMs: 0, isSuspect: true },
+      isPinned: false,
+      term: 1,
+      round: 1,
+      boot,
+      stretch,
+      kind: 'relative',
+      uncertaintyMs: 0,
+      followedTerm: 1,
+    };
   }
 });

@@ -2,7 +2,6 @@ import type { ClockStep } from '../../../../core/time/index.ts';
 import {
   CLOCK_NODE_DEFAULTS,
   type ClockEffect,
-  type ClockMessage,
   ClockNode,
   decodeClockMessage,
   encodeClockMessage,
