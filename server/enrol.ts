@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
-import { hasCounts, loadSecrets, type MeshNetwork, type SavedEngines, siteDirOf } from '../core/local-mesh/index.ts';
+import { loadSecrets, type MeshNetwork, type SavedEngines, siteDirOf } from '../core/local-mesh/index.ts';
 import { keyPinOf, pinnedTo } from '../core/net/links/index.ts';
 import { fingerprintOf, generateKeys, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
 import { nodeRequest } from './client.ts';
@@ -23,7 +23,7 @@ export async function createSite(dataDir: string, planned: NodeState, site?: str
     node.number === planned.own ? { ...node, keyPin: keyPinOf(publicKey) } : node,
   );
   const state = { ...planned, nodes };
-  const authority = hasAuthority(dataDir)
+  const authority = existsSync(nodeFile(dataDir, 'ca.crt'))
     ? readSiteAuthority(siteDirOf(dataDir))
     : { caKey: generateKeys().privateKey };
   const name = nodeName({ number: state.own });
@@ -31,12 +31,6 @@ export async function createSite(dataDir: string, planned: NodeState, site?: str
   await saveCredentials(dataDir, { ...authority, ...issued, key });
   await saveState(dataDir, state);
   return state;
-}
-
-/** Releases up to 0.6.0 wrote a new CA's certificate before its key. Nobody trusts such a certificate in a folder that never ran. */
-function hasAuthority(dataDir: string): boolean {
-  const has = (name: string): boolean => existsSync(nodeFile(dataDir, name));
-  return has('ca.crt') && (has('ca.key') || hasCounts(dataDir));
 }
 
 /** Enrols with the node that issued the token. Nothing is kept unless it accepts; the private key never leaves this machine. */

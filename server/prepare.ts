@@ -73,8 +73,6 @@ export async function prepareNode(
   let state = saved === undefined ? firstState(choice, network) : withChoice(saved, choice, network);
   if (saved === undefined && token === undefined) state = asFirstNode(dataDir, state);
   state = withFloating(state, choice, network);
-  // A trial copy that release 0.6.0 restored still has the real site's key.
-  if (isTrialFolder(dataDir)) await (await import('./backup/restore/trial.ts')).rekeyTrial(dataDir);
   // A service's or container's options may name the real site's engines.
   const engines = isTrialFolder(dataDir) ? {} : choice;
   const settings = await withEngineOptions(dataDir, loadSettings(dataDir), engines, { siteId: state.siteId });

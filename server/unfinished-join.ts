@@ -5,7 +5,7 @@
  * 2. The site's whole response is saved in one write, as `node/join.json`. From then on, any start finishes the join.
  * 3. The node's files are written from it, with secrets.json last.
  *
- * A cut between 1 and 2 loses the response, so the join is repeated with a new token. Releases up to 0.6.0 had no step 2.
+ * A cut between 1 and 2 loses the response, so the join is repeated with a new token.
  */
 
 import { existsSync } from 'node:fs';

@@ -26,7 +26,7 @@ type Scope = Pick<BrokerConfig, 'id' | 'site' | 'dataDir' | 'siteKey' | 'previou
   log: Logger;
 };
 
-/** The broker's backup of the accounts, in accounts.json. If that is missing, as after an upgrade, other components' caches are read. */
+/** The broker's backup of the accounts, in accounts.json. If that is missing, other components' caches are read. */
 export class AccountCopy {
   readonly #scope: Scope;
   readonly #own: CachedMessages | undefined;
@@ -47,7 +47,7 @@ export class AccountCopy {
   #assertRecoverable(): void {
     if (this.#own !== undefined || this.#others.length > 0) return;
     const { dataDir } = this.#scope;
-    const command = `echo '{"version":1,"messages":{}}' > ${shellQuote(join(dataDir, ACCOUNTS_FILE))}`;
+    const command = `echo '{"version":2,"messages":{}}' > ${shellQuote(join(dataDir, ACCOUNTS_FILE))}`;
     throw new LatticeError(
       'DATA_DAMAGED',
       `The journal or checkpoint in ${dataDir} is damaged, and may have held revocations.`,

@@ -10,17 +10,22 @@ import { isRefusedData, jsonFields, readMirrored, unknownVersion, versioned, wri
  * layer holds the changes since the one below it was written. A full layer is merged into the next larger one.
  *
  * Each write gives its file a new `id`, and a layer names the id that it lies `on`. So one atomic write also discards all layers above it.
- * A base without an id has no layers: it is small, or release 0.6.0 wrote it. With an id, a missing or unreadable layer is damage.
+ * A base without an id has no layers: it is small, or its layers are yet to be written. With an id, a missing or unreadable layer is damage.
+ *
+ * Versions 1 and 2 have the same fields. Version 2 marks a folder whose account records may be of version 3, so that a program that would
+ * skip those records, and with them revocations, refuses to start.
  */
-export const ACCOUNTS_FILE = versioned('accounts.json');
+export const CACHE_VERSION = 2;
+const VERSIONS = [1, CACHE_VERSION];
+export const ACCOUNTS_FILE = versioned('accounts.json', VERSIONS);
 /** The files from the base upwards, with the most messages that each holds. */
 export const LAYERS = [Number.POSITIVE_INFINITY, 8_192, 512, 32].map((messagesMax, level) => ({
-  name: level === 0 ? ACCOUNTS_FILE : versioned(`accounts-${level}.json`),
+  name: level === 0 ? ACCOUNTS_FILE : versioned(`accounts-${level}.json`, VERSIONS),
   messagesMax,
 }));
 
 const fileSchema = z.object({
-  version: z.literal(1),
+  version: z.literal(VERSIONS),
   id: z.string().optional(),
   on: z.string().optional(),
   checksum: z.int().optional(),
@@ -37,7 +42,7 @@ export interface Layer {
 }
 
 /** Payloads by topic, and the files that they were read from. */
-export type CachedMessages = Map<string, Buffer> & { layers?: Layer[] };
+export type CachedMessages = Map<string, Buffer> & { layers?: Layer[]; version?: number };
 
 /** Reads a process's cached account records and lock-outs, by topic. Throws only for a newer format or a wrong key. */
 export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 'pending' | 'damaged' {
@@ -53,13 +58,13 @@ export function readAccountCache(dataDir: string): CachedMessages | 'missing' | 
     for (const [topic, text] of Object.entries(file.messages)) messages.set(topic, Buffer.from(text, 'base64'));
     if (file.id !== undefined) layers.push({ level, id: file.id, topics: level > 0 ? Object.keys(file.messages) : [] });
   }
-  return Object.assign(messages, { layers });
+  return Object.assign(messages, { layers, version: base.version });
 }
 
 function readFile(path: string): CacheFile | 'missing' | 'pending' | 'damaged' {
   try {
     const fields = jsonFields(readMirrored(path));
-    const unknown = unknownVersion(fields['version'] ?? 1, [1]);
+    const unknown = unknownVersion(fields['version'] ?? 1, VERSIONS);
     if (unknown !== undefined) throw unsupportedFormat(path, unknown);
     if (fields['isPending'] === true) return 'pending';
     const file = fileSchema.parse(fields);
@@ -77,7 +82,7 @@ export async function writeLayer(
   { on, isAlone }: { on?: string | undefined; isAlone?: boolean },
 ): Promise<string | undefined> {
   const messages = Object.fromEntries(Array.from(payloads, ([topic, bytes]) => [topic, bytes.toString('base64')]));
-  const file: CacheFile = { version: 1, id: isAlone ? undefined : randomUUID(), on, messages };
+  const file: CacheFile = { version: CACHE_VERSION, id: isAlone ? undefined : randomUUID(), on, messages };
   await writeMirrored(path, JSON.stringify(isAlone ? file : { checksum: checksumOf(file), ...file }));
   return file.id;
 }

@@ -5,7 +5,15 @@ import { messageOf } from '../errors/index.ts';
 import { loadMirrored, makePrivateDirectory, writeMirrored } from '../files/index.ts';
 import { serial } from '../structures/index.ts';
 import type { Clock, Timer } from '../time/index.ts';
-import { ACCOUNTS_FILE, type CachedMessages, LAYERS, type Layer, readAccountCache, writeLayer } from './cache-files.ts';
+import {
+  ACCOUNTS_FILE,
+  CACHE_VERSION,
+  type CachedMessages,
+  LAYERS,
+  type Layer,
+  readAccountCache,
+  writeLayer,
+} from './cache-files.ts';
 
 const FOLLOWER_FOLDER = /^((gateway|store)(-\d+)?|console|node)$/;
 const RETRY_MS = 5_000;
@@ -14,7 +22,7 @@ const UNLAYERED_MAX = 64;
 
 /** Marks a node that has joined a site, so that its processes refuse logins until a broker has sent them the accounts. */
 export function markAccountsPending(dataDir: string): Promise<void> {
-  return writeMirrored(join(dataDir, ACCOUNTS_FILE), JSON.stringify({ version: 1, isPending: true }));
+  return writeMirrored(join(dataDir, ACCOUNTS_FILE), JSON.stringify({ version: CACHE_VERSION, isPending: true }));
 }
 
 /** Reads the account caches of a mesh's gateways, stores and console. Empty unless meshDir is a mesh's data folder. */
@@ -46,10 +54,11 @@ export class AccountCacheWriter {
   }
 
   /** Continues the intact cache that was read from this folder, and restores each file from its mirror, or the reverse. */
-  repair({ layers = [] }: CachedMessages = this.#messages): void {
+  repair({ layers = [], version }: CachedMessages = this.#messages): void {
     this.#layers = layers;
     for (const path of this.#paths)
       void this.#queue(() => loadMirrored(path, () => {}, { log: this.#log })).catch(() => {});
+    if (version !== CACHE_VERSION) this.save();
   }
 
   /** Call after each change to the messages. Without a topic, it writes them all. */
@@ -62,10 +71,9 @@ export class AccountCacheWriter {
     await this.#queue.idle();
   }
 
-  /** Leaves every message in accounts.json, the only file that release 0.6.0 reads. */
   async stop(): Promise<void> {
     await this.#queue.idle();
-    if (this.#layers.length > 1 || this.#unsaved.size > 0) this.save();
+    if (this.#unsaved.size > 0) this.#writeSoon();
     await this.#queue.idle();
     this.#retry?.cancel();
   }

@@ -4,7 +4,7 @@ import { DAY_MS } from '../time/index.ts';
 /** A client certificate is a problem from this long before its expiry. */
 export const EXPIRY_WARNING_MS = 30 * DAY_MS;
 
-/** When a device's client certificate expires. Undefined if it has none or that is revoked, and `unknown` for one from release 0.6.0. */
+/** When a device's client certificate expires. Undefined if it has none or that is revoked, and `unknown` if its record has no date for it. */
 export function certificateExpiryMs(directory: AccountDirectory, device: string): number | 'unknown' | undefined {
   const { certificate, certificateExpiry, issue } = directory.records.get(device) ?? {};
   if (certificate === undefined || directory.isRevoked(device, issue)) return undefined;

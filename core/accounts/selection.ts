@@ -37,7 +37,7 @@ export async function readSelected(
   const questions = [...groups, ...names.map((name) => `${name}.`)].map((group) => groupTopic(site, group));
   const answers = await readRetainedOnce(client, questions);
   const members = questions.map((topic) => tryParseJson(answers.get(topic) ?? '', z.array(z.string())));
-  // Brokers up to release 0.6.0 do not answer.
+  // A list is sent at QoS 0, so it may be dropped. A name in use must not look free then.
   if (members.includes(undefined)) return readAccounts(client, scope);
   const all = new Set([...names, ...names.flatMap(parentsOf), ...members.flatMap((each) => each ?? [])]);
   if (groups.includes('users')) for (const configured of scope.directory.users.keys()) all.add(configured);

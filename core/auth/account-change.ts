@@ -1,12 +1,10 @@
 import { LatticeError } from '../errors/index.ts';
 import type { AccountRecord } from './account-record.ts';
-import { type Login, loginOf, withLogin } from './limited-accounts.ts';
 import { withRevocations } from './revocations.ts';
+import { scopeSchema } from './scope.ts';
 
 /** A change to an account. Fields that the change omits keep their stored values. */
-export type AccountChange = { [Key in keyof AccountRecord as Exclude<Key, 'role'>]?: AccountRecord[Key] } & Login & {
-    isRemoved: boolean;
-  };
+export type AccountChange = Partial<AccountRecord> & Pick<AccountRecord, 'role' | 'isRemoved'>;
 
 /** The record to store after a change. Throws USAGE. */
 export function changedRecord(
@@ -14,9 +12,10 @@ export function changedRecord(
   before: AccountRecord | undefined,
   change: AccountChange & { updatedMs: number },
 ): AccountRecord {
-  const { role, scope, limited: _, ...rest } = { ...before, ...(before && loginOf(before)), ...change };
+  const { scope, ...rest } = { ...before, ...change };
+  const { role } = rest;
   if (rest.isRemoved && role !== 'device') rest.removedMs = change.removedMs ?? change.updatedMs;
-  if (rest.isRemoved) return withRevocations(before, { ...rest, role: role === 'staff' ? 'client' : role });
+  if (rest.isRemoved) return withRevocations(before, rest);
   // The built-in users cannot be restricted. Each node's configuration also defines them, and a password change there would override this
   // record, silently undoing the restriction.
   const isBuiltIn = (name === 'operator' || name === 'reader') && (scope || role === 'staff' || 'scope' in change);
@@ -24,8 +23,5 @@ export function changedRecord(
     throw new LatticeError('USAGE', `The built-in user ${name} keeps its role and sees all devices. Add another user.`);
   if (scope !== undefined && role !== 'staff' && role !== 'reader')
     throw new LatticeError('USAGE', `Only staff and readers can be limited to some devices, not the role ${role}.`);
-  return withRevocations(
-    before,
-    withLogin({ ...rest, role: 'client' }, { role, scope, passwordHash: rest.passwordHash }),
-  );
+  return withRevocations(before, { ...rest, ...(scope && { scope: scopeSchema.parse(scope) }) });
 }

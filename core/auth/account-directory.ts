@@ -1,10 +1,10 @@
+import { withoutIgnoredGrants } from '../../migrations/accounts.ts';
 import { getOrCreate } from '../structures/index.ts';
 import { type AccountGroup, groupsOf } from './account-groups.ts';
 import type { AccountRecord } from './account-record.ts';
 import type { Account } from './accounts.ts';
 import { isLockedOut } from './issued-passwords.ts';
-import { loginOf, withLogin } from './limited-accounts.ts';
-import { mergeRecords, revocationId, withoutIgnoredGrants } from './revocations.ts';
+import { mergeRecords, revocationId } from './revocations.ts';
 
 type Listener = (username: string, isRemoved: boolean) => void;
 
@@ -59,9 +59,9 @@ export class AccountDirectory {
   basisOf(username: string): AccountRecord | undefined {
     const [record, user] = [this.#records.get(username), this.#users.get(username)];
     if (record !== undefined || user === undefined) return record;
-    const { updatedMs = 0 } = user;
+    const { role, passwordHash, updatedMs = 0 } = user;
     const revocations = updatedMs > 0 ? [revocationId(updatedMs, 'password', username)] : [];
-    return withLogin({ role: 'client', isRemoved: false, updatedMs, revocations }, user);
+    return { role, passwordHash, isRemoved: false, updatedMs, revocations };
   }
 
   /** Merges a record with the account's present one. Returns false if that changes nothing. */
@@ -74,8 +74,7 @@ export class AccountDirectory {
     for (const group of kept ? groupsOf(username, kept) : []) this.#groups.get(group)?.delete(username);
     for (const group of groupsOf(username, record)) getOrCreate(this.#groups, group, () => new Set()).add(username);
     this.version += 1;
-    const { isRemoved, updatedMs } = record;
-    const { role, scope, passwordHash } = loginOf(record);
+    const { role, scope, passwordHash, isRemoved, updatedMs } = record;
     if (isRemoved || role === 'device' || passwordHash === undefined) this.#users.delete(username);
     else this.#users.set(username, { username, role, passwordHash, updatedMs, ...(scope && { scope }) });
     for (const listener of this.#listeners) listener(username, isRemoved);

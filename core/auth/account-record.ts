@@ -1,18 +1,20 @@
 import { createCipheriv, createDecipheriv, createHmac, hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
+import { migrateAccount } from '../../migrations/accounts.ts';
 import { getOrCreate } from '../structures/index.ts';
 import { accountSchema } from './accounts.ts';
 import { grantsSchema } from './grants.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
+import { scopeSchema } from './scope.ts';
 import { isSignedBy, type SigningKey, signingKeyOfSeed } from './signing-key.ts';
 
 /*
  * An account that a command manages is one retained message, so brokers persist and replicate it without the gateways.
  * It is encrypted (AES-256-GCM, bound to its topic), so a bridge or another site's broker cannot read a password hash, and
  * signed (Ed25519), so a store or the console can read it but not forge one. Both keys are derived from the site key.
- * Layout: version (1 byte), nonce (12), tag (16), ciphertext of JSON, signature (64).
+ * Layout: version (1 byte), nonce (12), tag (16), ciphertext of JSON, signature (64). Version 2 differs only in its JSON.
  */
-const VERSION = 2;
+const VERSION = 3;
 const SIGNATURE_BYTES = 64;
 const TAG_AT = 13;
 const BODY_AT = 29;
@@ -21,48 +23,47 @@ const BODY_AT = 29;
 export const ADMIN_USERNAME = 'lattice-admin';
 
 /** Unknown fields are preserved, so that adding one needs no new version. */
-export const recordSchema = z.looseObject({
-  role: z.enum(['operator', 'reader', 'client', 'device']),
-  /** Set only for users, because device passwords are derived from the site key. */
-  passwordHash: accountSchema.shape.passwordHash.or(z.string().refine(parseMosquittoHash)).optional(),
-  /**
-   * The actual role, device restrictions and password hash of a user who has the `staff` role or may see only some devices.
-   * limited-accounts.ts explains why they are stored separately.
-   */
-  limited: z.unknown().optional(),
-  /** Device passwords created before this time (Unix seconds), or without a creation time, are revoked. */
-  issuedSince: z.int().optional(),
-  /** The creation time (Unix seconds) of the device's newest password. It serves as a generation number for revocation. */
-  issue: z.int().optional(),
-  /** The `issue` of the device's last removal, which tells it from an earlier device of the same name. */
-  removedIssue: z.int().optional(),
-  /** When the user was last removed. It distinguishes the user from an earlier one of the same name. */
-  removedMs: z.int().optional(),
-  certificate: z.string().optional(),
-  /** When the certificate with this issue number expires. Release 0.6.0 keeps the field when it replaces the certificate. */
-  certificateExpiry: z.object({ issue: z.int(), atMs: z.int() }).optional(),
-  acl: grantsSchema.optional(),
-  /** Set for a device that has an upload URL: the kind of sender. */
-  httpKind: z.string().optional(),
-  /** The settings of a polled device, which may hold secrets; see core/polling. */
-  poll: z.unknown().optional(),
-  /**
-   * When this account was declared to belong to another broker's MQTT bridge, rather than to a direct client. Absent for other accounts.
-   */
-  bridgeSinceMs: z.int().optional(),
-  /** Whether that bridge's devices may have names without the account's prefix. Releases up to 0.6.0 declared bridges without it. */
-  isUnprefixed: z.boolean().optional(),
-  /** Whether the account shares Bluetooth sensors with other such accounts. It outlasts a removal, so that those keep their names. */
-  isReceiver: z.boolean().optional(),
-  /** Whether the account was imported from Mosquitto. */
-  isImported: z.boolean().optional(),
-  /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */
-  isRemoved: z.boolean(),
-  /** Ids of the latest changes that took something away; see revocations.ts. */
-  revocations: z.array(z.string()).optional(),
-  /** Orders the records of one account. */
-  updatedMs: z.int(),
-});
+export const recordSchema = z
+  .looseObject({
+    role: z.enum(['operator', 'staff', 'reader', 'client', 'device']),
+    /** Set only for users, because device passwords are derived from the site key. */
+    passwordHash: accountSchema.shape.passwordHash.or(z.string().refine(parseMosquittoHash)).optional(),
+    /** Absent for an account that sees all devices. */
+    scope: scopeSchema.optional(),
+    /** Device passwords created before this time (Unix seconds), or without a creation time, are revoked. */
+    issuedSince: z.int().optional(),
+    /** The creation time (Unix seconds) of the device's newest password. It serves as a generation number for revocation. */
+    issue: z.int().optional(),
+    /** The `issue` of the device's last removal, which tells it from an earlier device of the same name. */
+    removedIssue: z.int().optional(),
+    /** When the user was last removed. It distinguishes the user from an earlier one of the same name. */
+    removedMs: z.int().optional(),
+    certificate: z.string().optional(),
+    /** When the certificate with this issue number expires. */
+    certificateExpiry: z.object({ issue: z.int(), atMs: z.int() }).optional(),
+    acl: grantsSchema.optional(),
+    /** Set for a device that has an upload URL: the kind of sender. */
+    httpKind: z.string().optional(),
+    /** The settings of a polled device, which may hold secrets; see core/polling. */
+    poll: z.unknown().optional(),
+    /**
+     * When this account was declared to belong to another broker's MQTT bridge, rather than to a direct client. Absent for other accounts.
+     */
+    bridgeSinceMs: z.int().optional(),
+    /** Whether that bridge's devices may have names without the account's prefix. */
+    isUnprefixed: z.boolean().optional(),
+    /** Whether the account shares Bluetooth sensors with other such accounts. It outlasts a removal, so that those keep their names. */
+    isReceiver: z.boolean().optional(),
+    /** Whether the account was imported from Mosquitto. */
+    isImported: z.boolean().optional(),
+    /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */
+    isRemoved: z.boolean(),
+    /** Ids of the latest changes that took something away; see revocations.ts. */
+    revocations: z.array(z.string()).optional(),
+    /** Orders the records of one account. */
+    updatedMs: z.int(),
+  })
+  .refine(({ role, scope }) => !scope || role === 'staff' || role === 'reader', 'only staff and readers have a scope');
 export type AccountRecord = z.infer<typeof recordSchema>;
 
 export function accountTopic(site: string, username: string): string {
@@ -99,7 +100,7 @@ const VERIFIED_MAX = 300_000;
 
 /** Throws unless the payload was encoded for this topic with the site key that accountKey derives from. */
 export function decodeAccount(accountKey: string, topic: string, payload: Buffer): AccountRecord {
-  if (payload[0] !== VERSION) throw new Error(`unknown account record version ${payload[0]}`);
+  if (payload[0] !== VERSION && payload[0] !== 2) throw new Error(`unknown account record version ${payload[0]}`);
   const digest = hash('sha256', JSON.stringify([accountKey, topic, payload.toString('base64')]), 'base64');
   const known = verified.get(digest);
   if (known !== undefined) return JSON.parse(known);
@@ -123,7 +124,8 @@ function decrypt(secret: string, topic: string, payload: Buffer): AccountRecord 
   const decipher = createDecipheriv('aes-256-gcm', keyOf(secret, topic), nonce, { authTagLength: BODY_AT - TAG_AT });
   decipher.setAuthTag(payload.subarray(TAG_AT, BODY_AT));
   const body = Buffer.concat([decipher.update(payload.subarray(BODY_AT)), decipher.final()]);
-  return recordSchema.parse(JSON.parse(body.toString('utf8')));
+  const json: unknown = JSON.parse(body.toString('utf8'));
+  return recordSchema.parse(payload[0] === VERSION ? json : migrateAccount(json));
 }
 
 function keyOf(secret: string, topic: string): Buffer {

@@ -31,10 +31,7 @@ export interface DelegatedRequest {
 }
 
 export function signDelegation(keys: KeySource, delegation: Delegation, request: DelegatedRequest): string {
-  // Nests a scoped delegation so that a 0.3.0 gateway rejects it. Otherwise that gateway would accept it and ignore the scope.
-  const body = Buffer.from(JSON.stringify(delegation.scope ? { limited: delegation } : delegation)).toString(
-    'base64url',
-  );
+  const body = Buffer.from(JSON.stringify(delegation)).toString('base64url');
   return `${body}.${macOf(keys, body, request)}`;
 }
 
@@ -42,8 +39,7 @@ export function signDelegation(keys: KeySource, delegation: Delegation, request:
 export function verifyDelegation(keys: KeySource, header: string, request: DelegatedRequest): Delegation | undefined {
   const [body = '', mac = ''] = header.split('.');
   if (!equalSecrets(mac, macOf(keys, body, request))) return undefined;
-  const given = tryParseJson(Buffer.from(body, 'base64url').toString());
-  return delegationSchema.safeParse(Object(given).limited ?? given).data;
+  return tryParseJson(Buffer.from(body, 'base64url'), delegationSchema);
 }
 
 function macOf({ credentials, siteKey }: KeySource, body: string, { method, url }: DelegatedRequest): string {

@@ -62,7 +62,7 @@ export {
 } from './passwords.ts';
 export { hasVersion, loginPassword, withVersion } from './process-login.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
-export { mergeRecords, tookEffect, withoutIgnoredGrants } from './revocations.ts';
+export { mergeRecords, tookEffect } from './revocations.ts';
 export {
   admitsScope,
   type Scope,

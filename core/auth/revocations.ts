@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { mergeUntracked } from '../../migrations/accounts.ts';
 import type { AccountRecord } from './account-record.ts';
 import { GRANT_FILTERS_MAX, type Grants, NO_GRANTS } from './grants.ts';
-import { type Login, loginOf, withLogin } from './limited-accounts.ts';
 import type { Scope } from './scope.ts';
 
 /*
@@ -10,39 +10,26 @@ import type { Scope } from './scope.ts';
  *
  * Removals and device rotations are recognized by their counters. Any other change that takes something away adds an id,
  * `TIME PART DIGEST`, to the record's `revocations`. Each part then comes from the record that has all ids of that part; if neither has,
- * the account gets what both allow. The result is a new version, so releases that only compare `updatedMs` accept it too.
+ * the account gets what both allow. The result is a new version, 1 ms after the later one.
  */
 type Part = 'password' | 'access' | 'acl';
-type Access = Pick<Login, 'role' | 'scope'>;
+type Access = Pick<AccountRecord, 'role' | 'scope'>;
 
 const REVOCATIONS_MAX = 100;
-const RISING_ROLES: Login['role'][] = ['client', 'reader', 'staff', 'operator'];
+const RISING_ROLES: AccountRecord['role'][] = ['client', 'reader', 'staff', 'operator'];
 
 /** Returns `record` with the ids of `before`, and one for each part that it takes something from. */
 export function withRevocations(before: AccountRecord | undefined, record: AccountRecord): AccountRecord {
   if (record.isRemoved) return { ...record, revocations: [] };
   const ids = [...(before?.revocations ?? [])];
   const note = (part: Part, value: unknown): number => ids.push(revocationId(record.updatedMs, part, value));
-  const [oldHash, oldAccess, oldAcl] = [
-    before && loginOf(before).passwordHash,
-    before && accessOf(before),
-    aclOf(before),
-  ];
+  const [oldHash, oldAccess, oldAcl] = [before?.passwordHash, before && accessOf(before), aclOf(before)];
   const [access, acl] = [accessOf(record), aclOf(record)];
-  if (loginOf(record).passwordHash !== oldHash) note('password', oldHash);
+  if (record.passwordHash !== oldHash) note('password', oldHash);
   if (access.role !== 'device' && !(oldAccess && isSame(commonAccess(oldAccess, access), oldAccess)))
     note('access', access);
   if (!isSame(commonAcl(oldAcl, acl), oldAcl)) note('acl', acl);
   return { ...record, revocations: latest(ids) };
-}
-
-/**
- * Release 0.6.0, which wrote no `revocations`, ignored a built-in user's record unless it was later than the configured password. The grants
- * of such a record must not return with an upgrade; its denies may.
- */
-export function withoutIgnoredGrants(record: AccountRecord, configuredMs = 0): AccountRecord {
-  const isIgnored = record.revocations === undefined && record.updatedMs <= configuredMs;
-  return isIgnored && record.acl ? { ...record, acl: { ...NO_GRANTS, deny: record.acl.deny } } : record;
 }
 
 /** `value` separates changes of the same millisecond. For a password it is the hash that was replaced. */
@@ -52,11 +39,16 @@ export function revocationId(atMs: number, part: Part, value: unknown): string {
 
 /** Returns the later record itself if it respects the other's revocations, and otherwise a new version that does. */
 export function mergeRecords(kept: AccountRecord, incoming: AccountRecord): AccountRecord {
+  if (!kept.revocations || !incoming.revocations) return mergeUntracked(kept, incoming, combine);
   // Two nodes can make different versions with one `updatedMs`, since a merge adds 1 to it. Their text then decides.
-  const isTie =
-    incoming.updatedMs === kept.updatedMs && incoming.revocations && kept.revocations && !isSame(incoming, kept);
+  const isTie = incoming.updatedMs === kept.updatedMs && !isSame(incoming, kept);
   const isLater = isTie ? JSON.stringify(incoming) > JSON.stringify(kept) : incoming.updatedMs > kept.updatedMs;
   const [earlier, later] = isLater ? [kept, incoming] : [incoming, kept];
+  const merged = combine(earlier, later);
+  return !isTie && isSame(merged, later) ? later : asStored({ ...merged, updatedMs: later.updatedMs + 1 });
+}
+
+function combine(earlier: AccountRecord, later: AccountRecord): AccountRecord {
   const order = compareLives(earlier, later);
   const [winner, loser] = order > 0 ? [earlier, later] : [later, earlier];
   const merged = order === 0 && !later.isRemoved ? mergeParts(earlier, later) : { ...winner };
@@ -65,9 +57,7 @@ export function mergeRecords(kept: AccountRecord, incoming: AccountRecord): Acco
   const issuedSince = Math.max(loser.issuedSince ?? 0, isOutlived ? (loser.issue as number) + 1 : 0);
   if (issuedSince > (merged.issuedSince ?? 0))
     Object.assign(merged, { issuedSince, issue: Math.max(issuedSince, merged.issue ?? 0) });
-  // Release 0.6.0 reports a failure unless its record is kept as written, so missing ids alone do not replace that.
-  const stands = !isTie && isSame({ ...merged, revocations: later.revocations && merged.revocations }, later);
-  return stands ? later : asStored({ ...merged, updatedMs: later.updatedMs + 1 });
+  return merged;
 }
 
 /** Whether a write took effect, although a broker has merged it with another record into `kept`. */
@@ -76,7 +66,7 @@ export function tookEffect(written: AccountRecord, kept: AccountRecord): boolean
   const isOwn = (id: string): boolean => Number.parseInt(id, 10) === written.updatedMs;
   if (!written.revocations?.some(isOwn))
     return isSame({ ...written, updatedMs: kept.updatedMs, revocations: kept.revocations }, kept);
-  return removalsOf(kept) === removalsOf(written) && loginOf(kept).passwordHash === loginOf(written).passwordHash;
+  return removalsOf(kept) === removalsOf(written) && kept.passwordHash === written.passwordHash;
 }
 
 /** Grows with each removal of the name, as a user or as a device. */
@@ -86,9 +76,6 @@ function removalsOf({ removedMs = 0, removedIssue = 0 }: AccountRecord): number 
 
 /** Positive if `earlier` knows of a later removal, or has added the name again after the same one; negative for the reverse. */
 function compareLives(earlier: AccountRecord, later: AccountRecord): number {
-  // Release 0.6.0 drops `removedMs` when it edits a built-in user, so one of its live users says nothing against a later record.
-  if (!earlier.isRemoved && earlier.role !== 'device' && earlier.revocations === undefined && !removalsOf(later))
-    return 0;
   const removals = removalsOf(earlier) - removalsOf(later);
   return removals || (removalsOf(later) && Number(later.isRemoved) - Number(earlier.isRemoved));
 }
@@ -100,18 +87,16 @@ function mergeParts(earlier: AccountRecord, later: AccountRecord): AccountRecord
     [later, earlier].find((record) => ids.every((id) => record.revocations?.includes(id)));
   const [ofAcl, ofAccess] = [knowing(idsOf('acl')), knowing(idsOf('access'))];
   const acl = ofAcl ? ofAcl.acl : commonAcl(aclOf(later), aclOf(earlier));
-  const merged = { ...later, acl, ...(revocations.length > 0 && { revocations }) };
+  const merged = { ...later, acl, revocations };
   if (later.role === 'device' || earlier.role === 'device') {
     const { issue, certificate, certificateExpiry } = (earlier.issue ?? 0) > (later.issue ?? 0) ? earlier : later;
     return { ...merged, issue, certificate, certificateExpiry };
   }
-  // Release 0.6.0 also drops a built-in user's ids. Its password stands unless an id names it as replaced.
-  const digest = digestOf(loginOf(later).passwordHash);
-  const stands = later.revocations === undefined && !idsOf('password').some((id) => id.endsWith(digest));
-  const { passwordHash } = loginOf((!stands && knowing(idsOf('password').slice(-1))) || later);
-  const login = { ...(ofAccess ? accessOf(ofAccess) : commonAccess(accessOf(later), accessOf(earlier))), passwordHash };
+  const { passwordHash } = knowing(idsOf('password').slice(-1)) ?? later;
+  const { role, scope } = ofAccess ?? commonAccess(later, earlier);
+  const changed = { ...merged, role, scope, passwordHash };
   // The groups of a single sign-on user go with the access that they gave.
-  return isSame(login, loginOf(later)) ? merged : withLogin({ ...merged, sso: (ofAccess ?? later)['sso'] }, login);
+  return isSame(changed, merged) ? merged : { ...changed, sso: (ofAccess ?? later)['sso'] };
 }
 
 function commonAccess(one: Access, other: Access): Access {
@@ -129,11 +114,7 @@ function commonAcl(one: Grants, other: Grants): Grants {
   return { publish: common(one.publish, other.publish), subscribe: common(one.subscribe, other.subscribe), deny };
 }
 
-function accessOf(record: AccountRecord): Access {
-  const { role, scope } = loginOf(record);
-  return { role, scope };
-}
-
+const accessOf = ({ role, scope }: AccountRecord): Access => ({ role, scope });
 const aclOf = (record: AccountRecord | undefined): Grants => record?.acl ?? NO_GRANTS;
 const common = (one: string[], other: string[]): string[] => one.filter((each) => other.includes(each));
 const latest = (ids: string[]): string[] => [...new Set(ids)].sort().slice(-REVOCATIONS_MAX);

@@ -11,7 +11,6 @@ const patternOf = (what: string) =>
 /**
  * The devices that a user may see: this site's devices that are in one of `locations` or whose current name matches `devices`, and all
  * devices of connected sites that match `sites`. The schema is strict, so that a node denies a login rather than ignore an unknown key.
- * `sites` has no default, since adding it to every scope would make nodes that do not know the key deny all scoped users.
  */
 export const scopeSchema = z.strictObject({
   locations: listOf(deviceLabelSchema.shape.location.unwrap().min(1, 'must not be empty')).default([]),

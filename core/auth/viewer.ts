@@ -4,18 +4,17 @@ import type { Identity } from './accounts.ts';
  * To show a user live topics, the console connects with its own account and a client id that names the user. The broker then
  * delivers only what both may read. The id can only narrow the console's ACL, so it needs no signature.
  */
-const VIEWER_ID = /^viewer\/(operator|reader)\/([\w-]*)\//;
+const VIEWER_ID = /^viewer\/(operator|staff|reader)\/([\w-]*)\//;
 
 export function viewerClientId(
   { username, role }: { username: string; role: 'operator' | 'staff' | 'reader' },
   unique: string,
 ): string {
-  // Staff get the reader's role here. A 0.3.0 broker would mistake a client id with an unknown role for the console's own.
-  return `viewer/${role === 'staff' ? 'reader' : role}/${Buffer.from(username).toString('base64url')}/${unique}`;
+  return `viewer/${role}/${Buffer.from(username).toString('base64url')}/${unique}`;
 }
 
 export function viewerOf(clientId: string): Identity | undefined {
   const [, role, name] = VIEWER_ID.exec(clientId) ?? [];
   if (name === undefined) return undefined;
-  return { username: Buffer.from(name, 'base64url').toString(), role: role as 'operator' | 'reader' };
+  return { username: Buffer.from(name, 'base64url').toString(), role: role as Identity['role'] };
 }

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { decodeText, tryParseJson } from '../bytes/index.ts';
 
 /*
- * A small text file cannot hold its own checksum: scripts and older releases read it, and users edit some. So `NAME.mirror` holds
+ * A small text file cannot hold its own checksum: scripts read it, and users edit some. So `NAME.mirror` holds
  * the line `lattice-mirror 1 CRC32`, then the same content.
  *
  * A file that differs from its mirror was either damaged, or written by something that knows no mirrors. Only the content can tell

@@ -41,13 +41,14 @@ export {
   mergedKeys,
   meshKeysOf,
   meshKeysSchema,
+  rekeyTrial,
   rotatedKeys,
   updateKeys,
   withoutGrace,
 } from './key-rotation.ts';
 export { type MeshChoice, type MeshLayout, networkOf, planMesh, portsOf, SITE } from './layout.ts';
 export { endpointsOf } from './layout-endpoints.ts';
-export { repairMeshFiles, repairSettings, versionsOf } from './mirrors.ts';
+export { LAYOUT_VERSION, repairMeshFiles, repairSettings, versionsOf } from './mirrors.ts';
 export { LOOPBACK, type Machine, type MeshNetwork, type NetworkChoice, thisMachine } from './network.ts';
 export { checkPorts, isPortFree } from './ports.ts';
 export {

@@ -2,9 +2,17 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { z } from 'zod';
-import { derivedPassword, keyIdOf, type PreviousSiteKey, type SiteKeyRing } from '../auth/index.ts';
+import {
+  allSiteKeys,
+  derivedPassword,
+  generatePassword,
+  keyIdOf,
+  type PreviousSiteKey,
+  type SiteKeyRing,
+} from '../auth/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { removeMirrored } from '../files/index.ts';
+import { systemClock } from '../time/index.ts';
 import { type BuiltInUsers, withLaterUsers } from './built-in-users.ts';
 import { type MeshSecrets, newSiteKey, readSecrets, secretsSchema, updateSecrets } from './secrets.ts';
 
@@ -106,6 +114,24 @@ export function assertKeyNotReplaced(dataDir: string, siteKey: string | undefine
     throw new LatticeError('UNREACHABLE', 'The site key has just been replaced.', {
       remedy: 'Try again in some seconds.',
     });
+}
+
+/** Marks a trial copy's own site key. Generated keys have no dot. */
+const TRIAL_KEY_PREFIX = 'trial.';
+
+/**
+ * Gives a trial copy a site key of its own, unless it has one. Passwords, upload URLs, the login link and release signatures derive from
+ * that key, so the real site accepts none that the copy issues.
+ */
+export async function rekeyTrial(dataDir: string): Promise<void> {
+  await updateKeys(dataDir, (keys) =>
+    allSiteKeys(keys).some((key) => key.startsWith(TRIAL_KEY_PREFIX))
+      ? keys
+      : {
+          ...keys,
+          ...rotatedKeys(keys, systemClock.wallMs(), 0, TRIAL_KEY_PREFIX + generatePassword() + generatePassword()),
+        },
+  );
 }
 
 /** Caps the key's grace period; an undefined limit removes it. */

@@ -11,8 +11,11 @@ export const SECRETS_MIRROR: MirrorOptions = {
   isEdit: ({ before, to, isOneBit }) => /"(password|consoleToken)": *"[^"]*$/.test(before) && to !== '' && !isOneBit,
 };
 
+/** The version of layout.json stands for the whole folder, since every release checks it before it starts. */
+export const LAYOUT_VERSION = 2;
+
 export const versionsOf = (file: string): unknown[] =>
-  ({ 'secrets.json': [1, 2], 'layout.json': [1, 'trial'] })[file] ?? [1];
+  ({ 'secrets.json': [1, 2], 'layout.json': [1, 'trial', LAYOUT_VERSION] })[file] ?? [1];
 
 export const SETTINGS_MIRROR: MirrorOptions = {
   isPlain: true,

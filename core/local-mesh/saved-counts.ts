@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { existsMirrored, readMirrored, writeMirrored } from '../files/index.ts';
-import { isTrialFolder } from '../trial/index.ts';
+import { LAYOUT_VERSION, versionsOf } from './mirrors.ts';
 
 /*
  * The process counts that a data folder was created with. Acknowledged messages wait in individual processes' folders: gateway
@@ -29,7 +29,8 @@ export function readCounts(dataDir: string): MeshCounts | undefined {
   const path = countsPath(dataDir);
   try {
     const saved = JSON.parse(readMirrored(path).toString());
-    if (saved.version === 'trial') delete saved.version;
+    // All versions have the same counts.
+    if (versionsOf('layout.json').includes(saved.version)) delete saved.version;
     return countsSchema.parse(saved);
   } catch (cause) {
     if (errnoOf(cause) === 'ENOENT') return undefined;
@@ -41,11 +42,8 @@ export async function saveCounts(
   dataDir: string,
   { brokers, gateways, stores = 1 }: Omit<MeshCounts, 'stores'> & { stores?: number | undefined },
 ): Promise<void> {
-  // Releases up to 0.5.0 refuse this version. They would run a trial copy as the real site.
-  const version = isTrialFolder(dataDir) ? 'trial' : undefined;
-  await writeMirrored(countsPath(dataDir), `${JSON.stringify({ version, brokers, gateways, stores }, null, 2)}\n`, {
-    isPlain: true,
-  });
+  const layout = { version: LAYOUT_VERSION, brokers, gateways, stores };
+  await writeMirrored(countsPath(dataDir), `${JSON.stringify(layout, null, 2)}\n`, { isPlain: true });
 }
 
 export interface WantedCounts {

@@ -31,11 +31,11 @@ export const secretsSchema = z.object({
   keyGeneration: z.int().min(0).optional(),
   /**
    * The ECDSA and RSA keys of the nodes' TLS server certificates, which devices may pin. `generation` counts their rotations. Before the
-   * first one, a node that joined under 0.5.0 or earlier has keys of its own.
+   * first one, nodes may differ: one that had a certificate already keeps its keys.
    */
   serverKey: z.object({ pem: z.string(), rsaPem: z.string().optional(), generation: z.int().min(0) }).optional(),
   operator: accountSchema,
-  /** The read-only account for dashboards. An older data folder gets it at the next start. */
+  /** The read-only account for dashboards. A file without it gets it at the next start. */
   reader: accountSchema.optional(),
   /** The token in the console's login link. */
   consoleToken: z.string().min(16),
@@ -105,7 +105,7 @@ export async function loadSecrets(dataDir: string, newSite = SITE): Promise<Mesh
     },
   };
   if (operator !== known?.operator || reader !== known.reader) await saveSecrets(dataDir, secrets);
-  // An upgraded node must start on a full disk. Its certificate's file keeps the key until the next start.
+  // A node must start on a full disk. Its certificate's file keeps the key until the next start.
   else if (known.serverKey?.rsaPem === undefined) await saveSecrets(dataDir, secrets).catch(() => {});
   return secrets;
 }
@@ -115,8 +115,7 @@ export function newSiteKey(): string {
 }
 
 export async function saveSecrets(dataDir: string, secrets: MeshSecrets): Promise<void> {
-  // A file with a site name gets version 2, which earlier releases refuse to read. They would ignore the name and run the site as the
-  // default, `home`, without its users and revocations.
+  // Version 2 is a file with a site name.
   const file = secrets.site === undefined ? secrets : { version: 2, ...secrets };
   await writeMirrored(secretsPath(dataDir), `${JSON.stringify(file, null, 2)}\n`);
 }

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MqttClient } from 'mqtt';
 import { applyAccountMessage, readRetainedOnce, writeAccounts } from '../../core/accounts/index.ts';
-import { AccountDirectory, accountTopic, changedRecord, withoutIgnoredGrants } from '../../core/auth/index.ts';
+import { AccountDirectory, accountTopic, changedRecord } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { callGateways, type Input } from '../../core/gateway-client/index.ts';
 import {
@@ -10,6 +10,7 @@ import {
   type Endpoints,
   type updateBuiltInUser,
 } from '../../core/local-mesh/index.ts';
+import { withoutIgnoredGrants } from '../../migrations/accounts.ts';
 import { ADMIN } from './operations.ts';
 
 const RETRY_DELAYS_MS = [0, 500, 2_000];

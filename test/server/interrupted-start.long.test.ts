@@ -1,9 +1,10 @@
 import { X509Certificate } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, promises, readdirSync, rmSync } from 'node:fs';
-import { basename, join, relative } from 'node:path';
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { readCounts } from '../../core/local-mesh/index.ts';
 import { keyPinOf } from '../../core/net/links/index.ts';
+import { migrateMeshFolder } from '../../migrations/mesh-folder.ts';
 import { siteAck } from '../../server/ack-setting.ts';
 import { nodeFile, ownRecord, readCredential, readState } from '../../server/folder.ts';
 import { type NodeChoice, prepareNode } from '../../server/prepare.ts';
@@ -11,7 +12,7 @@ import { scratchFolder } from '../core/wal/support.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { startSite, TestCommand, TestNode } from '../support/in-process/index.ts';
-import { Patches } from '../support/in-process/patches.ts';
+import { type Cut, cutsOf } from '../support/power-cuts.ts';
 import { IS_FULL, sweep } from '../support/tier.ts';
 
 const UNFINISHED = /did not finish.*--join TOKEN/;
@@ -24,11 +25,6 @@ const RELEASED_WRITES = {
   join: [...CREDENTIALS, ...mirrored('node/accounts.json'), 'settings.yaml', ...mirrored('node/node.json')],
 };
 
-interface Cut {
-  at: string;
-  folder: string;
-}
-
 /** Only `test:full` also tries the cuts that leave a temporary file, or that follow a mirror's write. */
 const isTried = ({ at }: Cut): boolean => sweep(/^after rename .*(?<!mirror)$/, /./).test(at);
 
@@ -36,29 +32,6 @@ async function copyOf(folder: string): Promise<string> {
   const copy = await scratchFolder();
   cpSync(folder, copy, { recursive: true });
   return copy;
-}
-
-/** Copies `folder` as a power cut would leave it before and after each write of `work`, and of the file `alsoAt` elsewhere. */
-async function cutsOf(folder: string, work: () => Promise<unknown>, alsoAt?: string): Promise<Cut[]> {
-  const [cuts, patches, copies] = [[] as Cut[], new Patches(), await scratchFolder()];
-  const cut = (when: string, path: string): void => {
-    if (!path.startsWith(folder) && path !== alsoAt) return;
-    const copy = join(copies, String(cuts.length));
-    cpSync(folder, copy, { recursive: true });
-    cuts.push({ at: `${when} ${relative(folder, path)}`, folder: copy });
-  };
-  for (const name of ['rename', 'unlink'] as const) {
-    const original = promises[name] as (...paths: string[]) => Promise<void>;
-    patches.assign<object>(promises, {
-      async [name](...paths: string[]) {
-        cut(`before ${name}`, paths.at(-1)!);
-        await original(...paths);
-        cut(`after ${name}`, paths.at(-1)!);
-      },
-    });
-  }
-  await work().finally(() => patches.undo());
-  return cuts;
 }
 
 /** The folders with the first 0, 1, 2 … of `files`. */
@@ -106,8 +79,10 @@ describe('a first start that loses power', () => {
   it('is finished in the folders that 0.6.0 left', async () => {
     const [whole, choice] = [await scratchFolder(), { portBase: await freePortBase() }];
     const { secrets } = await prepareNode(whole, choice);
-    for (const { at, folder } of (await prefixesOf(whole, RELEASED_WRITES.first)).slice(1))
+    for (const { at, folder } of (await prefixesOf(whole, RELEASED_WRITES.first)).slice(1)) {
+      await migrateMeshFolder(folder, expect.unreachable);
       expect((await startCopy(folder, choice)).secrets, at).toEqual(secrets);
+    }
   });
 });
 

@@ -7,6 +7,7 @@ import * as mesh from '../../../core/local-mesh/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { VERSION } from '../../../core/version.ts';
 import { adminAccount } from '../../../gateway/admin/accounts.ts';
+import { hasUntrackedGrants } from '../../../migrations/accounts.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
@@ -110,8 +111,7 @@ async function newUsers(admin: AccountAdmin, dataDir: string): Promise<mesh.Buil
   const renewed = async (username: 'operator' | 'reader') => {
     const password = generatePassword();
     let record = directory.records.get(username);
-    // A record of release 0.6.0 would lose its grants to a later saved password; see withoutIgnoredGrants.
-    if (record?.acl && !record.revocations)
+    if (record && hasUntrackedGrants(record))
       record = await admin.write(username, { role: record.role, isRemoved: record.isRemoved });
     const lastMs = Math.max(record?.updatedMs ?? 0, saved?.[username]?.updatedMs ?? 0);
     const updatedMs = Math.max(Math.round(clock.wallMs()), lastMs + 1);

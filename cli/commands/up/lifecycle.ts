@@ -2,8 +2,9 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { checkJsonVersion, lockDirectory, MIRROR_SUFFIX, makePrivateDirectory } from '../../../core/files/index.ts';
+import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
 import { repairMeshFiles, versionsOf } from '../../../core/local-mesh/index.ts';
+import { correctSiteKey, migrateMeshFolder } from '../../../migrations/mesh-folder.ts';
 import { encryptMeshFolder } from '../encryption/mesh-folder.ts';
 import { settleStagedSite } from './staged-site.ts';
 
@@ -28,12 +29,10 @@ export async function inDataFolder<T>(
     await encryptMeshFolder(dataDir, encryptionKeyFile);
     for (const name of ['layout.json', 'network.json', 'secrets.json'])
       await checkJsonVersion(join(dataDir, name), versionsOf(name));
-    const secretsFile = join(dataDir, 'secrets.json');
-    if (existsSync(secretsFile) && !existsSync(secretsFile + MIRROR_SUFFIX)) {
-      const { correctSiteKey } = await import('./site-key-check.ts');
-      if (await correctSiteKey(dataDir)) io().stderr.write(`${secretsFile} was damaged; corrected its site key.\n`);
-    }
-    await repairMeshFiles(dataDir, { warn: (_, message) => io().stderr.write(`${message}\n`) });
+    const warn = (message: string): void => void io().stderr.write(`${message}\n`);
+    await correctSiteKey(dataDir, warn);
+    await repairMeshFiles(dataDir, { warn: (_, message) => warn(message) });
+    await migrateMeshFolder(dataDir, warn);
     return await work();
   } finally {
     await unlock();

@@ -50,7 +50,7 @@ function start(own: Site): Running {
       )
       .map(({ source, key, name }): BridgedName => [source, key, name]);
     const updatedMs = Math.max(Math.round(clock.wallMs()), directory.updatedMs(BRIDGED_NAMES_ACCOUNT) + 1);
-    const record = { role: 'client', isRemoved: true, updatedMs, names } as const;
+    const record = { role: 'client' as const, isRemoved: true, revocations: [], updatedMs, names };
     try {
       if (!isDeepStrictEqual(names, directory.records.get(BRIDGED_NAMES_ACCOUNT)?.['names'] ?? []))
         await changeAccount({ ...config, brokers: brokersOf(config.broker) }, BRIDGED_NAMES_ACCOUNT, record);

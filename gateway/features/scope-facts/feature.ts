@@ -32,7 +32,7 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
   const write = async (facts: ScopeFacts | undefined): Promise<void> => {
     const updatedMs = Math.max(Math.round(clock.wallMs()), directory.updatedMs(FACTS_ACCOUNT) + 1);
     const site = { ...config, brokers: brokersOf(config.broker) };
-    await changeAccount(site, FACTS_ACCOUNT, { role: 'client', isRemoved: true, updatedMs, facts });
+    await changeAccount(site, FACTS_ACCOUNT, { role: 'client', isRemoved: true, revocations: [], updatedMs, facts });
     written = facts;
   };
   let unwatch: (() => void) | undefined;

@@ -21,7 +21,8 @@ function start({ config, clock, log, settings, cluster, authenticator: { directo
   const timer: OnDemandTimer = new OnDemandTimer(clock, DELAY_MS, async () => {
     if (!isDue()) return;
     const updatedMs = Math.max(Math.round(clock.wallMs()), directory.updatedMs(PROXIES_ACCOUNT) + 1);
-    const record = { role: 'client', isRemoved: true, updatedMs, proxies: settings.current.trustedProxies } as const;
+    const proxies = settings.current.trustedProxies;
+    const record = { role: 'client' as const, isRemoved: true, revocations: [], updatedMs, proxies };
     await changeAccount({ ...config, brokers: brokersOf(config.broker) }, PROXIES_ACCOUNT, record).catch((error) =>
       log.warn({ reason: messageOf(error) }, 'could not send the trusted proxies to the brokers; retrying'),
     );

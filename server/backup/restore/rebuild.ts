@@ -12,6 +12,7 @@ import {
   readEngines,
   readSecrets,
   readSiteName,
+  rekeyTrial,
   saveCounts,
   saveEngines,
   withNewNamespace,
@@ -24,7 +25,7 @@ import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { restored } from '../../../gateway/features/restore.ts';
 import type { BackupRecord } from '../archive.ts';
 import { restoreSequences } from './sequences.ts';
-import { markTrial, rekeyTrial } from './trial.ts';
+import { markTrial } from './trial.ts';
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
 /** Files that stay unencrypted even in an encrypted data folder. */

@@ -49,15 +49,27 @@ it('saves a change without rewriting the others, also after a crash, and merges 
   expect(contentsOf(dataDir).files).toHaveLength(2 * FILES.length);
 });
 
-it('leaves everything in accounts.json at a stop, and ignores the layers once release 0.6.0 has written that', async () => {
-  const { dataDir, at, writer, expectSaved } = await layered();
+it('rewrites no file at a stop', async () => {
+  const { at, writer, expectSaved } = await layered();
+  const inodes = () => FILES.map((name) => statSync(at(name)).ino);
+  const before = inodes();
   await writer.stop();
   expectSaved();
-  expect(JSON.parse(readFileSync(at('accounts.json'), 'utf8'))).toMatchObject({
-    version: 1,
-    messages: { 'topic-0': btoa('of 1'), 'topic-39': btoa('of 40'), 'topic-999': btoa('of 1000') },
-  });
-  await open(dataDir).set(1, 'older');
+  expect(inodes()).toEqual(before);
+});
+
+it('raises a cache of version 1 at the start, with the changes in its layers', async () => {
+  const { dataDir, at, expectSaved } = await layered();
+  for (const name of FILES)
+    await writeMirrored(at(name), readFileSync(at(name), 'utf8').replace('"version":2', '"version":1'));
+  expectSaved();
+  await open(dataDir).writer.idle();
+  expectSaved();
+  expect(JSON.parse(readFileSync(at('accounts.json'), 'utf8')).version).toBe(2);
+});
+
+it('ignores the layers above a base without an id', async () => {
+  const { dataDir, at } = await layered();
   await writeMirrored(at('accounts.json'), JSON.stringify({ version: 1, messages: { 'topic-0': btoa('newer') } }));
   expect(textsOf(readAccountCache(dataDir))).toBe('topic-0,newer');
 });

@@ -195,7 +195,6 @@ describe('a configured user', () => {
     await node.write({ passwordHash: 'scrypt$second' });
     const record = { role: 'operator', passwordHash: 'scrypt$third', isRemoved: false, updatedMs: nowMs + 1 } as const;
     node.directory.setRecord(NAME, record);
-    // That release reports a failure unless its record is kept as written.
     expect(node.record).toEqual(record);
   });
 

@@ -4,6 +4,7 @@ import {
   AccountDirectory,
   type AccountRecord,
   Authenticator,
+  accountRecordSchema,
   changedRecord,
   hashPassword,
   type ScopeFacts,
@@ -54,30 +55,29 @@ it('shows nothing to an empty scope, or before the facts are loaded', () => {
   expect([visibility(scope, undefined)('a-1'), visibility(undefined, undefined)('a')]).toEqual([false, true]);
 });
 
-it.each([{ scope }, { role: 'staff' as const }])('stores %j as a record that gives 0.3.0 no login', (access) => {
+it.each([{ scope }, { role: 'staff' as const }])('stores %j as it is', (access) => {
   const record = changed(changed(undefined, { passwordHash }), access);
-  expect(record).toEqual({
-    role: 'client',
-    isRemoved: false,
-    revocations: expect.any(Array),
-    updatedMs: 2,
-    limited: expect.anything(),
-  });
-  expect(userOf(record)).toMatchObject({ ...access, passwordHash });
+  const login = { role: 'reader', passwordHash, ...access };
+  expect(record).toEqual({ ...login, isRemoved: false, revocations: expect.any(Array), updatedMs: 2 });
+  expect(userOf(record)).toMatchObject(login);
 });
 
 it('keeps a scope through a password change, until it is lifted or the user is removed', () => {
   const record = changed(changed(undefined, { scope, passwordHash }), { passwordHash: 'scrypt$new' });
   expect(userOf(record)).toMatchObject({ scope, passwordHash: 'scrypt$new' });
   expect(changed(record, { scope: undefined })).toMatchObject({ role: 'reader', passwordHash: 'scrypt$new' });
-  expect(changed(record, { isRemoved: true })).not.toHaveProperty('limited');
+  expect(changed(record, { isRemoved: true })).not.toHaveProperty('scope');
   expect(() => changed(record, { role: 'operator' })).toThrow('Only staff and readers');
   expect(() => changed(undefined, { scope }, 'reader')).toThrow('built-in');
 });
 
-it.each([null, { locations: 'x' }, { ...scope, exclude: ['a-1'] }])('locks out a user with the scope %j', (scope) => {
-  const limited = { role: 'reader', passwordHash, scope };
-  expect(userOf({ role: 'client', limited, isRemoved: false, updatedMs: 1 })).toBeUndefined();
+it.each([
+  ['reader', null],
+  ['reader', { locations: 'x' }],
+  ['staff', { ...scope, exclude: ['a-1'] }],
+  ['operator', scope],
+])('refuses a record with the role %s and the scope %j', (role, scope) => {
+  expect(() => accountRecordSchema.parse({ role, scope, passwordHash, isRemoved: false, updatedMs: 1 })).toThrow();
 });
 
 it('ends a login when its scope changes, and gives the next one the new scope', async () => {
@@ -91,11 +91,10 @@ it('ends a login when its scope changes, and gives the next one the new scope', 
   expect(await login()).toMatchObject({ identity: { scope } });
 });
 
-it('delegates a scope without the fields that a 0.3.0 gateway requires', () => {
+it('delegates a scope', () => {
   const [keys, request] = [{ siteKey: 'key' }, { method: 'GET', url: '/devices' }];
   const user = { username: 'grower', role: 'reader', isLocal: false, scope } as const;
   const header = signDelegation(keys, user, request);
-  expect(JSON.parse(Buffer.from(header.split('.')[0]!, 'base64url').toString())).not.toHaveProperty('role');
   expect(verifyDelegation(keys, header, request)).toEqual(user);
 });
 
@@ -104,6 +103,5 @@ it('keeps the own site and connected sites apart', () => {
   expect(['shop', 'barn', 'home'].filter((site) => seesSite(ofSites, site, 'home'))).toEqual(['shop']);
   expect([seesSite(ofDevices, 'shop', 'home'), seesSite(undefined, 'shop', 'home')]).toEqual([false, true]);
   expect(visibility(ofSites, { locations: [['shop', 'shop']], formulas: [], renamed: [] })('shop')).toBe(false);
-  // A scope that lists no sites must omit the key `sites`, since a node of an older release rejects a scope that has it.
   expect(ofDevices).not.toHaveProperty('sites');
 });

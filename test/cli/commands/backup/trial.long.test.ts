@@ -151,7 +151,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     expect(loadSettings(trial.dataDir).engines?.store).toBeUndefined();
     await trial.interrupt();
     // The check that 0.5.0 makes before it starts.
-    await expect(checkJsonVersion(join(trial.dataDir, 'layout.json'), [1])).rejects.toThrow('trial');
+    await expect(checkJsonVersion(join(trial.dataDir, 'layout.json'), [1])).rejects.toThrow('version 2');
     await expect(trial.cli('site separate --yes')).rejects.toThrow('trial copy');
     // As after a power cut, when another process has the pid.
     writeFileSync(join(trial.dataDir, `lock-${process.pid}-1-0`), '');
