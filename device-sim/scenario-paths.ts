@@ -3,8 +3,8 @@ import { dirname, isAbsolute, join } from 'node:path';
 import { printWarning } from '../core/data-files/index.ts';
 
 /**
- * Resolves a path that a scenario names, relative to the scenario's folder. A file in the working directory takes precedence, since
- * scenarios written for release 0.6.0 name it from there.
+ * Resolves a path that a scenario names, relative to the scenario's folder. A file in the working directory takes precedence, as
+ * for a path on the command line.
  */
 export function pathIn(scenarioFile: string, path: string): string {
   if (isAbsolute(path) || path === '-') return path;

@@ -1,8 +1,6 @@
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { parseMosquittoHash } from '../core/auth/mosquitto-hash.ts';
-import { scopeSchema } from '../core/auth/scope.ts';
 
 /*
  * Account records of versions 1 and 2 (releases up to 0.7.0). They are never rewritten in bulk, because an offline node or a backup can
@@ -11,22 +9,20 @@ import { scopeSchema } from '../core/auth/scope.ts';
 
 const limitedSchema = z.strictObject({
   role: z.enum(['staff', 'reader']),
-  scope: scopeSchema.optional(),
-  passwordHash: z
-    .string()
-    .refine((text) => text.startsWith('scrypt$') || parseMosquittoHash(text))
-    .optional(),
+  scope: z.unknown().optional(),
+  passwordHash: z.string().optional(),
 });
 
 /**
  * Releases 0.4.0 to 0.7.0 stored staff and scoped users as a `client` without a password, with the real login in `limited`. If that
  * field is invalid, the record stays such a client: nobody can log in, and it still replaces the account's earlier records.
  */
-export function migrateAccount(json: unknown): unknown {
+export function migrateAccount(json: unknown, recordSchema: z.ZodType): unknown {
   const { limited, ...record } = Object(json);
   const isDisguised = limited !== undefined && record.role === 'client' && record.passwordHash === undefined;
   const login = isDisguised ? limitedSchema.safeParse(limited).data : undefined;
-  return login ? { ...record, ...login } : json;
+  const plain = login && { ...record, ...login };
+  return plain && recordSchema.safeParse(plain).success ? plain : json;
 }
 
 /*

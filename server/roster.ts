@@ -7,8 +7,7 @@ import { ROLES, type Role } from './roles.ts';
 /** The most nodes in a site, which is the most stores that can replicate as one group. */
 export const NODES_MAX = 16;
 
-/** Unknown fields are kept, so that nodes of different releases can share a roster. */
-export const nodeSchema = z.looseObject({
+export const nodeSchema = z.object({
   /** The N in the name `node-N`. Never reused, even after the node is removed. */
   number: z.int().min(1),
   /** Incremented by the node whenever it changes its own record. The higher revision wins a merge. */

@@ -33,7 +33,7 @@ export async function updateSavedPasswords(dataDir: string, username: string, ch
   for (const id of await shareBuiltInUser(account, username, change)) {
     if (change.password === undefined) continue;
     io().stderr.write(
-      `Warning: ${id} did not save the new password for commands on its machine. It gets it when it is online, unless it runs 0.6.0 or earlier; then repeat this command.\n`,
+      `Warning: ${id} did not save the new password for commands on its machine. It gets it when it is online.\n`,
     );
   }
 }

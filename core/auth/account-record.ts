@@ -125,7 +125,7 @@ function decrypt(secret: string, topic: string, payload: Buffer): AccountRecord 
   decipher.setAuthTag(payload.subarray(TAG_AT, BODY_AT));
   const body = Buffer.concat([decipher.update(payload.subarray(BODY_AT)), decipher.final()]);
   const json: unknown = JSON.parse(body.toString('utf8'));
-  return recordSchema.parse(payload[0] === VERSION ? json : migrateAccount(json));
+  return recordSchema.parse(payload[0] === VERSION ? json : migrateAccount(json, recordSchema));
 }
 
 function keyOf(secret: string, topic: string): Buffer {

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
+import { hasKeylessTokenEnded } from '../../migrations/tokens.ts';
 import type { AccountDirectory } from './account-directory.ts';
 import { LOGIN_LINK_USER } from './delegation.ts';
 import { keyIdOf, type SiteKeyRing } from './site-keys.ts';
@@ -9,7 +10,7 @@ import { keyIdOf, type SiteKeyRing } from './site-keys.ts';
  * key has been replaced. Each stores both as it found them, and is compared on use, so voiding needs no write, quorum or clock.
  */
 
-/** The fields are optional, because release 0.6.0 did not store them. */
+/** A new token has all fields. For those that lack some, see migrations/tokens.ts. */
 export const issuerSchema = z.object({
   by: z.string().optional(),
   /** When the issuer's account had last changed. */
@@ -46,20 +47,16 @@ export function issuerOf(by: string, { keys, directory }: Authority): Issuer & {
   };
 }
 
-/** `issuedMs` stands in for missing fields: any later rotation, or removal of an operator, then voids the token. */
+/** `issuedMs` counts only for a token that names no site key. */
 export function isVoid(
   { by, byMs = 0, loginId, keyId }: Issuer,
   issuedMs: number,
   { keys, directory }: Authority,
 ): boolean {
-  const isRotated = keyId
-    ? keyId !== keyIdOf(keys.siteKey)
-    : keys.previousSiteKeys?.some(({ replacedMs }) => replacedMs >= issuedMs);
-  if (isRotated || !directory.isComplete) return true;
-  if (by === undefined)
-    return [...directory.records.values()].some(
-      ({ role, removedMs = 0 }) => role === 'operator' && removedMs > issuedMs,
-    );
+  const hasEnded = keyId ? keyId !== keyIdOf(keys.siteKey) : hasKeylessTokenEnded(by, issuedMs, { keys, directory });
+  if (hasEnded || !directory.isComplete) return true;
+  // A token that names a key but no issuer is damaged.
+  if (by === undefined) return Boolean(keyId);
   const isOperator = by === LOGIN_LINK_USER || directory.users.get(by)?.role === 'operator';
   const account = accountOf(by);
   return !isOperator || (directory.updatedMs(account) > byMs && loginIdOf(account, directory) !== loginId);

@@ -19,7 +19,6 @@ const rule = z.strictObject({ group: text, role: z.enum(SSO_ROLES), scope: scope
 export const ssoSettingsSchema = z.object({
   provider,
   groups: z.array(rule),
-  // This is a separate list rather than a field of each rule, since older releases reject a rule that has an unknown field.
   pathGroups: z
     .array(text)
     .optional()

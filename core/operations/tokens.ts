@@ -5,7 +5,7 @@ export const openTokenSchema = z.object({
   id: z.string(),
   kind: z.enum(['join', 'install', 'enrolment', 'invitation', 'hub', 'link']),
   subject: z.string().describe('The issuing node, the Pi, the fleet, the invited user or site, or the board and link.'),
-  by: z.string().optional().describe('The issuer. Unknown if release 0.6.0 or earlier did not store it.'),
+  by: z.string().optional().describe('The issuer, if the token names one.'),
   expiresMs: z.number().optional().describe('A link does not expire.'),
 });
 export type OpenToken = z.infer<typeof openTokenSchema>;

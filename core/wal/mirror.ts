@@ -90,7 +90,7 @@ export async function repairSegment(fs: LogFs, path: string, base: number): Prom
   if (contents[0] === undefined) await fs.unlink(path);
   if (contents[1] === undefined) await removeMirror(fs, path);
   if (own !== undefined && other !== undefined && (own.marker !== other.marker || own.version !== other.version)) {
-    // The mirror is stale: an older release, which knows no mirrors, has replaced the segment.
+    // The mirror is stale: the segment was replaced without it.
     await removeMirror(fs, path);
     mirror = Buffer.alloc(0);
   }

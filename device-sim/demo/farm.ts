@@ -22,7 +22,7 @@ export class DemoFarm {
   /** How far the fan has cooled the greenhouse. */
   #ventedCel = 0;
   /**
-   * The devices that a demo site lacks if release 0.3.0 created it. No automation can control an absent plug, so the model turns it on and
+   * The devices that the site lacks, since it was created without them. No automation can control an absent plug, so the model turns it on and
    * off itself. An absent door is simulated as always shut.
    */
   #absent: DemoDevice[] = [];

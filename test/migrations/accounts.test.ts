@@ -43,7 +43,7 @@ describe.each(releases('shop.tar.gz'))('the accounts of %s', (release) => {
     expect(records.get('grower')).toMatchObject({ role: 'staff', passwordHash: expect.stringMatching(/^scrypt\$/) });
     for (const record of records.values()) {
       expect(record).not.toHaveProperty('limited');
-      expect(migrateAccount(record)).toBe(record);
+      expect(migrateAccount(record, accountRecordSchema)).toBe(record);
     }
   });
 
@@ -87,13 +87,13 @@ it.each([
   const limited = fault && { role: 'reader', passwordHash: 'scrypt$hash', ...fault };
   const directory = new AccountDirectory([{ username: 'grower', role: 'reader', passwordHash: 'scrypt$hash' }]);
   const stored = { role: 'client', limited, isRemoved: false, updatedMs: 1 };
-  directory.setRecord('grower', accountRecordSchema.parse(migrateAccount(stored)));
+  directory.setRecord('grower', accountRecordSchema.parse(migrateAccount(stored, accountRecordSchema)));
   expect(directory.users.get('grower')).toBeUndefined();
 });
 
 it.each([null, 'text', [], { role: 'reader', passwordHash: 'scrypt$hash', limited: { role: 'staff' } }])(
   'leaves %j as it is',
-  (value) => expect(migrateAccount(value)).toBe(value),
+  (value) => expect(migrateAccount(value, accountRecordSchema)).toBe(value),
 );
 
 describe('a record without revocations', () => {

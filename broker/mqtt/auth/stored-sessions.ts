@@ -24,7 +24,7 @@ export function identityOf({ users, records }: AccountDirectory, username: strin
 export function restrictStoredSessions(state: BrokerState, policy: Policy): void {
   state.permissionsOf = ({ clientId, username }) => {
     if (username?.startsWith(BRIDGE_SESSION_PREFIX)) return BRIDGE;
-    // Require the session key to name the owning account: in the legacy format 1 it is a bare client id, which may look like
+    // Require the session key to name the owning account: in format 1 it is a bare client id, which may look like
     // another account's.
     return accountOf(clientId) === username ? storedPermissions(policy, clientId) : undefined;
   };

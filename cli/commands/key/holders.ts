@@ -11,7 +11,6 @@ const POLL_MS = 500;
 interface KeyHolder {
   name: string;
   keyState?: string | undefined;
-  version?: string | undefined;
 }
 
 /** The key state of each node of a `serve` site, or else of each gateway. Undefined for one that does not respond. */

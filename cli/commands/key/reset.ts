@@ -5,10 +5,8 @@ import { duration, oneLine, printResult } from '../../../core/command/output.ts'
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import * as mesh from '../../../core/local-mesh/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
-import { VERSION } from '../../../core/version.ts';
 import { adminAccount } from '../../../gateway/admin/accounts.ts';
 import { hasUntrackedGrants } from '../../../migrations/accounts.ts';
-import { refuse } from '../../../server/refuse.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { confirm, type EditOptions } from '../../clients/edits.ts';
@@ -52,11 +50,6 @@ export async function resetKeys({
   const first = before.filter(({ kind }) => kind === 'nodes' || kind === 'operators');
   io().stderr.write(`${preview}${first.length > 0 ? `\nCheck these first:\n${listed(first)}\n` : ''}\n`);
   const online = await onlineHolders(endpoints);
-  const other = online.find(({ version }) => version !== undefined && version !== VERSION);
-  if (other)
-    refuse(
-      `${other.name} runs ${other.version}, and might keep the old passwords. Finish the upgrade or stop it first.`,
-    );
   await confirm("Replace the site's secrets?", yes);
 
   const secrets = await auditedOrDeferred(data, { act: 'key.reset', details: { graceMs } }, async () => {

@@ -111,12 +111,8 @@ async function runNode(
     watchdog.watch(node.parts);
     const joined = async (): Promise<void> => {
       await caughtUp(node);
-      // A node that runs 0.2.0 ignores the request to replace another.
-      const isRemoved = setup.state.nodes.some((each) => each.isRemoved && nodeName(each) === replaced);
-      if (replaced !== undefined && isRemoved)
+      if (replaced !== undefined)
         await (await import('./replace.ts')).settleReplacement(dataDir, replaced, stopped.signal);
-      else if (replaced !== undefined)
-        io().stderr.write(`${replaced} is still a member: run \`lattice node remove ${replaced}\`.\n`);
     };
     const prepared = async (): Promise<boolean> => {
       if (isJoining) await joined();

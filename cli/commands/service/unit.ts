@@ -24,7 +24,7 @@ DevicePolicy=closed
 ${[4, 166, 188, 204].map((major) => `DeviceAllow=char-${major} rw`).join('\n')}`;
 
 export const WATCHDOG_LINES = `# Restarts a hung node. Its pings come from a child process, systemd-notify.
-# Not WatchdogSec: the node arms the watchdog itself, so an older release that sends no pings keeps running.
+# Not WatchdogSec: the node arms the watchdog itself, and only if this systemd will receive its pings.
 Environment=WATCHDOG_USEC=120000000
 NotifyAccess=all
 # Not SIGABRT, whose core dump would hold the keys and could fill the disk.

@@ -17,6 +17,7 @@ import {
   historyLines,
   THERMOSTAT,
 } from '../../../device-sim/demo/index.ts';
+import { FIRST_COOLING } from '../../../migrations/demo.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -39,8 +40,7 @@ const COOLING = settingsSchema.parse({
   devices: ['demo-cold'],
   switch: 'demo-cooler:relay',
 });
-/** The demo's cooling automation as release 0.3.0 added it. */
-const OLD_COOLING = settingsSchema.parse({ ...COOLING, label: undefined, until: undefined, hysteresis: 2 });
+const AS_ADDED = [COOLING, settingsSchema.parse({ ...COOLING, ...FIRST_COOLING })];
 
 /**
  * Returns the demo devices to run, and brings `model` to their last values. They are created once, and only on a site that is not in
@@ -105,7 +105,7 @@ export async function withdrawCooling(data: string, site: string): Promise<void>
   const { automations } = await callSite({ data }, AUTOMATIONS.view);
   const found = automations.find(({ name, isPaused }) => name === COOLING.name && !isPaused);
   const settings = settingsSchema.safeParse(found).data;
-  if (![COOLING, OLD_COOLING].some((each) => JSON.stringify(each) === JSON.stringify(settings))) return;
+  if (!AS_ADDED.some((each) => JSON.stringify(each) === JSON.stringify(settings))) return;
   await writeFileAtomic(join(data, NEEDS_AUTOMATION), '');
   // An override would outlast the automation.
   if (found?.overrideUntilMs !== undefined)

@@ -213,7 +213,7 @@ async function setPassword(
   return { json, text: lines.filter(Boolean).join('\n') };
 }
 
-/** Printed only on request: the library of 0.6.0 refuses unknown keys, and a CA would switch a program's own `url` to TLS. */
+/** Printed only on request, since a CA would switch a program's own `url` to TLS. */
 function allUrlsOf(endpoints: Endpoints) {
   const [api, [wsUrl]] = [apiUrls(endpoints), webSocketUrls(endpoints)];
   return { ...brokerAddresses(endpoints), wsUrl, apiUrl: api[0], apiUrls: api };

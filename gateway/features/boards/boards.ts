@@ -14,6 +14,7 @@ import {
   boardItemSchema,
   boardSchema,
 } from '../../../core/protocol/boards.ts';
+import { tieLinksToKey } from '../../../migrations/tokens.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import { Collection, type CollectionDeps, type Declaration, type NameChange } from '../../collections/index.ts';
@@ -166,11 +167,9 @@ export class Boards {
     );
   }
 
-  /** Ties the links that release 0.6.0 or earlier made to the present site key, so that they end at its next rotation. */
   async adoptLinks(): Promise<void> {
     const keyId = keyIdOf(this.#options.authority.keys.siteKey);
-    for (const { id, links } of (await this.records.read()).records.values())
-      if (links.some((link) => !link.keyId)) await this.#changeLinks(id, (link) => ({ keyId, ...link }));
+    await tieLinksToKey((await this.records.read()).records.values(), keyId, (id, next) => this.#changeLinks(id, next));
   }
 
   revoke(id: string, hash: string, actor: Actor): Promise<void> {

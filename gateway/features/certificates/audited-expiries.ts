@@ -1,10 +1,11 @@
 import { certificateExpiryMs } from '../../../core/accounts/index.ts';
+import { auditedExpiriesMs } from '../../../migrations/certificates.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { auditLogLines } from '../../cluster/audit-log/index.ts';
 import { brokersOf } from '../../config.ts';
 import type { Site } from '../../wiring/index.ts';
 
-/** Release 0.6.0 recorded a certificate's expiry only in the audit log. Copies it from there into the accounts of `devices`. */
+/** Dates the certificates of `devices`, whose accounts have no expiry for them, from the audit log. */
 export async function recordAuditedExpiries(
   { config, cluster, authenticator }: Site,
   devices: string[],
@@ -12,11 +13,7 @@ export async function recordAuditedExpiries(
   if (cluster.agreement === undefined || devices.length === 0) return;
   const { directory } = authenticator;
   const records = devices.map((device) => [device, directory.records.get(device)] as const);
-  const expiriesMs = new Map<string, number>();
-  for await (const line of auditLogLines(cluster.agreement.coordinator)) {
-    const details = line.includes('"certificateExpiresAt"') ? JSON.parse(line).details : undefined;
-    if (details?.certificateExpiresAt) expiriesMs.set(details.device, Date.parse(details.certificateExpiresAt));
-  }
+  const expiriesMs = await auditedExpiriesMs(auditLogLines(cluster.agreement.coordinator));
   for (const [device, record] of records) {
     const atMs = expiriesMs.get(device);
     if (!atMs || record?.issue === undefined || certificateExpiryMs(directory, device) !== 'unknown') continue;

@@ -18,8 +18,8 @@ const FAILURES_MAX = 5;
 
 /**
  * While any user is restricted to some devices (has a scope), publishes what brokers and stores need to enforce that: device locations,
- * metric formulas and renames, in the FACTS_ACCOUNT record. Every gateway writes the record when its own data changes, since the leader may
- * run an older version. Only the leader also overwrites a record that merely differs from its data, so that gateways cannot loop.
+ * metric formulas and renames, in the FACTS_ACCOUNT record. Every gateway writes the record when its own data changes, since there may be
+ * no leader. Only the leader also overwrites a record that merely differs from its data, so that gateways cannot loop.
  */
 export const scopeFacts: Feature = { name: 'scope-facts', start };
 

@@ -104,8 +104,8 @@ function serve(app: FastifyInstance, site: Site): void {
     change(request, { group: body.group, role: body.role, ...body.scope }, (old) => {
       const others = configured(old).groups.filter(({ group }) => group !== body.group);
       checkGroups([...others, body]);
-      // A group in `pathGroups` also matches the provider's `/NAME` form. Only this group is added: groups saved by an older release keep
-      // needing an exact match, so that an upgrade admits nobody new.
+      // A group in `pathGroups` also matches the provider's `/NAME` form. Only this group is added: the others keep their way of
+      // matching, so that this change admits nobody through them.
       const pathGroups = [...new Set(old?.pathGroups).add(body.group)].filter((group) => !group.includes('/'));
       return { ...configured(old), groups: [...others, body], pathGroups };
     }),

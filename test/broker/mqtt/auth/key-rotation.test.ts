@@ -132,5 +132,5 @@ it('migrates an account record of version 1 at startup', async () => {
   await expect(connect(port, device(SITE_KEY, 'lost'))).rejects.toMatchObject({ code: 4 });
   const reader = await connect(port, admin(SITE_KEY));
   await reader.mqtt.subscribeAsync(topic);
-  await expect.poll(() => reader.payloads().map((text) => text.charCodeAt(0))).toEqual([2]);
+  await expect.poll(() => reader.payloads().map((text) => text.charCodeAt(0))).toEqual([3]);
 });

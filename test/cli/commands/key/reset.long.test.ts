@@ -2,7 +2,7 @@ import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Exposure } from '../../../../cli/commands/key/exposure.ts';
 import * as auth from '../../../../core/auth/index.ts';
 import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
@@ -12,7 +12,6 @@ import { LINK_HEADER } from '../../../../dashboards/console/model/boards.ts';
 import { adminAccount } from '../../../../gateway/admin/accounts.ts';
 import { loadOrCreateSigningKey } from '../../../../gateway/cluster/audit-log/index.ts';
 import { readArchive } from '../../../../server/backup/archive.ts';
-import { SiteNode } from '../../../../server/site-node.ts';
 import { logIn } from '../../../dashboards/support/session.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { type TestNode, TestSite } from '../../../support/in-process/index.ts';
@@ -228,16 +227,6 @@ it('shows what will stop working, and changes nothing without a confirmation', a
     code: 4,
     stderr: expect.stringMatching(/upload URL, at once.*Confirm with --yes/s),
   });
-  expect(secretsOf(first)).toEqual(before);
-});
-
-it('refuses while a node of another version is online', async () => {
-  const [before, { status }] = [secretsOf(first), SiteNode.prototype];
-  const spy = vi.spyOn(SiteNode.prototype, 'status').mockImplementation(function (this: SiteNode) {
-    return { ...status.call(this), ...(this.own.number === 2 && { version: '0.6.0' }) };
-  });
-  onTestFinished(() => spy.mockRestore());
-  await expect(first.cli('key reset --yes')).rejects.toThrow('node-2 runs 0.6.0');
   expect(secretsOf(first)).toEqual(before);
 });
 
