@@ -1,34 +1,34 @@
 import { access, constants, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { Header } from 'tar/core';
 import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
 import { bytesOnMedium } from '../medium.ts';
 import { keysIn } from './repository.ts';
 import type { Target } from './target.ts';
 
-/* A snapshot in one file is a POSIX tar archive of a folder with that snapshot. Its files are encrypted and verified as in any folder. */
+/*
+ * A snapshot in one file is a POSIX tar archive of a folder with that snapshot. Its files are encrypted and verified as in any folder.
+ * A restore reads members in any order, and past bad sectors, so it indexes their headers instead of streaming the archive.
+ */
 const BLOCK = 512;
 const MEMBER = /^\w+-[0-9a-f]{32}\.(data|snapshot|mirror)$/;
 
 const padded = (bytes: number): number => Math.ceil(bytes / BLOCK) * BLOCK;
-const octal = (value: number, digits: number): string => value.toString(8).padStart(digits, '0');
-const checksumOf = (header: Buffer): number =>
-  header.reduce((sum, byte, at) => sum + (at >= 148 && at < 156 ? 0x20 : byte), 0);
 
-function headerOf(name: string, bytes: number): Buffer {
-  const header = Buffer.alloc(BLOCK);
-  header.write(name);
-  // The mode, owner, group, size and modification time.
-  header.write([octal(0o600, 7), octal(0, 7), octal(0, 7), octal(bytes, 11), octal(1, 11)].join('\0'), 100);
-  header.write('0', 156);
-  header.write('ustar\x0000', 257);
-  header.write(`${octal(checksumOf(header), 6)}\0 `, 148);
-  return header;
+function headerOf(path: string, size: number): Buffer {
+  const block = Buffer.alloc(BLOCK);
+  new Header({ path, size, type: 'File', mode: 0o600, uid: 0, gid: 0, mtime: new Date(1_000) }).encode(block);
+  return block;
 }
 
-function parseHeader(header: Buffer): { name: string; bytes: number } | undefined {
-  const textAt = (at: number, length: number): string => header.toString('latin1', at, at + length).split('\0')[0]!;
-  if (textAt(257, 5) !== 'ustar' || Number.parseInt(textAt(148, 8), 8) !== checksumOf(header)) return undefined;
-  const [name, bytes] = [textAt(0, 100).replace(/.*\//, ''), Number.parseInt(textAt(124, 12), 8)];
-  return MEMBER.test(name) && bytes >= 0 ? { name, bytes } : undefined;
+function parseHeader(block: Buffer): { name: string; bytes: number } | undefined {
+  try {
+    const { cksumValid, path = '', size } = new Header(block);
+    const name = basename(path);
+    return cksumValid && MEMBER.test(name) && size !== undefined ? { name, bytes: size } : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Streams one snapshot to `send`; `close` ends the archive. Other files, such as the lock, stay in memory. */
