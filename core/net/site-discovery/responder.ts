@@ -23,7 +23,7 @@ export interface SiteResponderOptions {
 /** Gives this node's broker to the devices on its subnets that search for its site. It announces nothing unasked. */
 export class SiteResponder {
   readonly #options: SiteResponderOptions;
-  readonly #site: Buffer;
+  readonly #site: string;
   #addresses: Ipv4Address[] = [];
   #socket: Socket | undefined;
 

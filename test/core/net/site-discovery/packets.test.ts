@@ -1,4 +1,3 @@
-import { createRequire } from 'node:module';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
@@ -9,29 +8,33 @@ import {
   siteName,
 } from '../../../../core/net/site-discovery/packets.ts';
 
-/** An independent codec, which bonjour-service installs. */
-const dns = createRequire(import.meta.url)('dns-packet');
 const site = siteName({ raw: Buffer.from('abc') });
-const NAME = 'ba7816bf8f01cfea414140de5dae2223._lattice._tcp.local';
 const broker = { host: '192.168.1.200', port: 1883 };
 const response = encodeResponse(site, 7, broker);
 
-it('writes standard DNS, under a name that flashed shims depend on', () => {
-  const questions = [{ name: NAME, type: 'SRV', class: 'IN' }];
-  const target = 'lattice-192-168-1-200.local';
-  expect(encodeQuery(site, 7)).toEqual(dns.encode({ id: 7, type: 'query', questions }));
-  expect(dns.decode(response)).toMatchObject({
-    id: 7,
-    type: 'response',
-    questions,
-    answers: [{ name: NAME, type: 'SRV', ttl: 10, data: { port: 1883, target } }],
-    additionals: [{ name: target, type: 'A', data: broker.host }],
-  });
+it('writes the bytes that flashed shims send and expect', () => {
+  expect(site).toBe('ba7816bf8f01cfea414140de5dae2223._lattice._tcp.local');
+  expect(encodeQuery(site, 7).toString('base64')).toBe(
+    'AAcAAAABAAAAAAAAIGJhNzgxNmJmOGYwMWNmZWE0MTQxNDBkZTVkYWUyMjIzCF9sYXR0aWNlBF90Y3AFbG9jYWwAACEAAQ==',
+  );
+  expect(response.toString('base64')).toBe(
+    'AAeEAAABAAEAAAABIGJhNzgxNmJmOGYwMWNmZWE0MTQxNDBkZTVkYWUyMjIzCF9sYXR0aWNlBF90Y3AFbG9jYWwAACEAASBiYTc4MTZiZjhmMDFjZmVhNDE0MTQwZGU1ZGFlMjIyMwhfbG' +
+      'F0dGljZQRfdGNwBWxvY2FsAAAhAAEAAAAKACMAAAAAB1sVbGF0dGljZS0xOTItMTY4LTEtMjAwBWxvY2FsABVsYXR0aWNlLTE5Mi0xNjgtMS0yMDAFbG9jYWwAAAEAAQAAAAoABMCoAcg=',
+  );
+});
+
+it('ignores a truncated response', () => {
+  for (let length = 0; length < response.length; length++)
+    expect(parseResponse(site, 7, response.subarray(0, length))).toBeUndefined();
 });
 
 it('reads a compressed name', () => {
   const at = encodeQuery(site, 7).length;
-  const packet = Buffer.concat([response.subarray(0, at), Buffer.of(0xc0, 12), response.subarray(at + site.length)]);
+  const packet = Buffer.concat([
+    response.subarray(0, at),
+    Buffer.of(0xc0, 12),
+    response.subarray(at + site.length + 2),
+  ]);
   expect(parseResponse(site, 7, packet)).toEqual(broker);
 });
 
