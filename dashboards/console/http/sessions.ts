@@ -9,12 +9,10 @@ import {
 } from '../../../core/auth/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { SessionLists } from '../feed/session-lists.ts';
+import { cookieIn, setCookie } from './cookies.ts';
 
 const SHORT_MS = 12 * 3_600_000;
 const lifetimeMs = (isLong: boolean): number => (isLong ? 180 * 86_400_000 : SHORT_MS);
-
-/** Cookie name prefix for TLS sessions. They need their own name, as browsers let no HTTP response replace a Secure cookie. */
-const SECURE_PREFIX = '__Host-';
 
 /** A session cookie's contents. The defaults fill in the fields that the cookies of release 0.3.0 lack. */
 const cookieSchema = z.object({
@@ -53,7 +51,7 @@ export class Sessions {
     const body = Buffer.from(JSON.stringify({ ...fields, nonce: randomBytes(8).toString('hex') })).toString(
       'base64url',
     );
-    const cookie = this.#setCookie(`${body}.${this.#sign(body)}`, lifetimeMs(isLong) / 1_000, isSecure);
+    const cookie = setCookie(this.cookieName, `${body}.${this.#sign(body)}`, lifetimeMs(isLong) / 1_000, isSecure);
     for (const { entry } of this.#signed(cookie)) await this.lists.change(username, [entry]);
     return cookie;
   }
@@ -61,7 +59,7 @@ export class Sessions {
   /** Ends the request's sessions, and returns the Set-Cookie headers that clear them. */
   async close(cookieHeader: string | undefined): Promise<string[]> {
     for (const { username, entry } of this.#signed(cookieHeader)) await this.end(username, [entry]);
-    return [false, true].map((isSecure) => this.#setCookie('', 0, isSecure));
+    return [false, true].map((isSecure) => setCookie(this.cookieName, '', 0, isSecure));
   }
 
   /**
@@ -105,10 +103,8 @@ export class Sessions {
   }
 
   #signed(cookieHeader: string | undefined): Session[] {
-    return (cookieHeader ?? '').split(';').flatMap((part) => {
-      const [name, value] = part.trim().split('=', 2);
-      if (name?.replace(SECURE_PREFIX, '') !== this.cookieName || value === undefined) return [];
-      const [body, mac] = value.split('.', 2);
+    return [false, true].flatMap((isSecure) => {
+      const [body, mac] = cookieIn(cookieHeader, this.cookieName, isSecure).split('.', 2);
       if (body === undefined || mac === undefined || !equalSecrets(mac, this.#sign(body))) return [];
       const json = Buffer.from(body, 'base64url').toString('utf8');
       const { username, expiresMs, credential, ...rest } = cookieSchema.parse(JSON.parse(json));
@@ -131,15 +127,6 @@ export class Sessions {
 
   #sign(body: string): string {
     return createHmac('sha256', this.#key).update(body).digest('base64url');
-  }
-
-  /**
-   * Builds the Set-Cookie value. SameSite is Lax rather than Strict, so that a user who follows a link in a notification stays logged in.
-   * That is safe, since a request that changes data also needs the CSRF token and the console's Origin.
-   */
-  #setCookie(value: string, maxAgeS: number, isSecure: boolean): string {
-    const cookie = `${this.cookieName}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${maxAgeS}`;
-    return isSecure ? `${SECURE_PREFIX}${cookie}; Secure` : cookie;
   }
 }
 

@@ -6,11 +6,13 @@ import { SSO, SSO_CALLBACK_PATH } from '../../../core/operations/sso.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import { throttled } from '../feed/throttled.ts';
+import { cookieIn, setCookie } from './cookies.ts';
 import type { ProxySettings } from './entry.ts';
 import type { Login } from './login.ts';
 import { pageUrlOf } from './page-url.ts';
 import { SCOPE } from './scopes.ts';
 
+const COOKIE = 'lattice_sso';
 const BEGIN_PATH = '/login/sso';
 export const SSO_PATHS = [BEGIN_PATH, SSO_CALLBACK_PATH];
 const ATTEMPT_S = 15 * 60;
@@ -42,9 +44,7 @@ export function ssoButton({ gateways, settings, clock }: Parts): (next: string) 
 /** Sends the browser to the provider, and opens a session when it returns. A cookie ties the two steps to one browser. */
 export function ssoRoutes({ gateways, settings, login }: Parts): FastifyPluginAsync {
   const isSecure = (): boolean => settings.current?.publicUrl?.startsWith('https:') === true;
-  const cookieName = (): string => `${isSecure() ? '__Host-' : ''}lattice_sso`;
-  const cookie = (value: string, maxAgeS: number): string =>
-    `${cookieName()}=${value}; Path=/; HttpOnly; SameSite=Lax; Max-Age=${maxAgeS}${isSecure() ? '; Secure' : ''}`;
+  const cookie = (value: string, maxAgeS: number): string => setCookie(COOKIE, value, maxAgeS, isSecure());
   let inFlight = 0;
   /** Runs a gateway call for single sign-on. Any failure becomes AUTH_FAILED, for which the server shows the password form. */
   async function step<T>(call: () => Promise<T>): Promise<T> {
@@ -69,9 +69,8 @@ export function ssoRoutes({ gateways, settings, login }: Parts): FastifyPluginAs
       begin(reply, Buffer.from(pageUrlOf(query.next)).toString('base64url')),
     );
     app.get(SSO_CALLBACK_PATH, SCOPE.open, async (request, reply) => {
-      const [, verifier, next = '', retry] =
-        new RegExp(`(?:^|; )${cookieName()}=([\\w-]{43})\\.([\\w-]*)(\\.retry)?`).exec(request.headers.cookie ?? '') ??
-        [];
+      const attempt = cookieIn(request.headers.cookie, COOKIE, isSecure());
+      const [, verifier, next = '', retry] = /^([\w-]{43})\.([\w-]*)(\.retry)?/.exec(attempt) ?? [];
       if (!verifier) throw new LatticeError('AUTH_FAILED', 'This login has expired, or began in another browser.');
       reply.header('set-cookie', cookie('', 0));
       const body = { verifier, search: new URL(request.url, 'http://console').search };

@@ -73,7 +73,7 @@ describe('the console over HTTP', () => {
     const right = await get(`/?token=${ACCESS_TOKEN}`);
     expect([right.status, right.headers.get('location')]).toEqual([303, '/']);
     const cookie = right.headers.get('set-cookie') ?? '';
-    expect(cookie).toMatch(/; HttpOnly; SameSite=Lax; /);
+    expect(cookie).toMatch(/; Path=\/; HttpOnly; SameSite=Lax$/);
     const pair = cookie.split(';')[0] as string;
     expect((await get('/api/mesh', { cookie: pair })).status).toBe(200);
     expect((await get('/api/mesh', { cookie: `${pair}x` })).status).toBe(401);

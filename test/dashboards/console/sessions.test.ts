@@ -46,7 +46,7 @@ it('keeps a session for 12 hours or 180 days, on every node, and is idle meanwhi
   const { kv, start, pass } = testSite();
   const node = await start();
   const [short, long] = [await node.open('ada'), await node.open('ada', true, true)];
-  expect(long).toMatch(/^__Host-.*Max-Age=15552000; Secure$/);
+  expect(long).toMatch(/^__Host-.*Max-Age=15552000; Path=\/; HttpOnly; Secure; SameSite=Lax$/);
   expect(await userOf(node, `other=1; ${short}`)).toBe('ada');
   expect(await userOf(await start(undefined, 'another-site-key'), short)).toBeUndefined();
   await pass(DAY_MS / 2);
