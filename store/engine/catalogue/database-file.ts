@@ -20,9 +20,6 @@ import { hasImageCopy, openImage, readImage, writeImage } from './encrypted-imag
  * The catalogue file holds names, ids, the live chunk files and the log position to replay from. One transaction updates them
  * all, so recovery works from either side of a crash.
  */
-const ROLLUP_TABLE = `
-  CREATE TABLE rollup(measurement_id INTEGER PRIMARY KEY, verified TEXT NOT NULL, pending TEXT NOT NULL) STRICT;
-`;
 const SCHEMA = `
   CREATE TABLE database(id INTEGER PRIMARY KEY, name TEXT NOT NULL) STRICT;
   CREATE TABLE policy(
@@ -66,12 +63,9 @@ const SCHEMA = `
   ) STRICT;
   CREATE TABLE fence(scope TEXT PRIMARY KEY, token INTEGER NOT NULL) STRICT, WITHOUT ROWID;
   CREATE TABLE state(name TEXT PRIMARY KEY, value INTEGER NOT NULL) STRICT, WITHOUT ROWID;
-  ${ROLLUP_TABLE}
+  CREATE TABLE rollup(measurement_id INTEGER PRIMARY KEY, verified TEXT NOT NULL, pending TEXT NOT NULL) STRICT;
 `;
-/**
- * The store's format version. Format 1 had no rollups. Format 3 has the same tables as format 2, but allows more compact forms of minute
- * rollups and chunk data.
- */
+/** The store's format version. Format 3 has the same tables as format 2, but allows more compact forms of minute rollups and chunk data. */
 const FORM = 3;
 const USER_VERSION_OFFSET = 60;
 const SQLITE_IOERR_SHMSIZE = 4874;
@@ -136,9 +130,9 @@ const SELECTS: Readonly<Record<keyof StoredCatalogue, string>> = {
   format: 'SELECT user_version version FROM pragma_user_version',
 };
 
-/** Describes the catalogue's format version if it is too new. Version 0 is fine: it means that the schema does not exist yet. */
+/** Describes the catalogue's format version if it is unknown. Version 0 is fine: it means that the schema does not exist yet. */
 function unknownForm(form: number): string | undefined {
-  return form > FORM ? unknownVersion(form, [1, 2, FORM]) : undefined;
+  return form > 0 ? unknownVersion(form, [2, FORM]) : undefined;
 }
 
 /** Checks the file and its copy without SQLite, which may write on opening. Rejects with FORMAT_UNSUPPORTED. */
@@ -159,7 +153,7 @@ export async function checkCatalogueFormat(path: string): Promise<void> {
   if (unknown !== undefined) throw unsupportedFormat(`${path}.copy`, unknown);
 }
 
-/** Opens or creates the file. Throws FORMAT_UNSUPPORTED for a newer format. */
+/** Opens or creates the file. Throws FORMAT_UNSUPPORTED for an unknown format. */
 function open(path: string, inMemory?: DatabaseSync, isExclusive = false): DatabaseSync {
   const db = inMemory ?? new DatabaseSync(path);
   try {
@@ -299,11 +293,7 @@ function read(path: string, inMemory?: DatabaseSync): StoredCatalogue {
   try {
     const [found] = db.prepare('PRAGMA quick_check(1)').all() as { quick_check: string }[];
     if (found?.quick_check !== 'ok') throw new Error(found?.quick_check);
-    const isOld = formOf(db) === 1;
-    const tables = Object.entries(SELECTS).map(([name, sql]) => [
-      name,
-      isOld && name === 'rollups' ? [] : db.prepare(sql).all(),
-    ]);
+    const tables = Object.entries(SELECTS).map(([name, sql]) => [name, db.prepare(sql).all()]);
     return Object.fromEntries(tables) as StoredCatalogue;
   } finally {
     db.close();
@@ -331,7 +321,6 @@ export function changeCatalogue(path: string, changes: readonly CatalogueChange[
   try {
     const statements = new Map<string, ReturnType<DatabaseSync['prepare']>>();
     db.exec('BEGIN IMMEDIATE');
-    if (formOf(db) === 1) db.exec(ROLLUP_TABLE);
     if (formOf(db) < FORM) db.exec(`PRAGMA user_version = ${FORM}`);
     version = ((db.prepare('SELECT value FROM state WHERE name = ?').get(VERSION)?.['value'] as number) ?? 0) + 1;
     for (const change of [...changes, ['putState', VERSION, version] as const]) {

@@ -3,7 +3,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { expect, it, onTestFinished } from 'vitest';
 import { SiteStore, START_MS } from './rollups/site-store.ts';
 
-it.each([1, 2])('reads a catalogue of format %i, and raises it on opening', async (form) => {
+it('reads a catalogue of format 2, and raises it on opening', async () => {
   const store = await new SiteStore().open();
   onTestFinished(() => store.close());
   await store.write([['pump', START_MS, 1]]);
@@ -11,7 +11,7 @@ it.each([1, 2])('reads a catalogue of format %i, and raises it on opening', asyn
   await store.engine.close();
   const path = `${store.dataDir}/catalogue.db`;
   const db = new DatabaseSync(path);
-  db.exec(`${form === 1 ? 'DROP TABLE rollup;' : ''} PRAGMA user_version = ${form}`);
+  db.exec('PRAGMA user_version = 2');
   db.close();
   rmSync(`${path}.copy`);
   await store.open();
