@@ -5,7 +5,7 @@ export const isPagePath = (path: string): boolean =>
   /^\/(?!(api|login|logout)(\/|$))([a-z][a-z\d-]*(\/.*)?)?$/.test(path);
 
 /**
- * Whether to respond with index.html. The paths listed here serve any client, for compatibility with release 0.3.0. Other paths need a
+ * Whether to respond with index.html. The paths listed here serve any client, such as a health check. Other paths need a
  * client that accepts HTML, because `lattice login` recognizes a console by its 404 response to an unknown path.
  */
 export const servesPage = (path: string, accept = ''): boolean =>
