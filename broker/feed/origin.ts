@@ -97,9 +97,9 @@ export class FeedOrigin {
         return answer ?? { type: 'error', reason: 'epoch', detail: 'This broker has no such copy.' };
       }
       const isOwn = consumer.isGateway && consumer.site === this.#options.site;
-      if (request.type === 'state' && request.inputs !== undefined)
+      if (request.type === 'inputs')
         return isOwn ? await this.#options.inputs.answer(request.inputs) : { type: 'otherSite' };
-      if (request.type === 'state' && request.clients !== undefined)
+      if (request.type === 'clients')
         return isOwn ? { type: 'clients', ...this.#options.listClients(request.clients) } : { type: 'otherSite' };
       if (request.type === 'state') return await this.#withEras(await this.#state(consumer));
       if (request.type === 'inspect') {
@@ -200,7 +200,7 @@ export class FeedOrigin {
   }
 
   async #fetch(request: FetchRequest, consumer: Consumer): Promise<FeedResult> {
-    const { from, waitMs, rulesVersion, awaited, isPause, knowsBridges, refused: wanted } = request;
+    const { from, waitMs, rulesVersion, awaited, isPause, refused: wanted } = request;
     const { inputs, refused } = this.#options;
     // Track the backlog only for this site, so that another site's gateways, perhaps on a slow link, never throttle local
     // devices.
@@ -210,11 +210,11 @@ export class FeedOrigin {
     if (wanted !== undefined && backlog !== undefined) refused.hasRules = wanted.hasRules;
     if ((rulesVersion ?? inputs.version) === inputs.version && refused.waitedMs(wanted?.from) === undefined)
       await this.#poll(isPause ? from.filter(([shard]) => awaited?.includes(shard)) : from, waitMs);
-    const [options, waitedMs] = [{ ...consumer, knowsBridges }, refused.waitedMs(wanted?.from)];
+    const waitedMs = refused.waitedMs(wanted?.from);
     const batch =
       wanted && waitedMs !== undefined && (waitedMs >= REFUSED_WAIT_MS || !this.#reader.hasMore(from))
-        ? refused.read(wanted.from, from, this.#store.state.position + 1, options)
-        : await this.#reader.read(from, options);
+        ? refused.read(wanted.from, from, this.#store.state.position + 1, consumer)
+        : await this.#reader.read(from, consumer);
     batch.lineage = tipOf(this.#lineage());
     backlog?.served(from, batch);
     if ((rulesVersion ?? '') !== inputs.version) batch.rules = { version: inputs.version, spans: inputs.spans };

@@ -1,6 +1,6 @@
 import { type ByteEntry, ByteTable, isKey, keyOf } from '../../core/bytes/index.ts';
 import { DEVICES_MAX } from '../../core/process/index.ts';
-import { type FeedAdvance, FeedMessages, plainAccount } from '../../core/protocol/index.ts';
+import { type FeedAdvance, FeedMessages } from '../../core/protocol/index.ts';
 import {
   BATCH_MESSAGES_MAX,
   type FeedMark,
@@ -18,11 +18,6 @@ export interface ReadOptions {
   allows?: ((topic: string) => boolean) | undefined;
   /** The consumer is the gateway in this process, for which the latest records are kept in memory. */
   isInProcess?: boolean;
-  /**
-   * Whether the gateway understands the `$remote/` prefix that marks a bridge's account name. If not, the prefix is removed, since an older
-   * gateway would put it into device names.
-   */
-  knowsBridges?: boolean | undefined;
 }
 
 /** Limits the work for one request when few messages are wanted. */
@@ -143,8 +138,7 @@ export class Scan {
     messages.payloadStart[index] = base + cursor.payloadStart;
     messages.payloadEnd[index] = base + cursor.payloadEnd;
     const { accounts } = messages;
-    const marked = this.#names.of(cursor);
-    const account = this.#options.knowsBridges ? marked : plainAccount(marked);
+    const account = this.#names.of(cursor);
     if (index === 0 || accounts[accounts.length - 1] !== account) accounts.push(account);
     messages.account[index] = accounts.length - 1;
     this.#bytes += cursor.topicEnd - cursor.topicStart + cursor.payloadEnd - cursor.payloadStart;

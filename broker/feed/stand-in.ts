@@ -99,12 +99,12 @@ export class StandIn {
 
   /** Undefined without such a copy, and for other sites: the filters that the lost broker applied to them are not known here. */
   async answer(
-    request: OriginRequest,
+    request: Extract<OriginRequest, { type: 'state' | 'fetch' | 'commit' }>,
     of: { broker: string; epoch: string },
     consumer: Consumer,
   ): Promise<FeedResult | undefined> {
     const { site } = this.#options;
-    if (consumer.site !== site || request.type === 'inspect') return undefined;
+    if (consumer.site !== site) return undefined;
     await this.#refresh();
     // A folder that is restored from a backup keeps its epoch for a while, so there can be several copies.
     const ofEpoch = (this.#progress ?? [])
@@ -135,11 +135,7 @@ export class StandIn {
     }
     if (served === undefined) return undefined;
     const { state } = served;
-    const batch = await served.reader.read(request.from, {
-      ...consumer,
-      isInProcess: false,
-      knowsBridges: request.knowsBridges,
-    });
+    const batch = await served.reader.read(request.from, { ...consumer, isInProcess: false });
     const spans = savedSpans(state, { site, id: of.broker }, state.position + 1) ?? [];
     const version = spansVersion(spans);
     const [saved] = state.retained.matching(erasTopic(site, of.broker));

@@ -10,7 +10,6 @@ export const CLIENTS = {
       clients: z.array(listedClientSchema),
       total: z.int().describe('The matching clients of the brokers that responded.'),
       unreachable: z.array(z.string()).describe('Brokers that did not respond.'),
-      outdated: z.array(z.string()).describe('Brokers that run, or are reached through, release 0.5.0 or older.'),
     }),
   }),
 };

@@ -122,7 +122,7 @@ export class Delivery {
     const listed = await feedClient.request({ type: 'origins' }, RULES_TIMEOUT_MS);
     const origin = listed.type === 'origins' && listed.origins[0]?.id;
     const inputs = { user: { username: config.id, role: 'reader' }, withSources: true };
-    const result = origin ? await feedClient.request({ type: 'state', origin, inputs }, RULES_TIMEOUT_MS) : listed;
+    const result = origin ? await feedClient.request({ type: 'inputs', origin, inputs }, RULES_TIMEOUT_MS) : listed;
     if (result.type !== 'inputs') return undefined;
     return result.rules.flatMap((each) => addedRuleSchema.safeParse(each).data?.rule ?? []).sort(bySpecificity);
   }

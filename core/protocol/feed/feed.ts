@@ -61,19 +61,9 @@ const lineage = lineageSchema.optional();
 
 export const feedRequestSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('origins'), id: count }),
-  /**
-   * With `inputs` or `clients`, the result has that type unless the broker is too old. It is not a separate request type, because an old
-   * broker would disconnect on that.
-   */
-  z.object({
-    type: z.literal('state'),
-    id: count,
-    origin: name,
-    inputs: inputsQuerySchema.optional(),
-    clients: clientsQuerySchema.optional(),
-    copy,
-    lineage,
-  }),
+  z.object({ type: z.literal('state'), id: count, origin: name, copy, lineage }),
+  z.object({ type: z.literal('inputs'), id: count, origin: name, inputs: inputsQuerySchema }),
+  z.object({ type: z.literal('clients'), id: count, origin: name, clients: clientsQuerySchema }),
   z.object({
     type: z.literal('fetch'),
     id: count,
@@ -84,13 +74,11 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     waitMs: count.max(FEED_WAIT_MS_MAX),
     /** The consumer's version of the origin's input rules. If it is outdated, the batch includes the rules. */
     rulesVersion: z.string().max(64).optional(),
-    /** Whether the consumer understands the `$remote/` prefix on a remote bridge's account name. If not, the broker strips the prefix. */
-    knowsBridges: z.boolean().optional(),
     /** Shards that automations read. Their QoS 0 messages are journalled promptly, even if the broker delays writes to reduce flash wear. */
     urgent: z.array(shard).max(SHARD_COUNT).optional(),
     /** The `urgent` shards and those that subscribers of the readings stream wait for. Their messages are synced without delay. */
     awaited: z.array(shard).max(SHARD_COUNT).optional(),
-    /** If set, only a message on an `awaited` shard ends the wait. Brokers up to 0.6.0 respond to any message. */
+    /** If set, only a message on an `awaited` shard ends the wait. */
     isPause: z.boolean().optional(),
     /**
      * Also asks for the messages that the broker could not write to its journal; see broker/feed/refused.ts. `from` is the `refusedEnd` of
@@ -180,7 +168,7 @@ export type FeedResult = { isStreamed?: true; streamed?: string[] } & (
   | ({ type: 'clients' } & ClientList)
   | { type: 'committed' }
   | { type: 'findings'; findings: BrokerFindings }
-  /** Refuses an `inspect` request, because only a broker's own site may inspect it. */
+  /** Refuses an `inputs`, `clients` or `inspect` request, which only a broker's own site may make. */
   | { type: 'otherSite' }
   /** `epoch`: request the state again. `unreachable` and `failed`: retry later. */
   | { type: 'error'; reason: 'epoch' | 'unreachable' | 'failed'; detail: string }

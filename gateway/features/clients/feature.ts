@@ -26,13 +26,12 @@ async function askBrokers({ config, broker: { feed } }: Site, clients: ClientsQu
   const configured = config.admin ? adminAccess(config).describe().brokers : [];
   const ids = [...new Set([...listed.origins, ...configured].map(({ id }) => id))].sort();
   const results = await Promise.all(
-    ids.map((origin) => feed.request({ type: 'state', origin, clients }, BROKER_TIMEOUT_MS)),
+    ids.map((origin) => feed.request({ type: 'clients', origin, clients }, BROKER_TIMEOUT_MS)),
   );
   const lists = results.filter((result) => result.type === 'clients');
   return {
     clients: firstClients(lists.flatMap((list) => list.clients)),
     total: lists.reduce((sum, { total }) => sum + total, 0),
     unreachable: ids.filter((_, at) => results[at]?.type === 'error'),
-    outdated: results.flatMap((result, at) => (result.type === 'state' && result.site === config.site ? ids[at] : [])),
   };
 }

@@ -162,7 +162,9 @@ export class SiteInputs {
     const ids = listed.type === 'origins' ? listed.origins.map(({ id }) => id) : [];
     const relayed = jsonBytes(inputs) > RELAYED_BYTES_MAX ? { user: inputs.user } : inputs;
     const results = await Promise.all(
-      ids.map((origin, at) => feed.request({ type: 'state', origin, inputs: at === 0 ? inputs : relayed }, TIMEOUT_MS)),
+      ids.map((origin, at) =>
+        feed.request({ type: 'inputs', origin, inputs: at === 0 ? inputs : relayed }, TIMEOUT_MS),
+      ),
     );
     const answers = results.filter((result) => result.type === 'inputs');
     if ((relayed === inputs ? answers[0] : results[0])?.type !== 'inputs')

@@ -50,13 +50,7 @@ export class LiveReader {
   get request() {
     const { live } = this.#options;
     const refused = live && { from: this.#refusedFrom, hasRules: live.hasRules() };
-    return {
-      type: 'fetch',
-      origin: this.#origin,
-      rulesVersion: this.rules.version,
-      knowsBridges: true,
-      refused,
-    } as const;
+    return { type: 'fetch', origin: this.#origin, rulesVersion: this.rules.version, refused } as const;
   }
 
   /**

@@ -9,7 +9,7 @@ const OPERATOR = { username: 'olga', role: 'operator' };
 const SITE = { site: 'home' };
 
 function ask(gateway: Consumer, query: Partial<InputsQuery> = {}, origin = 'b1') {
-  return gateway.ask('inputs', { type: 'state', origin, inputs: { user: OPERATOR, ...query } });
+  return gateway.ask('inputs', { type: 'inputs', origin, inputs: { user: OPERATOR, ...query } });
 }
 
 function put(gateway: Consumer, topic: string, options?: object) {

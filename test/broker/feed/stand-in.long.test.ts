@@ -171,7 +171,7 @@ it("gives the survivor of two the other's readings, rules and clock steps, and r
   const rule = { topic: 'boiler/flow', device: 'boiler' };
   const change = { filter: rule.topic, added: { rule, addedMs: 1, by: 'olga' } };
   await consumer.ask('inputs', {
-    type: 'state',
+    type: 'inputs',
     origin: 'b1',
     inputs: { user: { username: 'olga', role: 'operator' }, change },
   });

@@ -20,7 +20,7 @@ function add(rule: { topic: string }, brokers: Record<string, FeedResult>) {
     config: inputsSchema.parse({}),
     feed: {
       async request(request) {
-        if (request.type === 'state' && request.inputs?.change) sent = request.inputs.change.added;
+        if (request.type === 'inputs' && request.inputs.change) sent = request.inputs.change.added;
         return 'origin' in request ? brokers[request.origin]! : { type: 'origins', origins };
       },
     },

@@ -85,5 +85,5 @@ it('names the user of a client only to an operator with an account, also in a se
 
 it('names a broker that does not respond', async () => {
   await second.interrupt();
-  expect(await list('many-')).toMatchObject({ total: 60, unreachable: [second.broker(0).id], outdated: [] });
+  expect(await list('many-')).toMatchObject({ total: 60, unreachable: [second.broker(0).id] });
 });

@@ -32,7 +32,7 @@ const COLUMNS: Column<ListedClient>[] = [
 export function Clients() {
   const { query, input } = useDeviceSearch('Search clients', 'Name or topic');
   const list = useGateway(CLIENTS.list, { query: { query } }, REFRESH_MS);
-  const { clients = [], total = 0, unreachable = [], outdated = [] } = list.data ?? {};
+  const { clients = [], total = 0, unreachable = [] } = list.data ?? {};
   const [showsOwn, setShowsOwn] = useState(false);
   const rows = clients.filter(({ kind, dropped }) => kind !== 'internal' || dropped > 0 || showsOwn || query !== '');
   const hidden = clients.length - rows.length;
@@ -41,10 +41,7 @@ export function Clients() {
     total > clients.length ? `The first ${rows.length} are listed, longest queue first; search for the others.` : '',
     useIsOperator() ? '' : "Only operators see users' connections.",
   ];
-  const gaps = [
-    ...unreachable.map((broker) => `${broker} did not respond`),
-    ...outdated.map((broker) => `${broker}, or a broker on the way to it, runs Lattice 0.5.0 or older`),
-  ];
+  const gaps = unreachable.map((broker) => `${broker} did not respond`);
   const actions = (
     <>
       <button type="button" class="quiet" disabled={query !== ''} onClick={() => setShowsOwn(!showsOwn)}>
