@@ -1,4 +1,10 @@
-import type { Declarations } from '../core/inputs/declarations.ts';
+/** The part of a decoder's `Declarations` that this needs. Importing that class would form a cycle. */
+interface Declarations {
+  of(device: string): Declarations;
+  get<T>(name: string): T | undefined;
+  set(name: string, value: unknown): void;
+  delete(name: string, keepMs: number): void;
+}
 
 /**
  * 0.3.0 kept a bridge's devices and their offline states in one declaration, `members`, and marked each device with `isMember`. This spans
