@@ -97,7 +97,10 @@ const csvReplayFleetSchema = z.strictObject({
   precision: z.enum(PRECISIONS).optional().describe('Unit of numeric timestamps. Default: detected.'),
   decimal: z.enum(DECIMAL_MARKS).optional().describe('Decimal mark, for numbers such as 1,013. Default: detected.'),
   separator: z.string().min(1).optional().describe('Field separator. Default: detected.'),
-  encoding: z.string().optional().describe('Character encoding, such as windows-1251. Default: detected.'),
+  encoding: z
+    .string()
+    .optional()
+    .describe('Character encoding, such as windows-1252. Default: UTF-8, or UTF-16 with a byte order mark.'),
   missing: z
     .array(z.union([z.string(), z.number()]))
     .optional()

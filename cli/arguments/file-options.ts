@@ -11,7 +11,10 @@ export function fileOptions(command: Command): Command {
         PRECISIONS,
       ),
     )
-    .option('--encoding <name>', 'character encoding, such as windows-1251 or shift_jis (default: detected)')
+    .option(
+      '--encoding <name>',
+      'character encoding, such as windows-1252 (default: UTF-8, or UTF-16 with a byte order mark)',
+    )
     .option('--time-column <name>', 'CSV column with the timestamps (default: detected)')
     .option(
       '--time-zone <zone>',

@@ -8,4 +8,4 @@ export { decodeJson, tryParseJson } from './json.ts';
 export { lineBatches, splitLines } from './lines.ts';
 export { release } from './release.ts';
 export { shortestFloat } from './shortest-float.ts';
-export { decodeLine, decodeText, escapeHtml, utf16Of, withoutFinalBlankLines } from './text.ts';
+export { decoderOf, decodeText, escapeHtml, tryDecode, withoutFinalBlankLines } from './text.ts';

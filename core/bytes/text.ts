@@ -1,13 +1,30 @@
-import { isUtf8 } from 'node:buffer';
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
+
+/** UTF-16 without a byte order mark can pass for UTF-8, with a NUL beside each ASCII character. */
+const INTERLEAVED_NULS = /\0[^\0]\0/;
 
 /**
- * Decodes a file that a person wrote, as editors save it: UTF-8, UTF-16 or Windows-1252. The result has no byte order mark, and its
- * lines end in LF.
+ * The decoder for a file that starts with `head`. As in browsers, a byte order mark decides, and otherwise `encoding`. Nothing is
+ * guessed, because a table has too few letters for that: detectors take `Temp °C` in Windows-1252 for Urdu.
  */
-export function decodeText(bytes: Buffer): string {
-  const encoding = utf16Of(bytes.toString('hex', 0, 4)) ?? (isUtf8(bytes) ? 'utf-8' : undefined);
-  // Decide line by line, because a file that two editors have touched can mix encodings.
-  const text = encoding ? new TextDecoder(encoding).decode(bytes) : bytes.toString('latin1').replace(/.+/g, decodeLine);
+export function decoderOf(head: Uint8Array, encoding = 'utf-8', fatal = true): TextDecoder {
+  return new TextDecoder(getBOMEncoding(head) ?? encoding, { fatal });
+}
+
+/** Undefined if the bytes are not text in the decoder's encoding. `stream` says that more will follow. */
+export function tryDecode(decoder: TextDecoder, bytes?: Uint8Array, stream = false): string | undefined {
+  try {
+    const text = decoder.decode(bytes, { stream });
+    return INTERLEAVED_NULS.test(text) ? undefined : text;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Decodes a file that a person wrote. The result has no byte order mark, and its lines end in LF. Throws if it would be garbled. */
+export function decodeText(bytes: Uint8Array): string {
+  const text = tryDecode(decoderOf(bytes), bytes);
+  if (text === undefined) throw new Error('the text is not UTF-8; save it as UTF-8');
   return text.replace(/^\uFEFF+/gm, '').replace(/\r\n?/g, '\n');
 }
 
@@ -15,19 +32,6 @@ export function decodeText(bytes: Buffer): string {
 export function withoutFinalBlankLines(text: string): string {
   const end = text.indexOf('\n', text.trimEnd().length);
   return end < 0 ? text : text.slice(0, end);
-}
-
-/** Detects UTF-16, with or without a byte order mark, from a file's first four bytes in hex. */
-export function utf16Of(signature: string): string | undefined {
-  if (/^(fffe|(?!00)..00..00)/.test(signature)) return 'utf-16le';
-  return /^(feff|00(?!00)..00)/.test(signature) ? 'utf-16be' : undefined;
-}
-
-/** Decodes a line as UTF-8, or else as Windows-1252. `raw` has one character for each byte. */
-export function decodeLine(raw: string): string {
-  const bytes = Buffer.from(raw, 'latin1');
-  // Pass `stream`, because without it some Node.js versions decode Windows-1252 as ISO 8859-1.
-  return isUtf8(bytes) ? bytes.toString() : new TextDecoder('windows-1252').decode(bytes, { stream: true });
 }
 
 export function escapeHtml(text: string): string {

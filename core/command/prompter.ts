@@ -2,7 +2,7 @@ import { createInterface, type Interface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { decodeText, withoutFinalBlankLines } from '../bytes/index.ts';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError, messageOf } from '../errors/index.ts';
 import { io } from './io.ts';
 import { writeRaw } from './terminal.ts';
 
@@ -60,7 +60,13 @@ export class TerminalPrompter implements Prompter {
 
 /** Prompts on a terminal, and otherwise reads standard input. */
 export async function readPassword(name = 'Password'): Promise<string> {
-  if (!io().stdin.isTTY) return withoutFinalBlankLines(decodeText(await buffer(io().stdin)));
+  if (!io().stdin.isTTY) {
+    return buffer(io().stdin)
+      .then(decodeText)
+      .then(withoutFinalBlankLines, (cause: unknown) => {
+        throw new LatticeError('USAGE', `Standard input: ${messageOf(cause)}.`, { cause });
+      });
+  }
   const prompter = new TerminalPrompter();
   return prompter.secret(`${name}: `).finally(() => prompter.close());
 }

@@ -33,5 +33,5 @@ export const IMPORT_FIELDS: Record<string, FormField> = {
   missing: { label: 'Marks for no value', hint: 'One on each line, such as -999.', isList: true },
   precision: { label: 'Time unit', choices: { s: 'Seconds', ms: 'Milliseconds', us: 'µs', ns: 'ns' } },
   separator: { label: 'Column separator' },
-  encoding: { label: 'Text encoding' },
+  encoding: { label: 'Text encoding', hint: 'Such as windows-1252. If empty, UTF-8.' },
 };

@@ -14,6 +14,7 @@ export type DecimalMark = (typeof DECIMAL_MARKS)[number];
 
 /** Options that resolve a file's ambiguities. An omitted option is detected from the content. */
 export interface FileOptions {
+  /** Never detected: without it or a byte order mark, the file must be UTF-8. */
   encoding?: string | undefined;
   separator?: string | undefined;
   decimal?: DecimalMark | undefined;

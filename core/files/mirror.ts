@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { crc32 } from 'node:zlib';
-import { decodeText, tryParseJson } from '../bytes/index.ts';
+import { decoderOf, tryParseJson } from '../bytes/index.ts';
 
 /*
  * A small text file cannot hold its own checksum: scripts read it, and users edit some. So `NAME.mirror` holds
@@ -49,7 +49,7 @@ export function isDamagedVersion(file: Buffer, mirrored: Buffer, { isEdit, isHan
   const changed = [...file.keys()].filter((at) => file[at] !== mirrored[at]);
   const isResized = changed.length > 0 ? file.length !== mirrored.length : file.length > mirrored.length;
   if (isResized && isHandWritten) return false;
-  // A hand-written file may be in Windows-1252 or UTF-16, and so fail `isText` even when intact. In that case it counts as damaged if it
+  // A hand-written file may be in UTF-16, and so fail `isText` even when intact. In that case it counts as damaged if it
   // has more characters outside printable ASCII than its mirror copy.
   const isReadable = isHandWritten && !isText(mirrored) ? nonAsciiCount(file) <= nonAsciiCount(mirrored) : isText(file);
   if (!isReadable || (!isHandWritten && !hasSyntaxOf(file, mirrored))) return true;
@@ -57,7 +57,7 @@ export function isDamagedVersion(file: Buffer, mirrored: Buffer, { isEdit, isHan
   if (isResized || (changed.length > 1 && !changed.every(isOneBit))) return false;
   return (changed.length > 0 ? changed : [file.length]).some((at) => {
     const [from, to] = [mirrored.toString('latin1', at, at + 1), file.toString('latin1', at, at + 1)];
-    return isEdit?.({ before: decodeText(file.subarray(0, at)), from, to, isOneBit: isOneBit(at) }) !== true;
+    return isEdit?.({ before: textOf(file.subarray(0, at)), from, to, isOneBit: isOneBit(at) }) !== true;
   });
 }
 
@@ -65,8 +65,13 @@ function isText(file: Buffer): boolean {
   return isUtf8(file) && file.every((byte) => byte >= 0x20 || WHITESPACE.includes(byte));
 }
 
+/** Invalid bytes become U+FFFD, since the file may be damaged or cut short. */
+function textOf(file: Buffer): string {
+  return decoderOf(file, 'utf-8', false).decode(file).replace(/\r\n?/g, '\n');
+}
+
 function nonAsciiCount(file: Buffer): number {
-  return decodeText(file).replace(/[\t\n -~]/g, '').length;
+  return textOf(file).replace(/[\t\n -~]/g, '').length;
 }
 
 function hasSyntaxOf(file: Buffer, mirrored: Buffer): boolean {

@@ -11,16 +11,15 @@ const FILE_BYTES_MAX = 256 * 1_024;
 export function loadMap(nameOrFile: string): RegisterMap {
   const name = nameOrFile.toLowerCase();
   if (Object.hasOwn(SHIPPED_MAPS, name)) return SHIPPED_MAPS[name] as RegisterMap;
-  let bytes: Buffer;
+  let text: string;
   try {
     if (statSync(nameOrFile).size > FILE_BYTES_MAX) throw new Error(`a map has at most ${FILE_BYTES_MAX / 1_024} KiB`);
-    bytes = readFileSync(nameOrFile);
+    text = decodeText(readFileSync(nameOrFile));
   } catch (cause) {
     throw new LatticeError('CONFIG_UNREADABLE', `${nameOrFile}: ${messageOf(cause)}.`, {
       cause,
       remedy: `Give a YAML file, or a shipped map: ${Object.keys(SHIPPED_MAPS).join(', ')}.`,
     });
   }
-  const text = decodeText(bytes);
   return parseConfig(text, registerMapSchema, nameOrFile, 'CONFIG_INVALID', { withLines: true });
 }

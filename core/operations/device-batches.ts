@@ -67,7 +67,15 @@ export const DEVICE_BATCHES = {
     console: true,
     isIdempotent: true,
     bodyLimit,
-    body: z.strictObject({ name: z.string().min(1).max(256), contentBase64: z.base64() }),
+    body: z.strictObject({
+      name: z.string().min(1).max(256),
+      contentBase64: z.base64(),
+      encoding: z
+        .string()
+        .max(40)
+        .optional()
+        .describe('Such as windows-1252. The default is UTF-8, or UTF-16 with a byte order mark.'),
+    }),
     response: objectOf<DeviceFile>(),
   }),
   rotate: operation('POST /device-passwords', 'Rotate the passwords of up to 500 devices.', {

@@ -2,7 +2,7 @@ import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { decodeText } from '../../core/bytes/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { Image } from './image.ts';
 import { SETTINGS_FILES } from './plan/card-settings.ts';
 import { I2C_OVERLAY_PATH } from './plan/sensors.ts';
@@ -62,7 +62,11 @@ export function bootTexts(paths: readonly string[], load: (path: string) => Buff
   const texts = new Map([[I2C_OVERLAY_PATH, load(I2C_OVERLAY_PATH)?.toString('utf8')]]);
   for (const path of TEXTS) {
     const content = load(path);
-    texts.set(path, content && decodeText(content).replace(/\r+\n?/g, '\n'));
+    try {
+      texts.set(path, content && decodeText(content));
+    } catch (cause) {
+      throw new LatticeError('IMAGE_UNUSABLE', `${path}: ${messageOf(cause)}.`, { cause });
+    }
   }
   return (path) => texts.get(path);
 }

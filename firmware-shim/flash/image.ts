@@ -8,7 +8,7 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import yauzl from 'yauzl';
-import { decodeText } from '../../core/bytes/index.ts';
+import { decoderOf } from '../../core/bytes/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 
 export interface Image {
@@ -45,8 +45,12 @@ export async function openImage(path: string): Promise<Image> {
  * none. Rejects with IMAGE_UNUSABLE.
  */
 export async function checkDigest(path: string, given?: string): Promise<'given' | 'beside' | undefined> {
-  const beside = given === undefined ? await readFile(`${path}.sha256`).then(decodeText, () => undefined) : undefined;
-  const wanted = (given ?? beside)?.trim().split(/\s/)[0]?.toLowerCase();
+  const beside = given === undefined ? await readFile(`${path}.sha256`).catch(() => undefined) : undefined;
+  // Only the digest is used, so the file name after it may be in any encoding.
+  const wanted = (given ?? (beside && decoderOf(beside, 'utf-8', false).decode(beside)))
+    ?.trim()
+    .split(/\s/)[0]
+    ?.toLowerCase();
   if (wanted === undefined) return undefined;
   if (wanted === '') throw new LatticeError('IMAGE_UNUSABLE', `The checksum for ${path} is empty.`);
   const hash = createHash('sha256');

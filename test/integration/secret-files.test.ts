@@ -28,11 +28,18 @@ const CARD = {
   broker: ['mqtt://127.0.0.1:1883'],
 };
 
+it('refuses a password in Windows-1252, which would be garbled', async () => {
+  const passwordFile = fileWith('password', Buffer.from('grüne Tomaten', 'latin1'));
+  const refusal = { code: expect.any(String), message: expect.stringContaining('save it as UTF-8') };
+  await expect(readSecrets({ passwordFile })).rejects.toMatchObject(refusal);
+  await expect(identitiesOf({ ...CARD, passwordFile }, {}, () => {})).rejects.toMatchObject(refusal);
+  await expect(withIo({ ...io(), stdin: createReadStream(passwordFile) }, readPassword)).rejects.toMatchObject(refusal);
+});
+
 describe.each<[string, (line: string) => Buffer]>([
   ['no line ending', (line) => Buffer.from(line)],
   ['a byte order mark', (line) => Buffer.from(`\ufeff${line}\r\n`)],
   ['UTF-16', (line) => Buffer.from(`\ufeff${line}\r\n`, 'utf16le')],
-  ['Windows-1252', (line) => Buffer.from(`${line}\r\n`, 'latin1')],
   ['a lone CR', (line) => Buffer.from(`${line}\r`)],
   ['blank lines at its end', (line) => Buffer.from(`${line}\n\n  \n`)],
 ])('a one-line file with %s', (_, saved) => {

@@ -44,6 +44,6 @@ Examples:
   $ lattice device list --csv > devices.csv`)
     .option('--dry-run', 'only show what would change', false)
     .addOption(loginsOption())
-    .option('--encoding <name>', 'such as windows-1251 (default: UTF-8, UTF-16 or Windows-1252)')
+    .option('--encoding <name>', 'such as windows-1252 (default: UTF-8, or UTF-16 with a byte order mark)')
     .run(async (options, file) => (await import('./import.ts')).deviceImport(file, options));
 }

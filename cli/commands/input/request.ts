@@ -14,9 +14,11 @@ export async function ruleOf(options: RuleOptions): Promise<Record<string, unkno
   const rule = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   const path = options.codec ?? options.proto;
   if (path === undefined) return rule;
-  const text = await readFile(path).then(decodeText, (error: unknown) => {
-    throw new LatticeError('USAGE', `Cannot read ${path}: ${messageOf(error)}`);
-  });
+  const text = await readFile(path)
+    .then(decodeText)
+    .catch((error: unknown) => {
+      throw new LatticeError('USAGE', `Cannot read ${path}: ${messageOf(error)}`);
+    });
   if (text.length > SOURCE_CHARS_MAX) throw new LatticeError('USAGE', `${path} is larger than 512 KiB.`);
   return { ...rule, [options.codec ? 'codec' : 'proto']: text, file: basename(path) };
 }

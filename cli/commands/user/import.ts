@@ -63,9 +63,11 @@ export async function userImport(file: string, options: ImportOptions, audited: 
 }
 
 function read(file: string): Promise<string> {
-  return readFile(file).then(decodeText, (cause: unknown) => {
-    throw new LatticeError('CONFIG_UNREADABLE', `Cannot read ${file}: ${messageOf(cause)}`, { cause });
-  });
+  return readFile(file)
+    .then(decodeText)
+    .catch((cause: unknown) => {
+      throw new LatticeError('CONFIG_UNREADABLE', `Cannot read ${file}: ${messageOf(cause)}`, { cause });
+    });
 }
 
 /** The names already in use, other than by an earlier import (which is replaced). Throws ACCOUNT_EXISTS unless `maySkip`. */

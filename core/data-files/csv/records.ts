@@ -1,6 +1,4 @@
-import { pipeline } from 'node:stream';
-import { CsvError, type Options, parse } from 'csv-parse';
-import { parse as parseSync } from 'csv-parse/sync';
+import Papa from 'papaparse';
 import { unmarked } from '../lines.ts';
 import type { FileReport } from '../report.ts';
 import type { LineBatches } from '../text-file.ts';
@@ -14,9 +12,9 @@ export interface CsvRecord {
   width: number;
 }
 
-const RECORD_BYTES_MAX = 1024 ** 2;
-/** The longest line for the fast splitter: at 4 bytes per character it is still within RECORD_BYTES_MAX. */
-const SIMPLE_LENGTH_MAX = RECORD_BYTES_MAX / 4;
+const RECORD_CHARACTERS_MAX = 1024 ** 2;
+/** The most lines with a stray quote that a sample skips. Each costs another parse, and with the wrong separator every line may have one. */
+const STRAY_QUOTES_MAX = 10;
 
 export function cellAt(cells: readonly string[], column: number | undefined): string {
   return column === undefined || column >= cells.length ? '' : (cells[column] as string);
@@ -24,86 +22,58 @@ export function cellAt(cells: readonly string[], column: number | undefined): st
 
 /** Parses a file's first lines with this separator, skipping the records that fail. */
 export function sampleRecords(lines: readonly string[], separator: string): CsvRecord[] {
-  const text = textOf(lines, separator);
-  return parseSync(text, { ...optionsOf(separator), skip_records_with_error: true }) as unknown as CsvRecord[];
+  const texts = lines.map((line) => prepared(line, separator));
+  const records: CsvRecord[] = [];
+  for (let at = 0, skipped = 0; at < texts.length && skipped <= STRAY_QUOTES_MAX; skipped++)
+    at += parseInto(records, texts.slice(at), separator, at) + 1;
+  return records;
 }
 
-/**
- * Streams the non-empty records below the header, in batches. Throws FILE_INVALID.
- * Lines are split here, several times faster than by csv-parse, which takes over from the first line that is not simple.
- */
+/** Streams the non-empty records below the header, in batches. Throws FILE_INVALID. */
 export async function* readRecords(
   batches: LineBatches | string[][],
   { separator, headerEnd }: { separator: string; headerEnd: number },
   report: FileReport,
 ): AsyncGenerator<CsvRecord[]> {
-  const source = (async function* () {
-    yield* batches;
-  })();
   let number = 0;
-  for await (const batch of source) {
-    const records: CsvRecord[] = [];
-    for (let at = 0; at < batch.length; at++) {
+  /** The lines that are not parsed yet, because a quoted cell may continue in the next batch. */
+  let open: string[] = [];
+  const unclosed = (): Error =>
+    report.error('a quoted cell is not closed, or has text after its closing quote', number - open.length + 1);
+  for await (const batch of batches) {
+    for (const line of batch) {
       if (++number <= headerEnd) continue;
-      const raw = splitSimple(prepared(batch[at] as string, separator), separator);
-      if (raw === undefined) {
-        yield records;
-        return yield* parseRest(number - 1, batch.slice(at), source, separator, report);
-      }
-      const record = recordOf(raw, number);
-      if (record !== null) records.push(record);
+      if (line.length > RECORD_CHARACTERS_MAX) throw report.error('the row exceeds the limit of 1 MiB', number);
+      open.push(prepared(line, separator));
     }
+    const records: CsvRecord[] = [];
+    open = open.slice(parseInto(records, open, separator, number - open.length));
     yield records;
+    if (open.join('\n').length > RECORD_CHARACTERS_MAX) throw unclosed();
   }
+  if (open.length > 0) throw unclosed();
 }
 
-async function* parseRest(
-  linesBefore: number,
-  first: string[],
-  rest: LineBatches,
-  separator: string,
-  report: FileReport,
-): AsyncGenerator<CsvRecord[]> {
-  async function* text(): AsyncGenerator<string> {
-    // Prepend an empty line for each line already read, so that the parser's messages have the right line numbers.
-    yield '\n'.repeat(linesBefore) + textOf(first, separator);
-    for await (const batch of rest) yield textOf(batch, separator);
+/** Adds the records of `lines`, up to one whose quotes do not end it. Returns the number of lines that it used. */
+function parseInto(records: CsvRecord[], lines: string[], delimiter: string, linesBefore: number): number {
+  let text = `${lines.join('\n')}\n`;
+  // People write `a, "b, c"`, but a quote opens a cell only directly after the separator.
+  if (delimiter.trim() !== '' && /[ \t]"/.test(text))
+    text = text.replace(new RegExp(`(^|${RegExp.escape(delimiter)})[ \t]*((?:"[^"]*"?)+)`, 'gm'), '$1$2');
+  const { data, errors } = Papa.parse<string[]>(text, { delimiter, newline: '\n' });
+  const malformed = new Set(errors.map(({ row }) => row));
+  const isRowPerLine = malformed.size === 0 && data.length === lines.length + 1;
+  let used = 0;
+  for (let row = 0; used < lines.length; row++) {
+    const cells = data[row] as string[];
+    const height = isRowPerLine ? 1 : cells.join('').split('\n').length;
+    // A stray quote is harmless within a line, but must not swallow the rows below it.
+    if (height > 1 && malformed.has(row)) break;
+    used += height;
+    const record = recordOf(cells, linesBefore + used);
+    if (record !== null) records.push(record);
   }
-  try {
-    const parser = pipeline(text(), parse(optionsOf(separator)), () => {});
-    for await (const record of parser) {
-      const records: CsvRecord[] = [record];
-      while (parser.readableLength > 0) records.push(parser.read());
-      yield records;
-    }
-  } catch (error) {
-    throw error instanceof CsvError ? report.error(error.message) : error;
-  }
-}
-
-/** Splits a line into cells. Returns undefined, leaving it to csv-parse, unless every quote pair encloses a whole cell. */
-function splitSimple(text: string, separator: string): string[] | undefined {
-  if (separator.length !== 1 || separator === '"' || text.length > SIMPLE_LENGTH_MAX) return undefined;
-  const cells: string[] = [];
-  let quote = text.indexOf('"');
-  for (let start = 0, end = 0; start <= text.length; start = end + 1) {
-    if (quote === start) {
-      end = text.indexOf('"', start + 1) + 1;
-      if (end === 0 || (end < text.length && text[end] !== separator)) return undefined;
-      cells.push(text.slice(start + 1, end - 1));
-      quote = text.indexOf('"', end);
-    } else {
-      end = text.indexOf(separator, start);
-      if (end < 0) end = text.length;
-      if (quote >= 0 && quote < end) return undefined;
-      cells.push(text.slice(start, end));
-    }
-  }
-  return cells;
-}
-
-function textOf(lines: readonly string[], separator: string): string {
-  return lines.map((line) => `${prepared(line, separator)}\n`).join('');
+  return used;
 }
 
 /** Strips a byte order mark, the line ending and NUL bytes, and collapses white space if the separator is a space. */
@@ -126,17 +96,4 @@ function recordOf(cells: string[], line: number): CsvRecord | null {
   }
   while (cells.at(-1) === '') cells.pop();
   return cells.length === 0 ? null : { line, cells, width };
-}
-
-function optionsOf(delimiter: string): Options {
-  return {
-    delimiter,
-    record_delimiter: '\n',
-    trim: delimiter.trim() !== '',
-    relax_quotes: true,
-    relax_column_count: true,
-    skip_empty_lines: true,
-    max_record_size: RECORD_BYTES_MAX,
-    on_record: ((cells: string[], { lines }: { lines: number }) => recordOf(cells, lines)) as never,
-  };
 }

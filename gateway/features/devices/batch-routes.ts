@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify';
 import { type AccountEditor, rotateDevices, untilIssue } from '../../../core/accounts/index.ts';
 import { type AccountChange, issuedPassword } from '../../../core/auth/index.ts';
-import { openTextFile } from '../../../core/data-files/index.ts';
+import { FileReport, openTextFile } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICE_BATCHES, type DeviceLogin, type RowKind } from '../../../core/operations/device-batches.ts';
@@ -74,9 +74,10 @@ export function batchRoutes(app: FastifyInstance, parts: Site, writesOfMove: Wri
     return { rows };
   });
 
-  route(DEVICE_BATCHES.read, ({ body: { name, contentBase64 } }) =>
-    readDeviceFile(openTextFile(name, { bytes: Buffer.from(contentBase64, 'base64'), unreadable: 'FILE_INVALID' })),
-  );
+  route(DEVICE_BATCHES.read, ({ body: { name, contentBase64, encoding } }) => {
+    const [bytes, report] = [Buffer.from(contentBase64, 'base64'), new FileReport(name, 'form')];
+    return readDeviceFile(openTextFile(name, { bytes, encoding, report, unreadable: 'FILE_INVALID' }));
+  });
 
   route(DEVICE_BATCHES.apply, async ({ body: { rows, dryRun, loginsOnly, ...body } }, request) => {
     const names = rows.map(({ device }) => device);

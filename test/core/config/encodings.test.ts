@@ -14,11 +14,8 @@ const windows1252 = (text: string): Buffer => Buffer.from(text.replace('€', '\
 
 describe.each<[string, (text: string) => Buffer]>([
   ['UTF-8 with a byte order mark and CR', (text) => Buffer.from(`\uFEFF${text.replaceAll('\n', '\r')}`)],
-  ['Windows-1252', (text) => windows1252(text.replaceAll('\n', '\r\n'))],
-  ['mixed encodings', (text) => Buffer.concat([windows1252('# Küche\n'), Buffer.from(text)])],
   ['UTF-16', (text) => Buffer.from(`\uFEFF${text}`, 'utf16le')],
   ['UTF-16, big-endian', (text) => Buffer.from(`\uFEFF${text}`, 'utf16le').swap16()],
-  ['UTF-16 without a byte order mark', (text) => Buffer.from(text, 'utf16le')],
 ])('in %s', (_, encode) => {
   it('settings keep their characters, and their mirror tells an edit from damage', async () => {
     const folder = mkdtempSync(join(root, 'data-'));
@@ -38,4 +35,14 @@ describe.each<[string, (text: string) => Buffer]>([
     writeFileSync(file, encode('fleets:\n  - kind: csv-replay\n    file: Küche.csv\n'));
     expect(loadScenario(file).fleets).toMatchObject([{ file: 'Küche.csv' }]);
   });
+});
+
+it.each<[string, (text: string) => Buffer]>([
+  ['Windows-1252', (text) => windows1252(text.replaceAll('\n', '\r\n'))],
+  ['mixed encodings', (text) => Buffer.concat([windows1252('# Küche\n'), Buffer.from(text)])],
+  ['UTF-16 without a byte order mark', (text) => Buffer.from(text, 'utf16le')],
+])('refuses a file in %s, and names the remedy', (_, encode) => {
+  const folder = mkdtempSync(join(root, 'data-'));
+  writeFileSync(join(folder, 'settings.yaml'), encode(settingsOf(80)));
+  expect(() => readSettings(folder)).toThrow('settings.yaml: the text is not UTF-8; save it as UTF-8');
 });

@@ -1,11 +1,11 @@
-import { Readable } from 'node:stream';
+import { type Info, parse } from 'csv-parse/sync';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { parseDate, parseWritten } from '../../../core/data-files/csv/dates.ts';
 import { parseFormatted, parseNumber } from '../../../core/data-files/csv/numbers.ts';
-import { type CsvRecord, readRecords } from '../../../core/data-files/csv/records.ts';
+import { readRecords } from '../../../core/data-files/csv/records.ts';
 import { FileReport } from '../../../core/data-files/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
+import { chunksOf } from '../../../core/structures/index.ts';
 import { cases } from '../../support/tier.ts';
 
 const textOf = (pieces: string[], maxLength: number) =>
@@ -32,37 +32,34 @@ it('reads a numeric timestamp as the general parser does', async () => {
   );
 });
 
-it('splits lines as csv-parse does, with the same line numbers and errors', async () => {
-  const read = (batches: string[][], separator: string): Promise<CsvRecord[] | string> =>
-    Readable.from(readRecords(batches, { separator, headerEnd: 0 }, new FileReport('a.csv')))
-      .toArray()
-      .then((records: CsvRecord[][]) => records.flat().slice(1), messageOf);
-  const pieces = [
-    'a',
-    '1',
-    'é',
-    '"a"',
-    '""',
-    '"a|1"',
-    '" 1 "',
-    '"',
-    '="0"',
-    '|',
-    '|',
-    '|',
-    '|',
-    ' ',
-    '\t',
-    '\u00a0',
-    '\0',
-  ];
-  const line = fc.tuple(textOf(pieces, 5), fc.constantFrom('\n', '\r\n', '\r')).map((parts) => parts.join(''));
+it('splits lines as csv-parse does, with the same line numbers, wherever a batch ends', async () => {
+  const quoted = textOf(['a', '|', ' ', '""', '\n', '| ""'], 4).map((text) => `"${text}"`);
+  const cell = fc.tuple(
+    textOf([' '], 2),
+    fc.oneof(quoted, fc.constantFrom('', 'é', '1 2', '5" pipe')),
+    textOf([' '], 1),
+  );
+  const row = fc.array(cell, { maxLength: 4 }).map((cells) => `${cells.map((parts) => parts.join('')).join('|')}\n`);
   await fc.assert(
-    fc.property(fc.array(line, { maxLength: 4 }), fc.constantFrom(...',;\t '), async (given, separator) => {
-      const batches = given.map((text) => [text.replaceAll('|', separator)]);
-      // Compare the fast path with csv-parse, which reads the whole file if the first line has a stray quote.
-      expect(await read([['a\n'], ...batches], separator)).toEqual(await read([['a"\n'], ...batches], separator));
-    }),
+    fc.property(
+      fc.array(row),
+      fc.constantFrom(...',;'),
+      fc.integer({ min: 1, max: 4 }),
+      async (rows, separator, size) => {
+        const text = rows.join('').replaceAll('|', separator);
+        const batches = [...chunksOf(text.split(/(?<=\n)/), size)];
+        const read = readRecords(batches, { separator, headerEnd: 0 }, new FileReport('a.csv'));
+        const options = { delimiter: separator, trim: true, relax_quotes: true, relax_column_count: true, info: true };
+        const expected = (parse(text, options) as unknown as { record: string[]; info: Info }[])
+          .map(({ record, info }) => ({
+            line: info.lines,
+            cells: record.map((each) => each.trim()),
+            width: record.length,
+          }))
+          .map((record) => ({ ...record, cells: record.cells.slice(0, record.cells.findLastIndex(Boolean) + 1) }));
+        expect((await Array.fromAsync(read)).flat()).toEqual(expected.filter(({ cells }) => cells.length > 0));
+      },
+    ),
     { seed: 3, numRuns: cases(1_000) },
   );
 });

@@ -34,7 +34,11 @@ it('reads the same table from every dialect, however its bytes are split', async
       const lines = [...title, ['time', '温度'], ...data].map((cells) =>
         cells.map((cell) => (cell.includes(separator) ? `"${cell}"` : cell)).join(separator),
       );
-      const { timesMs, values } = await read(Buffer.from(bom + lines.join(end), encoding), {}, chunkBytes);
+      const { timesMs, values } = await read(
+        Buffer.from(bom + lines.join(end), encoding),
+        bom || encoding === 'utf8' ? {} : { encoding: 'utf-16le' },
+        chunkBytes,
+      );
       expect(timesMs).toEqual(rows.map(([s]) => s * 1_000));
       expect(values).toEqual(rows.map(([, cents]) => ({ 温度: cents / 100 })));
     },

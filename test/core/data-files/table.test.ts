@@ -11,7 +11,7 @@ const column = (heading: string, ...cells: string[]): string =>
 // Made-up values in each program's layout.
 // biome-ignore format: one file per line
 it.each<[string, string | Buffer, object]>([
-  ['German Excel', Buffer.from('Messung Küche;;\r\n;;\r\nDatum;Uhrzeit;Außen\r\n14.03.2026;15:00;1.013,5\r\n', 'latin1'), { Außen: 1013.5 }],
+  ['German Excel', '\uFEFFMessung Küche;;\r\n;;\r\nDatum;Uhrzeit;Außen\r\n14.03.2026;15:00;1.013,5\r\n', { Außen: 1013.5 }],
   ['Grafana for Excel', Buffer.from('\uFEFF"Time"\t"a"\t"b"\r\n2026-03-14 15:00:00\t\t43%', 'utf16le'), { b: 43 }],
   ['Grafana with series as rows', `sep=;\nSeries;Time;Value\nhall;${ISO};2.5`, { hall: 2.5 }],
   ['Home Assistant', `entity_id,state,last_changed,current_temperature\nclimate.a,heat,${ISO},19`, { 'climate.a': 'heat', 'climate.a.current_temperature': 19 }],
@@ -24,6 +24,7 @@ it.each<[string, string | Buffer, object]>([
   ['Open-Meteo', 'latitude,longitude,elevation,timezone\n52.5,13.4,38.0,GMT\n\ntime,temperature_2m (°C)\n2026-03-14T15:00,4.5', { 'temperature_2m (°C)': 4.5 }],
   ['pandas', ',v\n2026-03-14 15:00:00,1', { v: 1 }],
   ['a row of units', `,air,air\nwhen,Temperature,Pressure\n,°F,Pa\n${ISO},68,101325`, { temperature: 20, pressure: 1013.25 }],
+  ['a title with quotes', `"Cellar" logger\ntime, "a, b"\n${ISO}, "1"`, { 'a, b': 1 }],
   ['numeric headings', `time,101,102\n${ISO},1,2`, { 101: 1, 102: 2 }],
   ['equal headings', `time,a,a,a_2\n${ISO},1,2,3`, { a: 1, a_3: 2, a_2: 3 }],
   ['identifiers and notes', `time,serial,note\n${ISO},00123,"a,\r\nb"`, { serial: '00123', note: 'a,\nb' }],
@@ -97,10 +98,14 @@ it('drops a placeholder only on request', async () => {
   expect((await read(column('v', '-999.0', '1'), { missing: ['-999'] })).values).toEqual([{}, { v: 1 }]);
 });
 
-it('needs the name of a non-Western encoding', async () => {
-  const bytes = Buffer.from(column('\xe2\xee\xe4\xe0', '1'), 'latin1');
-  await expect(read(bytes)).rejects.toThrow('--encoding');
-  expect((await read(bytes, { encoding: 'windows-1251' })).values).toEqual([{ вода: 1 }]);
+it.each([
+  ['windows-1251', 'вода', Buffer.from(column('\xe2\xee\xe4\xe0', '1'), 'latin1')],
+  ['windows-1252', 'Außen €', Buffer.from(column('Außen \x80', '1'), 'latin1')],
+  ['utf-16le', 'вода', Buffer.from(column('вода', '1'), 'utf16le')],
+  ['utf-16be', 'вода', Buffer.from(column('вода', '1'), 'utf16le').swap16()],
+])('needs the name of the encoding %s', async (encoding, heading, bytes) => {
+  await expect(read(bytes)).rejects.toThrow('the text is not UTF-8; set --encoding');
+  expect((await read(bytes, { encoding })).values).toEqual([{ [heading]: 1 }]);
 });
 
 it.each([
@@ -113,7 +118,8 @@ it.each([
   ['--time-column', 'a,b\n1,2'],
   ['no header row', '1,2\n3,4'],
   ['other columns', `time,a\n${ISO},1\n\ntime,b\n${ISO},2`],
-  ['Quote Not Closed', `time,a\n${ISO},1\n${ISO},"2`],
+  ['line 3: a quoted cell is not closed', `time,a\n${ISO},1\n${ISO},"2`],
+  ['line 3: a quoted cell is not closed', `time,a\n${ISO},x\n${ISO},"big" room\n${ISO},"y"\n`],
   ['save the sheet as CSV', 'PK\x03\x04'],
   ['empty', ''],
   ['limit of 500 metrics', column(Array(501).fill('v').join(';'), '1')],

@@ -69,8 +69,9 @@ describe('a map', () => {
 
   it('may be saved by a Windows editor', () => {
     const text = withEntry('name: x, input: 1, unit: °C').replaceAll('\n', '\r\n');
-    for (const map of [load(`\ufeff${text}`), load(`\ufeff${text}`, 'utf16le'), load(text, 'latin1')])
+    for (const map of [load(`\ufeff${text}`), load(`\ufeff${text}`, 'utf16le')])
       expect(map.registers[1]?.unit).toBe('°C');
+    expect(() => load(text, 'latin1')).toThrow('save it as UTF-8');
   });
 
   it.each(Object.keys(SHIPPED_MAPS))('%s has known metrics, and prints as a valid file', async (name) => {

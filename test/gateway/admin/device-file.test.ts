@@ -4,7 +4,13 @@ import { devicesCsv } from '../../../core/operations/device-batches.text.ts';
 import { readDeviceFile } from '../../../gateway/admin/device-file.ts';
 
 const read = (text: string, encoding: BufferEncoding = 'utf8') =>
-  readDeviceFile(openTextFile('d.csv', { bytes: Buffer.from(text, encoding), unreadable: 'FILE_INVALID' }));
+  readDeviceFile(
+    openTextFile('d.csv', {
+      bytes: Buffer.from(text, encoding),
+      encoding: encoding === 'latin1' ? 'windows-1252' : undefined,
+      unreadable: 'FILE_INVALID',
+    }),
+  );
 
 it.each<[string, BufferEncoding?]>([
   ['device,location,max_temp\na,Küche,-15.5'],

@@ -135,7 +135,7 @@ test.each<[string, Partial<ImportOptions>, string, unknown[], RegExp]>([
   ['seconds.lp', { precision: 'ns' }, 'temperature FROM air LIMIT 1', [['1970-01-01T00:00:01.7723592Z', 19.5]], /^$/],
   ['bom.lp', {}, '* FROM air', TWO_POINTS, /^$/],
   ['bom-export.lp', {}, '* FROM old..air', [[TEN, 19.5]], /^$/],
-  ['cp1252.lp', {}, '* FROM air', [[TEN, 'Küche', 19.5]], /Windows-1252/],
+  ['cp1252.lp', { encoding: 'windows-1252' }, '* FROM air', [[TEN, 'Küche', 19.5]], /^$/],
   ['no-stamps.lp', {}, 'temperature FROM air', [[expect.any(String), 19.9]], /lines 1, 2, 3: .*share the instant/],
   ['overwrite-1.lp overwrite-2.lp', {}, '* FROM air', [[TEN, 2]], /^$/],
   ['device-column.csv', {}, '* FROM reading LIMIT 1', [[TEN, '7', 'home', 19.5]], /^$/],

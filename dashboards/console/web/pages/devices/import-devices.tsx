@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { IMPORT_FIELDS } from '../../../../../core/data-files/form.ts';
 import {
   applyFile,
   changesText,
@@ -8,7 +9,7 @@ import {
 } from '../../../../../core/operations/device-batches.text.ts';
 import { DEVICE_BATCHES, type DeviceLogin, type RowOutcome } from '../../../../../core/operations/device-batches.ts';
 import { gateway } from '../../api.ts';
-import { Field, Page, Table } from '../../components/index.ts';
+import { Field, Page, Table, TextField } from '../../components/index.ts';
 import { count } from '../../format.ts';
 import { FieldError } from '../../input.ts';
 import { uploadOf } from './import.tsx';
@@ -26,12 +27,13 @@ const COLUMNS = [
 const send: SendBatch = (body) => gateway(DEVICE_BATCHES.apply, { body });
 
 export function ImportDevices() {
-  const [input, setInput] = useState<{ file?: File | undefined }>({});
+  const [input, setInput] = useState<{ file?: File | undefined; encoding: string }>({ encoding: '' });
   const [status, setStatus] = useState('');
   const progress = (verb: string) => (done: number, total: number) =>
     setStatus(done < total ? `${verb} ${count(done)} of ${count(total)}` : '');
   const run = async (dryRun: boolean) => {
-    const file = await gateway(DEVICE_BATCHES.read, { body: await uploadOf(input.file) });
+    const body = { ...(await uploadOf(input.file)), encoding: input.encoding.trim() || undefined };
+    const file = await gateway(DEVICE_BATCHES.read, { body });
     const { outcomes, problems, ...totals } = await previewFile(file, send, progress('Compared'));
     const lines = problems.slice(0, PROBLEMS_MAX).map(({ line, message }) => `Line ${line}: ${message}`);
     if (lines[0]) throw new FieldError('File', [`Bad rows: ${count(problems.length)}.`, ...lines].join('\n'));
@@ -52,14 +54,19 @@ export function ImportDevices() {
     );
     return { view, notes: file.warnings, isDoubtful: false };
   };
+  // Clears the encoding when the file is replaced, so that it does not garble the new file.
+  const choose = (file?: File) => setInput({ file, encoding: input.file ? '' : input.encoding });
   return (
     <Page title="Import devices">
       <PreviewForm input={input} preview={() => run(true)} save={() => run(false)} saveLabel="Import">
         <Field label="File" hint={HINT}>
-          {(control) => (
-            <input {...control} type="file" onChange={(event) => setInput({ file: event.currentTarget.files?.[0] })} />
-          )}
+          {(control) => <input {...control} type="file" onChange={(event) => choose(event.currentTarget.files?.[0])} />}
         </Field>
+        <TextField
+          {...IMPORT_FIELDS['encoding']!}
+          value={input.encoding}
+          onInput={(encoding) => setInput({ ...input, encoding })}
+        />
         <p role="status">{status}</p>
       </PreviewForm>
     </Page>

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { decodeText } from '../../../../../core/bytes/text.ts';
 import { INPUTS } from '../../../../../core/operations/inputs.ts';
 import { gateway } from '../../api.ts';
 import { ErrorMessage, Field, FormDialog, TextField } from '../../components/index.ts';
@@ -19,6 +20,7 @@ export function CodecDialog({ onClose, ...props }: { topic: string; onClose: () 
   const [device, setDevice] = useState('');
   const [port, setPort] = useState('');
   const [edited, setSource] = useState<{ codec: string; file?: string | undefined }>();
+  const [fileError, setFileError] = useState<string>();
   const former = stored.data?.rules.find(({ rule }) => rule.topic === topic)?.rule;
   const { codec = TEMPLATE, file } = edited ?? former ?? {};
   const rule = { topic, codec, file, device: device.trim() || undefined, port: port ? Number(port) : undefined };
@@ -27,9 +29,12 @@ export function CodecDialog({ onClose, ...props }: { topic: string; onClose: () 
   const load = async (event: { currentTarget: HTMLInputElement }): Promise<void> => {
     const chosen = event.currentTarget.files?.[0];
     if (chosen === undefined) return;
-    const bytes = new Uint8Array(await chosen.arrayBuffer());
-    const encoding = bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8';
-    setSource({ codec: new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, '\n'), file: chosen.name });
+    try {
+      setSource({ codec: decodeText(new Uint8Array(await chosen.arrayBuffer())), file: chosen.name });
+      setFileError(undefined);
+    } catch {
+      setFileError('This file cannot be read. Save it as UTF-8, and choose it again.');
+    }
   };
   const save = () => gateway(INPUTS.add, { body: { rule } });
   return (
@@ -39,7 +44,9 @@ export function CodecDialog({ onClose, ...props }: { topic: string; onClose: () 
         <TextField label="Device" placeholder={data?.rule.device ?? ''} value={device} onInput={setDevice} />
         <TextField label="Port" placeholder={`${former?.port ?? ''}`} value={port} onInput={setPort} />
       </div>
-      <Field label="Load a file">{(control) => <input {...control} type="file" onChange={load} />}</Field>
+      <Field label="Load a file" error={fileError}>
+        {(control) => <input {...control} type="file" onChange={load} />}
+      </Field>
       {stored.data && (
         <TextField label="JavaScript" rows={12} value={codec} onInput={(codec) => setSource({ codec, file })} />
       )}
