@@ -3,7 +3,7 @@ import { dataOption, jsonOption, whole } from '../../core/command/options.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
-import { durationMs } from '../arguments/duration.ts';
+import { positiveDurationOf } from '../arguments/duration.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 import { isContext } from '../clients/contexts.ts';
 import type { Audited } from './device/lock-out.ts';
@@ -13,10 +13,6 @@ const FOREIGN = ['siteKeyFile', 'passwordFile'];
 
 const list = (text: string): string[] => text.split(',').map((part) => part.trim());
 const repeated = (text: string, earlier: string[] = []): string[] => [...earlier, text];
-const duration = (text: string): number => {
-  if (durationMs(text) > 0) return durationMs(text);
-  throw new InvalidArgumentError('Expected a duration such as 30s or 5m.');
-};
 const hexDigest = (text: string): string => {
   if (!/^[0-9a-f]{64}$/i.test(text)) throw new InvalidArgumentError('Expected 64 hexadecimal digits.');
   return text;
@@ -41,7 +37,7 @@ export function addFlashCommand(program: Command, audited: Audited): void {
       ).conflicts(['name', 'label', 'labels', 'reprovision', ...FOREIGN]),
     )
     .option('--max-devices <n>', 'with --fleet: how many Pis may enrol (default: 25)', whole(1, 1_000))
-    .option('--ttl <duration>', 'with --fleet: how long Pis may enrol, up to 365d (default: 30d)', duration)
+    .option('--ttl <duration>', 'with --fleet: how long Pis may enrol, up to 365d (default: 30d)', positiveDurationOf)
     .option('--count <n>', 'number of cards, named NAME-1, NAME-2 …', whole(1, 1_000), 1)
     .option('--labels <file>', 'write printable QR code labels (HTML)')
     .option('--sensors <list>', 'sensors, with @ADDRESS or @GPIO: bme280,sht3x@0x45,dht22@17 …, or none', list)
@@ -51,7 +47,7 @@ export function addFlashCommand(program: Command, audited: Audited): void {
     .option('--columns <list>', 'metric names for rows of bare values from --serial or --command', list)
     .option('--modbus <url>', 'poll the Modbus unit [NAME=]URL; repeatable', repeated)
     .option('--map <map>', 'shipped register map or map file, for each --modbus in order', repeated)
-    .option('--every <duration>', 'interval of --command (default: 1m) and --modbus (default: 10s)', duration)
+    .option('--every <duration>', 'interval of --command (default: 1m) and --modbus (default: 10s)', positiveDurationOf)
     .option('--wifi-ssid <name>', 'Wi-Fi network; prompts for the passphrase')
     .option('--wifi-password-file <file>', 'read the Wi-Fi passphrase from a file')
     .option('--wifi-country <code>', 'Wi-Fi regulatory country: DE, GB, US …')

@@ -1,6 +1,6 @@
 import { LatticeError, phrase } from '../errors/index.ts';
 import { utcOffsetMs, zonedToUtcMs } from '../protocol/payload/timestamps.ts';
-import { bucketStart, DAY_MS, HOUR_MS } from '../time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS, parseDuration } from '../time/index.ts';
 import { ALL_TIME, type TimeRange } from './selection.ts';
 
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
@@ -9,7 +9,7 @@ const Calendar = Date;
 export const QUARTER_MS = 900_000;
 /** Weeks start on Monday; 1970 started on a Thursday. */
 const MONDAY_MS = 4 * DAY_MS;
-const UNIT_MS = { s: 1_000, m: 60_000, min: 60_000, h: HOUR_MS, d: DAY_MS, w: 7 * DAY_MS };
+const WIDTH_MS_MAX = 70_000 * DAY_MS;
 const NAMED = new Map(Object.entries({ hour: '1h', day: '1d', week: '1w', month: '1mo', year: '1y' }));
 
 /** Consecutive periods of local time, such as days. */
@@ -23,10 +23,13 @@ export interface Periods {
 
 /** `every` is such as 15m, 1h, 1d, 1w or 1mo. Throws USAGE. */
 export function periodsOf(every: string, timeZone: string): Periods {
-  const [, amount, unit] = /^([1-9]\d{0,3})(s|m|min|h|d|w|mo|y)$/.exec(NAMED.get(every) ?? every) ?? [];
-  const months = Number(amount) * (unit === 'y' ? 12 : Number(unit === 'mo'));
-  const widthMs = months > 0 ? DAY_MS : Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS];
-  if (!(DAY_MS % widthMs === 0 || widthMs % DAY_MS === 0)) {
+  const text = NAMED.get(every) ?? every;
+  // Months and years follow the calendar here, so that `1y` is not 365 days.
+  const [, amount = 0, years] = /^\s*([1-9]\d{0,3})\s*(?:mo|months?|(y|years?))\s*$/i.exec(text) ?? [];
+  const months = Number(amount) * (years ? 12 : 1);
+  const widthMs = months > 0 ? DAY_MS : parseDuration(text);
+  const isEven = widthMs % 1_000 === 0 && (DAY_MS % widthMs === 0 || widthMs % DAY_MS === 0);
+  if (!(isEven && widthMs > 0 && widthMs <= WIDTH_MS_MAX)) {
     const forms = 'an even part of a day, such as 15m, 1h or 6h, or whole days: 1d, 1w, 1mo, 1y';
     throw new LatticeError('USAGE', phrase`--every ${JSON.stringify(every)} must be ${forms}.`);
   }

@@ -1,6 +1,6 @@
 import { LatticeError, type Part, phrase } from '../errors/index.ts';
 import { parseTimestamp } from '../protocol/index.ts';
-import { DAY_MS } from '../time/units.ts';
+import { parseDuration } from '../time/duration.ts';
 
 export { matchesPattern } from '../protocol/index.ts';
 
@@ -21,8 +21,6 @@ export interface TimeRange {
 
 /** The range of a store's nanosecond timestamps, rounded inward. */
 export const ALL_TIME: TimeRange = { fromMs: -9e12, toMs: 9e12 };
-
-const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS };
 
 /** Resolves `from` and `to`; a time without an offset is in `timeZone`. Throws USAGE. */
 export function timeRangeOf({ from, to }: Selection, timeZone: string, nowMs: number): TimeRange {
@@ -48,8 +46,8 @@ function parseTime(text: string, timeZone: string, nowMs: number): number | unde
     const beforeMs = text === 'today' ? nowMs : (parseTime('today', timeZone, nowMs) ?? 0) - 1;
     return parseTimestamp(new Intl.DateTimeFormat('sv', { timeZone }).format(beforeMs), timeZone);
   }
-  const [, amount, unit] = /^-?(\d+) ?([smhdw])(?: ago)?$/.exec(text) ?? [];
-  if (unit !== undefined) return nowMs - Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS];
+  const agoMs = parseDuration(text.replace(/^-| ago$/g, ''));
+  if (/[a-z]/.test(text) && agoMs >= 0) return nowMs - agoMs;
   if (/^\d{4}(?:-\d\d)?$/.test(text)) return parseTimestamp(`${text}-01-01`.slice(0, 10), timeZone);
   // A short number, such as 30 or 20260329, is not meant as seconds since 1970.
   return /^[+-]?[\d.]{1,8}$/.test(text) && text !== '0' ? undefined : parseTimestamp(text, timeZone);

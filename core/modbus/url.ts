@@ -1,4 +1,5 @@
 import { LatticeError } from '../errors/index.ts';
+import { parseDuration } from '../time/duration.ts';
 
 export type Endpoint =
   | { transport: 'tcp' | 'rtu+tcp'; host: string; port: number; ignoresTransactionId?: true }
@@ -48,8 +49,7 @@ export function parseModbusUrl(text: string): ModbusTarget {
       ? Number(given)
       : invalid(`needs a ${name} from ${min} to ${max}`);
   const durationMs = (key: string, defaultMs: number, minMs: number): number => {
-    const [, amount, unit] = /^(\d+(?:\.\d+)?)(ms|s|(?<=^0))$/.exec(query.get(key) ?? `${defaultMs}ms`) ?? [];
-    const ms = Number(amount) * (unit === 's' ? 1_000 : 1);
+    const ms = parseDuration(query.get(key) ?? `${defaultMs}ms`);
     return ms >= minMs && ms <= 60_000 ? ms : invalid(`needs a ${key} from ${minMs}ms to 60s, with its unit`);
   };
 

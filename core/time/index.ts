@@ -10,6 +10,7 @@ export {
   untilDone,
   waitAtMost,
 } from './clock.ts';
+export { parseDuration } from './duration.ts';
 export {
   compareHlc,
   decodeHlc,

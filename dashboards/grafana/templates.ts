@@ -1,3 +1,5 @@
+import { parseDuration } from '../../core/time/index.ts';
+
 export interface CheckOptions {
   /** End of the time range, as wall time. */
   nowMs: number;
@@ -9,7 +11,6 @@ export interface CheckOptions {
 
 const SPAN_MS = 3_600_000;
 const INTERVAL = '10s';
-const UNIT_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
 /**
  * Replaces `$name`, `${name}` and `${name:format}` as Grafana does, and leaves unknown variables unchanged. If `values` has the key
@@ -38,7 +39,7 @@ export function replacer(values: Readonly<Record<string, string>>, options: Chec
     __range: `${spanMs / 1_000}s`,
     __timezone: 'UTC',
     __interval: interval,
-    __interval_ms: String(Number.parseInt(interval, 10) * (UNIT_MS[interval.replace(/^\d+/, '')] ?? Number.NaN)),
+    __interval_ms: String(parseDuration(interval)),
   };
   return (query) => interpolate(query, all);
 }

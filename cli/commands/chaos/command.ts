@@ -1,6 +1,6 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { jsonOption, run, whole } from '../../../core/command/options.ts';
-import { durationMs } from '../../arguments/duration.ts';
+import { positiveDurationOf } from '../../arguments/duration.ts';
 import { MODEL_FAULTS } from './model/fault-kinds.ts';
 import { SHOW_NAMES } from './show/names.ts';
 
@@ -8,11 +8,6 @@ const FAULT_RATES = ['freezeEvery', 'wipeEvery', 'damageEvery', 'clockEvery'];
 
 const modelOption = (flags: string, description: string): Option =>
   new Option(flags, description).implies({ model: true }).conflicts([...FAULT_RATES, 'show']);
-
-function parseDuration(text: string): number {
-  if (durationMs(text) > 0) return durationMs(text);
-  throw new InvalidArgumentError('It must be a duration such as 90s or 20m.');
-}
 
 /** `entry` is the script that the mesh's processes run. */
 export function addChaosCommand(program: Command, entry: string): void {
@@ -37,7 +32,9 @@ export function addChaosCommand(program: Command, entry: string): void {
     .option('--clock-every <n>', "every Nth fault steps a process's system clock for 8 s; 0 for none", whole(0, 200), 4)
     .addOption(modelOption('--model', 'test a site of `serve` nodes against a model, while a seeded user changes it'))
     .addOption(modelOption('--nodes <n>', 'model: the most nodes, 1 to 3 (default: 3)').argParser(whole(1, 3)))
-    .addOption(modelOption('--duration <time>', 'model: run this long, instead of --faults').argParser(parseDuration))
+    .addOption(
+      modelOption('--duration <time>', 'model: run this long, instead of --faults').argParser(positiveDurationOf),
+    )
     .addOption(modelOption('--only <faults...>', 'model: the kinds of fault to inject').choices(MODEL_FAULTS))
     .addOption(modelOption('--etcd <urls>', 'model: coordinate through this etcd, under a new prefix'))
     .addOption(modelOption('--zookeeper <hosts>', 'model: coordinate through this ZooKeeper, under a new path'))

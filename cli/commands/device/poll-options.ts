@@ -1,13 +1,7 @@
-import { InvalidArgumentError, Option } from 'commander';
+import { Option } from 'commander';
 import type { PollOptions } from '../../../core/polling/settings.ts';
-import { durationMs } from '../../arguments/duration.ts';
+import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
-
-function intervalOf(text: string): number {
-  const ms = /^\d+ms$/.test(text) ? Number.parseInt(text, 10) : durationMs(text);
-  if (Number.isNaN(ms)) throw new InvalidArgumentError('Expected a duration such as 500ms, 10s or 5m.');
-  return ms;
-}
 
 const gather = (value: string, before: string[] = []): string[] => [...before, value];
 const list = (text: string, before: string[] = []): string[] => [
@@ -40,7 +34,7 @@ export function withPolling(command: Command): Command {
     .option('--map <name or file>', 'with --modbus: a shipped register map, or a YAML file')
     .option('--poll <url>', 'poll a JSON URL; it may have USER:PASSWORD@')
     .option('--header <text>', "with --poll: a request header, as 'NAME: VALUE' (repeatable)", gather)
-    .option('--every <duration>', 'polling interval, 100ms to 1d (at first: 10s)', intervalOf)
+    .option('--every <duration>', 'polling interval, 100ms to 1d (at first: 10s)', durationOf)
     .option('--node <name>', 'the only node that polls it, or `any` (at first: any; for a serial port, this node)');
 }
 

@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { meshOptions } from '../../../core/command/options.ts';
-import { durationMs } from '../../arguments/duration.ts';
+import { positiveDurationOf } from '../../arguments/duration.ts';
 import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { SETTABLE } from './settable.ts';
@@ -8,11 +8,6 @@ import { SETTABLE } from './settable.ts';
 function number(text: string): number {
   if (/^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i.test(text) && Number.isFinite(Number(text))) return Number(text);
   throw new InvalidArgumentError('It must be a number, such as -0.7, without a unit.');
-}
-
-function age(text: string): number {
-  if (durationMs(text) > 0) return durationMs(text);
-  throw new InvalidArgumentError('It must be a duration, such as 90s, 10m or 2h.');
 }
 
 export function addMetricCommands(program: Command): void {
@@ -65,7 +60,11 @@ Examples:
       '--formula <expression>',
       "arithmetic over the device's metrics, and other devices' as METRIC@DEVICE",
     )
-    .option('--max-age <duration>', 'ignore an older input (default: the silence limit of its sensor)', age)
+    .option(
+      '--max-age <duration>',
+      'ignore an older input (default: the silence limit of its sensor)',
+      positiveDurationOf,
+    )
     .option('--unit <unit>', "unit of the result (default: a built-in function's)")
     .option('--label <text>', 'name to show in the console and Home Assistant')
     .details(`

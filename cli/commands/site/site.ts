@@ -6,12 +6,12 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import * as text from '../../../core/operations/settings.text.ts';
 import { type ChecklistStep, type NodeUsage, SETTINGS, type SettingsView } from '../../../core/operations/settings.ts';
+import { DAY_MS, parseDuration } from '../../../core/time/index.ts';
 import { confirm, type EditOptions } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 const NODE_TIMEOUT_MS = 10_000;
 /** Days per unit of a retention period. `y` is 366, so that a retention of `1y` also covers a leap year. */
-const DAYS_PER_UNIT = { d: 1, w: 7, y: 366 };
 
 type SetOptions = EditOptions &
   Partial<
@@ -83,11 +83,12 @@ export async function siteChecklist(options: { data: string; json: boolean; dism
   return printResult(options.json, view, `${table(['STEP', 'DONE'], rows)}\n\n${note}`);
 }
 
-function daysOf(given: string): number | 'forever' {
+export function daysOf(given: string): number | 'forever' {
   if (given === 'forever') return given;
-  const [, count, unit] = /^(\d+)([dwy])$/.exec(given) ?? [];
-  if (unit !== undefined) return Number(count) * DAYS_PER_UNIT[unit as keyof typeof DAYS_PER_UNIT];
-  throw new LatticeError('USAGE', '--retention needs days, weeks or years, such as 90d, 12w or 2y; or forever.');
+  // Readings that must be kept for a year are kept for a leap year too.
+  const days = parseDuration(given, 366) / DAY_MS;
+  if (Number.isInteger(days)) return days;
+  throw new LatticeError('USAGE', '--retention needs whole days, weeks or years, such as 90d, 12w or 2y; or forever.');
 }
 
 function viewText(view: SettingsView, nodes: NodeUsage[]): string {

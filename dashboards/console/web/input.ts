@@ -1,3 +1,5 @@
+import { parseDuration } from '../../../core/time/duration.ts';
+
 /* Parses what people type. `field` is the label of the field that shows the error. */
 
 export class FieldError extends Error {
@@ -8,18 +10,6 @@ export class FieldError extends Error {
     this.field = field;
   }
 }
-
-/** A lone capital M is not accepted for minutes, since it could mean months. */
-const UNITS_MS: [RegExp, number][] = [
-  [/^(ms|milliseconds?)$/i, 1],
-  [/^(s|secs?|seconds?)$/i, 1_000],
-  [/^m$/, 60_000],
-  [/^min(ute)?s?$/i, 60_000],
-  [/^(h|hrs?|hours?)$/i, 3_600_000],
-  [/^(d|days?)$/i, 86_400_000],
-  [/^(w|weeks?)$/i, 604_800_000],
-];
-const PART = /(\d*[.,]?\d+)\s*([a-z]+)(?:,? and |, |\s*)/gi;
 
 /** Accepts a decimal point or comma, and the field's own `unit` after the number. */
 export function numberOf(field: string, input: string, unit = ''): number {
@@ -32,14 +22,9 @@ export function numberOf(field: string, input: string, unit = ''): number {
   throw new FieldError(field, `${field} must be a number, such as -0.7 or 1500.`);
 }
 
-/** Parses `30s`, `10 minutes`, `1,5 h` or `1h30m`; only 0 may omit the unit. */
 export function durationMsOf(field: string, input: string): number {
-  const text = input.trim();
-  if (text === '0') return 0;
-  let ms = 0;
-  for (const [, amount = '', unit = ''] of text.matchAll(PART))
-    ms += numberOf(field, amount) * (UNITS_MS.find(([names]) => names.test(unit))?.[1] ?? Number.NaN);
-  if (text !== '' && text.replace(PART, '') === '' && Number.isFinite(ms)) return Math.round(ms);
+  const ms = parseDuration(input);
+  if (ms >= 0) return ms;
   throw new FieldError(field, `${field} must be a duration such as 10 minutes or 2 h.`);
 }
 

@@ -1,10 +1,10 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isFieldName } from '../../../core/protocol/index.ts';
+import { parseDuration } from '../../../core/time/index.ts';
 import { CHANGE_SPANS_MIN, CHANGES_MAX, TOTAL_NAMES, type TotalName } from '../statistics/index.ts';
 import { type Condition, GROUPS, type Group, type Query, type Source } from './query.ts';
 import { type Token, tokensOf } from './tokens.ts';
 
-const UNITS_MS: Record<string, number> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const LAST_MS = 10 * 60_000;
 const LAST_MS_MAX = 86_400_000;
 const TOP_MAX = 1_000;
@@ -138,11 +138,10 @@ class Parser {
       this.#fail(`the end: ${source.kind}() takes no time range`);
     }
     const spans = CHANGE_SPANS_MIN.map((minutes) => `${minutes}m`);
-    const [, count, unit] = /^(\d+)(\D+)$/.exec(this.#token.text) ?? [];
-    const ms = Number(count) * (UNITS_MS[unit ?? ''] ?? Number.NaN);
+    const ms = parseDuration(this.#token.text);
     if (source.kind === 'changes') {
       if (!CHANGE_SPANS_MIN.some((minutes) => minutes * 60_000 === ms)) this.#fail(`one of ${spans.join(', ')}`);
-    } else if (this.#token.kind !== 'duration' || !(ms > 0 && ms <= LAST_MS_MAX)) {
+    } else if (!(ms > 0 && ms <= LAST_MS_MAX)) {
       this.#fail('a duration of at most a day, such as 30s, 10m or 24h; query the store for older data');
     }
     this.#next++;

@@ -1,3 +1,5 @@
+import { parseDuration } from '../../../../../core/time/duration.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../../core/time/units.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import type { TimeRange } from '../../chart/index.ts';
@@ -7,15 +9,14 @@ export const METRICS_MAX = 6;
 const SPAN_MS_MIN = 10_000;
 /** The latest time that /api/history accepts. */
 const TIME_MS_MAX = 9e12;
-const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
 const DEFAULT_RANGE = '1h';
 /** Each first range, with the longest interval between readings that it suits, and the greatest age of the last reading. */
 const FIRST_RANGES = [
-  ['15m', 7 * UNIT_MS.s, 10 * UNIT_MS.m],
-  ['1h', 25 * UNIT_MS.s, 45 * UNIT_MS.m],
-  ['24h', 45 * UNIT_MS.m, 18 * UNIT_MS.h],
-  ['7d', 5 * UNIT_MS.h, 5 * UNIT_MS.d],
-  ['30d', 3 * UNIT_MS.d, 25 * UNIT_MS.d],
+  ['15m', 7_000, 10 * MINUTE_MS],
+  ['1h', 25_000, 45 * MINUTE_MS],
+  ['24h', 45 * MINUTE_MS, 18 * HOUR_MS],
+  ['7d', 5 * HOUR_MS, 5 * DAY_MS],
+  ['30d', 3 * DAY_MS, 25 * DAY_MS],
 ] as const;
 
 /** The page's state, all of which is in the URL. */
@@ -40,7 +41,7 @@ export function firstRange(
   const suits = ([, intervalMsMax, ageMsMax]: (typeof FIRST_RANGES)[number]): boolean =>
     rows.every(
       (row) =>
-        (row.intervalMs ?? UNIT_MS.m) <= intervalMsMax &&
+        (row.intervalMs ?? MINUTE_MS) <= intervalMsMax &&
         nowMs - (row.lastSeenMs ?? row.importedUntilMs ?? nowMs) <= ageMsMax,
     );
   return rows.length === 0 ? DEFAULT_RANGE : (FIRST_RANGES.find(suits)?.[0] ?? '365d');
@@ -75,12 +76,10 @@ export function viewOf(params: URLSearchParams, defaultRange = DEFAULT_RANGE): V
     faults.push('"from" and "to" in the address must be ISO 8601 times from 1970 on, with "from" first.');
   }
   const preset = params.get('range') ?? defaultRange;
-  const [, amount, unit] = /^([1-9]\d{0,5})([smhdw])$/.exec(preset) ?? [];
-  if (unit !== undefined) {
-    return { ...lists, range: { spanMs: Number(amount) * UNIT_MS[unit as keyof typeof UNIT_MS] }, preset };
-  }
+  const spanMs = parseDuration(preset);
+  if (spanMs >= 1_000 && spanMs <= TIME_MS_MAX) return { ...lists, range: { spanMs }, preset };
   faults.push('"range" in the address must be a duration such as 15m, 24h or 90d.');
-  return { ...lists, range: { spanMs: UNIT_MS.h }, preset: DEFAULT_RANGE };
+  return { ...lists, range: { spanMs: HOUR_MS }, preset: DEFAULT_RANGE };
 }
 
 export function isValidRange(fromMs: number, toMs: number): boolean {
