@@ -1,7 +1,7 @@
 import { isTimeZone, zonedToUtcMs } from '../../protocol/index.ts';
-import { utcOffsetMs } from '../../protocol/payload/timestamps.ts';
 import { getOrCreate } from '../../structures/index.ts';
 import { DAY_MS, HOUR_MS } from '../../time/units.ts';
+import { utcOffsetMs } from '../../time/zones.ts';
 import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
 import type { FileReport } from '../report.ts';
 import { type DateCell, type DateOrder, isClock, parseDate, zoneOffsetMs } from './dates.ts';

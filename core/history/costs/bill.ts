@@ -1,7 +1,8 @@
 import { WEEKDAYS } from '../../protocol/alerts/alert-selection.ts';
-import { parseTimestamp, utcOffsetMs } from '../../protocol/payload/timestamps.ts';
+import { parseTimestamp } from '../../protocol/payload/timestamps.ts';
 import { bucketStart, DAY_MS } from '../../time/index.ts';
 import { MINUTE_MS } from '../../time/units.ts';
+import { utcOffsetMs } from '../../time/zones.ts';
 import type { Consumption, OnShare } from '../consumption/index.ts';
 import { periodsOf, QUARTER_MS } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
@@ -20,12 +21,8 @@ export type ItemizedCost = [...Cost, standing: number | null, credit: number | n
 const msOfDay = (time: string): number => (Number(time.slice(0, 2)) * 60 + Number(time.slice(3))) * MINUTE_MS;
 
 function daysIn(per: 'day' | 'month' | 'year', localMs: number): number {
-  const date = new Calendar(localMs);
-  const [year, month, months] = [
-    date.getUTCFullYear(),
-    ...(per === 'year' ? ([0, 12] as const) : ([date.getUTCMonth(), 1] as const)),
-  ];
-  return per === 'day' ? 1 : (Calendar.UTC(year, month + months) - Calendar.UTC(year, month)) / DAY_MS;
+  const date = Temporal.Instant.fromEpochMilliseconds(localMs).toZonedDateTimeISO('UTC');
+  return { day: 1, month: date.daysInMonth, year: date.daysInYear }[per];
 }
 
 /** A zone's offset without daylight saving, in either hemisphere. */

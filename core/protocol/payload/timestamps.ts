@@ -1,11 +1,9 @@
 import { DAY_MS, MINUTE_MS } from '../../time/units.ts';
+import { utcOffsetMs } from '../../time/zones.ts';
 import { isObject } from './values.ts';
 
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
 const { UTC } = Date;
-/** Offsets are cached per step of this length, because time zone offsets change only on quarter hours. */
-const OFFSET_STEP_MS = 15 * MINUTE_MS;
-const OFFSETS_MAX = 4_096;
 
 /** The keys that may hold a timestamp, in lower case without separators, in order of precedence. */
 const TIME_KEYS = [
@@ -94,38 +92,8 @@ export function zonedToUtcMs(localMs: number, timeZone: string, nearMs = 0): num
 
 export function isTimeZone(name: string): boolean {
   try {
-    return name === 'UTC' || zoneOf(name) !== undefined;
+    return name === 'UTC' || Number.isFinite(utcOffsetMs(name, 0));
   } catch {
     return false;
   }
-}
-
-interface Zone {
-  format: Intl.DateTimeFormat;
-  offsets: Map<number, number>;
-}
-const zones = new Map<string, Zone>();
-
-function zoneOf(timeZone: string): Zone {
-  const known = zones.get(timeZone);
-  if (known !== undefined) return known;
-  const zone = {
-    format: new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' }),
-    offsets: new Map(),
-  };
-  zones.set(timeZone, zone);
-  return zone;
-}
-
-/** Positive east of UTC. */
-export function utcOffsetMs(timeZone: string, utcMs: number): number {
-  const { format, offsets } = zoneOf(timeZone);
-  const step = Math.floor(utcMs / OFFSET_STEP_MS);
-  const known = offsets.get(step);
-  if (known !== undefined) return known;
-  const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d\d):(\d\d)/.exec(format.format(step * OFFSET_STEP_MS)) ?? [];
-  const offset = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * MINUTE_MS;
-  if (offsets.size >= OFFSETS_MAX) offsets.clear();
-  offsets.set(step, offset);
-  return offset;
 }

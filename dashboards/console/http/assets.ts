@@ -57,6 +57,10 @@ export async function bundleScript(): Promise<{ code: string; moduleIds: string[
     transform: { jsx: { runtime: 'automatic', importSource: 'preact' }, define: { DECODER_TITLES, HTTP_TITLES } },
     plugins: [
       { name: 'operations', load: { filter: { id: /core[\\/]operations[\\/][\w-]+\.ts$/ }, handler: routesOnly } },
+      {
+        name: 'zones',
+        resolveId: { filter: { id: /\/time\/zones\.ts$/ }, handler: () => join(WEB_DIR, 'time-zones.ts') },
+      },
     ],
     write: false,
     onLog(_level, { code, message }) {

@@ -4,27 +4,14 @@ import { zoneOffsetNs } from '../../../store/influxql/time-zone.ts';
 const NS_PER_HOUR = 3_600_000_000_000n;
 
 afterEach(() => {
-  vi.unstubAllGlobals();
+  vi.restoreAllMocks();
 });
 
 /** A zone that no other test uses, since lookups are cached. */
 const ZONE = 'Europe/Sofia';
 
 test('a zone is looked up by the day, and not for each hour of a year', () => {
-  let made = 0;
-  let asked = 0;
-  class Counting extends Intl.DateTimeFormat {
-    constructor(...options: ConstructorParameters<typeof Intl.DateTimeFormat>) {
-      super(...options);
-      made++;
-    }
-
-    override formatToParts(date?: Date | number): Intl.DateTimeFormatPart[] {
-      asked++;
-      return super.formatToParts(date);
-    }
-  }
-  vi.stubGlobal('Intl', { DateTimeFormat: Counting });
+  const lookUp = vi.spyOn(Temporal.Instant.prototype, 'toZonedDateTimeISO');
   const start = BigInt(Date.UTC(2026, 0)) * 1_000_000n;
   const offsets = Array.from({ length: 8_760 }, (_, hour) => zoneOffsetNs(ZONE, start + BigInt(hour) * NS_PER_HOUR));
   const changes = offsets.flatMap((offset, hour) => (hour > 0 && offset !== offsets[hour - 1] ? [hour] : []));
@@ -32,6 +19,5 @@ test('a zone is looked up by the day, and not for each hour of a year', () => {
   expect(changes).toEqual(
     [Date.UTC(2026, 2, 29, 1), Date.UTC(2026, 9, 25, 1)].map((ms) => (ms - Date.UTC(2026, 0)) / 3_600_000),
   );
-  expect(asked).toBeLessThan(500);
-  expect(made).toBe(1);
+  expect(lookUp.mock.calls.length).toSatisfy((calls: number) => calls > 0 && calls < 500);
 });

@@ -2,6 +2,7 @@ import { createTask, validate } from 'node-cron';
 import { LatticeError, phrase } from '../../../../core/errors/index.ts';
 import { type Runs, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
+import { utcOffsetMs } from '../../../../core/time/zones.ts';
 import type { Situation } from './controller.ts';
 import type { Rule } from './rule.ts';
 
@@ -16,7 +17,7 @@ export class Schedule {
   readonly #windows: [from: number, to: number][];
   readonly #runs: { matches: (date: Date) => boolean; durationMs: number }[];
   readonly #longestMs: number;
-  readonly #format: Intl.DateTimeFormat;
+  readonly #timeZone: string;
   /**
    * Progress of the minute-by-minute search for scheduled runs. `minute` is the last minute examined, `local` the same in local time, and
    * `highest` the highest `local` so far, all in minutes since 1970. `startMs` and `endMs` belong to the run found that ends last.
@@ -33,7 +34,7 @@ export class Schedule {
     });
     this.#runs = runsOf(rule).map(({ cron, durationMs }) => ({ matches: matcherOf(cron), durationMs }));
     this.#longestMs = Math.max(0, ...this.#runs.map(({ durationMs }) => durationMs));
-    this.#format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' });
+    this.#timeZone = timeZone;
   }
 
   /** A run in an hour that daylight saving skips starts right after it; one in a repeated hour starts only the first time. */
@@ -44,7 +45,8 @@ export class Schedule {
       this.#scan = { minute: first - SHIFT_MINUTES_MAX, local: 0, highest: 0, startMs: 0, endMs: 0 };
     const scan = this.#scan;
     while (scan.minute < now) {
-      scan.local = this.#localOf(++scan.minute);
+      scan.minute++;
+      scan.local = scan.minute + utcOffsetMs(this.#timeZone, scan.minute * MINUTE_MS) / MINUTE_MS;
       for (let local = scan.highest + 1; scan.minute >= first && local <= scan.local; local++) {
         const startMs = scan.minute * MINUTE_MS;
         for (const { matches, durationMs } of this.#runs)
@@ -62,11 +64,6 @@ export class Schedule {
       startWallMs: wallMs < scan.endMs ? scan.startMs : undefined,
       endWallMs: scan.endMs,
     };
-  }
-
-  #localOf(minute: number): number {
-    const [, sign, hours, minutes] = /GMT([+-])(\d+):(\d+)/.exec(this.#format.format(minute * MINUTE_MS)) ?? [];
-    return sign === undefined ? minute : minute + (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
   }
 }
 
