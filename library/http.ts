@@ -1,7 +1,7 @@
-import type { IncomingMessage } from 'node:http';
 import { Readable } from 'node:stream';
 import { basicAuthHeader } from '../core/auth/index.ts';
 import { certificateError, type DeviceTls, tlsOptions } from '../core/device/tls/index.ts';
+import { httpStream } from '../core/net/http/request.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
 /** A store may work this long between two parts of a response. */
@@ -16,30 +16,20 @@ interface Post {
 }
 
 /** Posts JSON, and rejects as `fetch` does, or with CERTIFICATE_INVALID. `fetch` itself has no option for a CA. */
-export function post(url: string, { username, password, tls, body, signal }: Post): Promise<Response> {
-  const isTls = url.startsWith('https:');
-  // Loaded on first use, so that a device does not pay for it in memory.
-  const { request } = isTls ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http');
-  const headers = { authorization: basicAuthHeader(username, password), 'content-type': 'application/json' };
-  const options = { method: 'POST', headers, signal, agent: false, timeout: CONNECT_TIMEOUT_MS };
-  return new Promise<IncomingMessage>((resolve, reject) => {
-    const sent = request(url, { ...(isTls && (tlsOptions(tls) as object)), ...options }, resolve);
-    sent.setTimeout(IDLE_TIMEOUT_MS, () => sent.destroy(new Error('timed out')));
-    sent.on('error', (cause) =>
-      reject(certificateError(cause, url, Date.now()) ?? new Error(cause.message, { cause })),
-    );
-    sent.end(JSON.stringify(body));
-  }).then((response) => {
-    const stream = Readable.toWeb(response) as ReadableStream;
-    return Object.defineProperty(
-      new Response(stream, {
-        status: response.statusCode as number,
-        headers: response.headers as Record<string, string>,
-      }),
-      'url',
-      {
-        value: url,
-      },
-    );
+export async function post(url: string, { username, password, tls, body, signal }: Post): Promise<Response> {
+  const response = await httpStream(url, {
+    ...(url.startsWith('https:') && (tlsOptions(tls) as object)),
+    method: 'POST',
+    body: JSON.stringify(body),
+    signal,
+    agent: false,
+    timeout: CONNECT_TIMEOUT_MS,
+    headers: { authorization: basicAuthHeader(username, password), 'content-type': 'application/json' },
+    prepare: (sent) => sent.setTimeout(IDLE_TIMEOUT_MS, () => sent.destroy(new Error('timed out'))),
+  }).catch((cause: Error) => {
+    throw certificateError(cause, url, Date.now()) ?? new Error(cause.message, { cause });
   });
+  const stream = Readable.toWeb(response) as ReadableStream;
+  const init = { status: response.statusCode as number, headers: response.headers as Record<string, string> };
+  return Object.defineProperty(new Response(stream, init), 'url', { value: url });
 }

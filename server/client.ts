@@ -1,5 +1,4 @@
-import type { IncomingMessage } from 'node:http';
-import { type RequestOptions, request } from 'node:https';
+import type { RequestOptions } from 'node:https';
 import { z } from 'zod';
 import { basicAuthHeader } from '../core/auth/index.ts';
 import { tryParseJson } from '../core/bytes/index.ts';
@@ -7,6 +6,7 @@ import { duration, oneLine } from '../core/command/output.ts';
 import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../core/errors/index.ts';
 import { entryHeaders } from '../core/gateway-client/index.ts';
 import type { Endpoints } from '../core/local-mesh/index.ts';
+import { httpRequest } from '../core/net/http/request.ts';
 import { pinnedTo } from '../core/net/links/index.ts';
 import { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn } from '../core/protocol/versions.ts';
 
@@ -16,6 +16,7 @@ const errorSchema = z.object({ code: z.enum(Object.keys(ERROR_CODES) as ErrorCod
 export interface NodeRequest<T> extends RequestOptions {
   /** Sent as JSON in a POST; without it, the request is a GET. */
   body?: unknown;
+  headers?: Record<string, string>;
   schema: z.ZodType<T>;
   timeoutMs?: number;
 }
@@ -41,25 +42,16 @@ export async function nodeRequest<T>(url: string, options: NodeRequest<T>): Prom
   const { body, schema, timeoutMs = 5_000, ...rest } = options;
   const signal = AbortSignal.timeout(timeoutMs);
   try {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const method = body === undefined ? 'GET' : 'POST';
-      request(url, { agent: false, ...rest, method, signal }, resolve)
-        .setHeader('content-type', 'application/json')
-        .setHeader(PROTOCOL_HEADER, PROTOCOL_VERSION)
-        .on('error', reject)
-        .end(JSON.stringify(body));
-    });
-    let text = '';
-    for await (const chunk of response.setEncoding('utf8')) {
-      text += chunk;
-      if (text.length > RESPONSE_BYTES_MAX) throw new Error('the response is too large');
-    }
-    const protocol = protocolIn(response.headers[PROTOCOL_HEADER]);
+    const method = body === undefined ? 'GET' : 'POST';
+    const headers = { ...options.headers, 'content-type': 'application/json', [PROTOCOL_HEADER]: PROTOCOL_VERSION };
+    const request = { agent: false, ...rest, protocol: 'https:', method, headers, signal, body: JSON.stringify(body) };
+    const { status, headers: received, body: text } = await httpRequest(url, request, RESPONSE_BYTES_MAX);
+    const protocol = protocolIn(received[PROTOCOL_HEADER]);
     if (protocol !== PROTOCOL_VERSION) throw new OtherVersion(new URL(url).host, protocol < PROTOCOL_VERSION);
-    const result = response.statusCode === 200 ? tryParseJson(text, schema) : undefined;
+    const result = status === 200 ? tryParseJson(text, schema) : undefined;
     if (result !== undefined) return result;
     const error = tryParseJson(text, errorSchema);
-    if (error === undefined) throw new Error(`unexpected response (HTTP ${response.statusCode})`);
+    if (error === undefined) throw new Error(`unexpected response (HTTP ${status})`);
     throw new LatticeError(error.code, oneLine(error.detail ?? ERROR_CODES[error.code].what, 1_000));
   } catch (cause) {
     if (cause instanceof LatticeError) throw cause;

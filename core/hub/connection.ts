@@ -1,5 +1,5 @@
-import http, { type IncomingMessage } from 'node:http';
-import https from 'node:https';
+import type { Agent, ClientRequest } from 'node:http';
+import { httpStream, readBody, transportOf } from '../net/http/request.ts';
 import { HUB } from '../operations/hub.ts';
 import type { Clock } from '../time/index.ts';
 import { BODY_BYTES_MAX } from './envelope.ts';
@@ -16,8 +16,7 @@ export class RequestTimeout extends Error {}
 export class Connection {
   readonly url: string;
   readonly #clock: Clock;
-  readonly #module: typeof http | typeof https;
-  readonly #agent: http.Agent;
+  readonly #agent: Agent;
   #usedMs = 0;
   /** How long the socket had been idle, if the last request failed on a reused one. */
   #lostAfterMs: number | undefined;
@@ -26,10 +25,9 @@ export class Connection {
   constructor(url: string, clock: Clock) {
     this.url = url;
     this.#clock = clock;
-    this.#module = /^https:/i.test(url) ? https : http;
     // Skips the TLS certificate check, since Lattice's own handshake authenticates the hub by its pinned key. The check could reject a real
     // hub: the certificate may be a proxy's, or lack the public address of a hub behind NAT.
-    this.#agent = new this.#module.Agent({
+    this.#agent = new (transportOf(url).Agent)({
       keepAlive: true,
       rejectUnauthorized: false,
       ecdhCurve: 'X25519:P-256:P-384',
@@ -43,33 +41,23 @@ export class Connection {
 
   async post(body: Buffer, timeoutMs: number, signal: AbortSignal): Promise<{ status: number; body: Buffer }> {
     const idleMs = this.#clock.monotonicMs() - this.#usedMs;
-    const options = { method: 'POST', agent: this.#agent, signal, headers: HEADERS };
-    const request = this.#module.request(this.url.replace(/\/*$/, HUB.receive.path), options);
+    let request: ClientRequest | undefined;
+    const prepare = (sent: ClientRequest): void => {
+      request = sent;
+      sent.removeHeader('connection');
+    };
     let timeout: RequestTimeout | undefined;
     const timer = this.#clock.setTimer(timeoutMs, () => {
       timeout = new RequestTimeout(`no response within ${Math.round(timeoutMs / 1_000)} s`);
-      request.destroy(timeout);
+      request?.destroy(timeout);
     });
     try {
-      request.removeHeader('connection');
-      const response = await new Promise<IncomingMessage>((resolve, reject) =>
-        request
-          .on('response', resolve)
-          .on('error', reject)
-          .on('close', () => reject(new Error('connection closed')))
-          .end(body),
-      );
+      const options = { method: 'POST', agent: this.#agent, signal, headers: HEADERS, body, prepare };
+      const response = await httpStream(this.url.replace(/\/*$/, HUB.receive.path), options);
       this.#adaptProbing();
-      const chunks: Buffer[] = [];
-      let bytes = 0;
-      for await (const chunk of response) {
-        bytes += chunk.length;
-        if (bytes > BODY_BYTES_MAX) throw new Error('the response is too large');
-        chunks.push(chunk);
-      }
-      return { status: response.statusCode ?? 0, body: Buffer.concat(chunks) };
+      return { status: response.statusCode ?? 0, body: await readBody(response, BODY_BYTES_MAX) };
     } catch (error) {
-      this.#lostAfterMs = request.reusedSocket ? idleMs : undefined;
+      this.#lostAfterMs = request?.reusedSocket ? idleMs : undefined;
       throw timeout ?? error;
     } finally {
       timer.cancel();

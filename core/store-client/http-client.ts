@@ -1,7 +1,7 @@
-import http from 'node:http';
-import https from 'node:https';
+import type http from 'node:http';
 import { hasVersion } from '../auth/process-login.ts';
-import { LatticeError, messageOf } from '../errors/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
+import { type HttpOptions, httpStream, readBody, transportOf } from '../net/http/request.ts';
 import { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn } from '../protocol/versions.ts';
 import { withDeadline } from './deadline.ts';
 import { localStoreAt } from './local-store.ts';
@@ -52,7 +52,7 @@ export class HttpClient {
   constructor(config: HttpTarget, deps: StoreDeps) {
     this.#config = config;
     this.#deps = deps;
-    this.#agent = new (transportOf(config).Agent)({ keepAlive: true, maxSockets: SOCKETS_MAX });
+    this.#agent = new (transportOf(config.url).Agent)({ keepAlive: true, maxSockets: SOCKETS_MAX });
     const connect = this.#agent.createConnection.bind(this.#agent);
     this.#agent.createConnection = (...options) => localStoreAt(config.url)?.connect() ?? connect(...options);
   }
@@ -88,25 +88,35 @@ export class HttpClient {
   }
 
   #sendOnce(request: HttpRequest, signal: AbortSignal | undefined): Promise<RawAnswer> {
-    let outgoing: http.ClientRequest;
-    const start = (): Promise<RawAnswer> => {
-      outgoing = startRequest(this.#config, request, this.#agent);
-      return readResponse(outgoing, this.#deps.clock, (response) => versionFault(this.#config, request, response));
+    let outgoing: http.ClientRequest | undefined;
+    const options: HttpOptions = { agent: this.#agent, prepare: (sent) => (outgoing = sent) };
+    const start = async (): Promise<RawAnswer> => {
+      const response = await startRequest(this.#config, request, options).catch((cause: unknown) => {
+        const isStale = outgoing?.reusedSocket && errnoOf(cause) === 'ECONNRESET';
+        const ErrorClass = isStale ? StaleConnectionError : LatticeError;
+        throw new ErrorClass('STORE_UNREACHABLE', `${messageOf(cause) || 'connection refused'}.`, { cause });
+      });
+      const fault = versionFault(this.#config, request, response);
+      if (fault !== undefined) throw fault;
+      const bytes = await readBody(response, ANSWER_BYTES_MAX).catch((cause: unknown) => {
+        throw new LatticeError('STORE_UNREACHABLE', `The response was interrupted: ${messageOf(cause)}.`, { cause });
+      });
+      const { statusCode: status = 0, headers } = response;
+      const influxVersion = headers['x-influxdb-version']?.toString();
+      const retryAfterMs = retryAfterMsOf(headers, this.#deps.clock.wallMs());
+      const damage = headers[DAMAGE_HEADER]?.toString();
+      return { status, bytes, isFromInflux: influxVersion !== undefined, influxVersion, retryAfterMs, damage };
     };
-    return this.limit(start, signal, () => outgoing.destroy());
+    return this.limit(start, signal, () => outgoing?.destroy());
   }
 }
 
 /** A request without a deadline or a size limit, as an export needs; the response is a stream. Rejects with STORE_UNREACHABLE. */
-export function streamRequest(store: Endpoint, request: HttpRequest): Promise<http.IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    startRequest(store, request)
-      .once('response', (response) => {
-        const fault = versionFault(store, request, response);
-        return fault ? reject(unreachableAt(store.url, fault)) : resolve(response);
-      })
-      .once('error', (cause) => reject(unreachableAt(store.url, cause)));
-  });
+export async function streamRequest(store: Endpoint, request: HttpRequest): Promise<http.IncomingMessage> {
+  const response = await startRequest(store, request).catch((cause) => Promise.reject(unreachableAt(store.url, cause)));
+  const fault = versionFault(store, request, response);
+  if (fault !== undefined) throw unreachableAt(store.url, fault);
+  return response;
 }
 
 /** STORE_UNREACHABLE with the address of the store that failed. */
@@ -115,19 +125,16 @@ export function unreachableAt(url: string, cause: unknown): LatticeError {
   return new LatticeError('STORE_UNREACHABLE', `${withoutLogin(url)}: ${reason}`, { cause });
 }
 
-const transportOf = ({ url }: Endpoint): typeof http | typeof https => (url.startsWith('https:') ? https : http);
-
-function startRequest(store: Endpoint, request: HttpRequest, agent?: http.Agent): http.ClientRequest {
+function startRequest(store: Endpoint, request: HttpRequest, options?: HttpOptions): Promise<http.IncomingMessage> {
   const { method, path, parameters = {}, contentType, body } = request;
   const url = new URL(store.url.replace(/\/+$/, '') + path);
   for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, value);
   const headers = {
     ...request.headers,
     ...authorizationOf(store),
-    ...(body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }),
     ...(contentType === undefined ? {} : { 'content-type': contentType }),
   };
-  return transportOf(store).request(url, { method, agent, headers }).end(body);
+  return httpStream(url, { ...options, method, headers, body });
 }
 
 /**
@@ -148,44 +155,3 @@ function versionFault(
 }
 
 class StaleConnectionError extends LatticeError {}
-
-function readResponse(
-  outgoing: http.ClientRequest,
-  clock: StoreDeps['clock'],
-  faultOf: (response: http.IncomingMessage) => LatticeError | undefined,
-): Promise<RawAnswer> {
-  return new Promise((resolve, reject) => {
-    let isAnswered = false;
-    outgoing.on('error', (cause) => {
-      const isStale = outgoing.reusedSocket && !isAnswered && (cause as { code?: string }).code === 'ECONNRESET';
-      const ErrorClass = isStale ? StaleConnectionError : LatticeError;
-      reject(new ErrorClass('STORE_UNREACHABLE', `${messageOf(cause) || 'connection refused'}.`, { cause }));
-    });
-    outgoing.on('response', (response) => {
-      isAnswered = true;
-      const fault = faultOf(response);
-      if (fault !== undefined) return reject(fault);
-      const chunks: Buffer[] = [];
-      let bytes = 0;
-      response.on('data', (chunk: Buffer) => {
-        bytes += chunk.length;
-        if (bytes > ANSWER_BYTES_MAX)
-          response.destroy(new Error(`the response is larger than ${ANSWER_BYTES_MAX} bytes`));
-        else chunks.push(chunk);
-      });
-      response.on('error', (cause) => {
-        reject(new LatticeError('STORE_UNREACHABLE', `The response was interrupted: ${messageOf(cause)}.`, { cause }));
-      });
-      response.on('end', () => {
-        resolve({
-          status: response.statusCode ?? 0,
-          bytes: Buffer.concat(chunks),
-          isFromInflux: response.headers['x-influxdb-version'] !== undefined,
-          influxVersion: response.headers['x-influxdb-version']?.toString(),
-          retryAfterMs: retryAfterMsOf(response.headers, clock.wallMs()),
-          damage: response.headers[DAMAGE_HEADER]?.toString(),
-        });
-      });
-    });
-  });
-}

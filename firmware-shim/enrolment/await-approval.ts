@@ -1,9 +1,8 @@
-import type { IncomingMessage } from 'node:http';
-import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { certificateError, type DeviceTls, readDeviceTls, siteCasIn, tlsOptions } from '../../core/device/tls/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { readResponse } from '../../core/gateway-client/index.ts';
+import { httpRequest } from '../../core/net/http/request.ts';
 import { hostOf, isLoopback, withHost } from '../../core/net/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
 import { backoffMs, delay } from '../../core/time/index.ts';
@@ -12,6 +11,7 @@ import type { PartHost, ShimPart } from '../part.ts';
 import type { Identity } from './identity.ts';
 
 const TIMEOUT_MS = 10_000;
+const ANSWER_BYTES_MAX = 1024 ** 2;
 const WAITING = { firstMs: 500, lastMs: 15_000 };
 /** A refusal is nearly always final, but a site with a wrong clock may change its mind. */
 const REFUSED = { firstMs: 500, lastMs: 300_000 };
@@ -92,13 +92,10 @@ export function awaitApproval(
 async function ask(gateway: string, body: string, tls: DeviceTls, stop: AbortSignal): Promise<Answer> {
   const signal = AbortSignal.any([stop, AbortSignal.timeout(TIMEOUT_MS)]);
   const options = { ...tlsOptions(tls), method: 'POST', headers: { 'content-type': 'application/json' }, agent: false };
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const { request } = process.getBuiltinModule('node:https');
-    request(new URL('/enrol', gateway), { ...options, signal }, resolve)
-      .on('error', reject)
-      .end(body);
-  });
-  return answerSchema.parse(
-    await readResponse(new Response(await text(response), { status: response.statusCode as number })),
+  const response = await httpRequest(
+    new URL('/enrol', gateway),
+    { ...options, protocol: 'https:', body, signal },
+    ANSWER_BYTES_MAX,
   );
+  return answerSchema.parse(await readResponse(new Response(String(response.body), { status: response.status })));
 }

@@ -1,9 +1,12 @@
+import type { Agent } from 'node:http';
+import { decodeJson } from '../../bytes/index.ts';
 import { LatticeError, messageOf } from '../../errors/index.ts';
 import { gatewayRequest } from '../../gateway-client/index.ts';
+import { httpRequest, transportOf } from '../../net/http/request.ts';
 import { hostOf, tlsUrl, withHost } from '../../net/index.ts';
+import { systemClock } from '../../time/index.ts';
 import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';
-import { type DeviceTls, siteCasIn } from '../tls/index.ts';
-import { type Get, httpsClient } from './https-client.ts';
+import { certificateError, type DeviceTls, downloadTlsOptions, siteCasIn } from '../tls/index.ts';
 import type { SlotWriter } from './store.ts';
 import type { WantedRelease } from './wanted-release.ts';
 
@@ -21,10 +24,12 @@ export interface FetchReleaseOptions {
   signal: AbortSignal;
 }
 
-type Download = FetchReleaseOptions & { request: Get };
+type Download = FetchReleaseOptions & { agent?: Agent };
 
 const ANSWER_TIMEOUT_MS = 30_000;
 const NEAREST_TIMEOUT_MS = 3_000;
+/** Far more than a chunk or a release's description. */
+const ANSWER_BYTES_MAX = 64 * 1024 ** 2;
 
 /**
  * Downloads a release from the fastest gateway, falling back to the others, and verifies each chunk. Rejects with UNREACHABLE,
@@ -33,13 +38,12 @@ const NEAREST_TIMEOUT_MS = 3_000;
 export async function fetchRelease(options: FetchReleaseOptions): Promise<Manifest> {
   const { wanted, tls, otherHost } = options;
   // Use HTTPS only with a site CA. Otherwise TLS may come from an MQTT-only proxy, and the device could not verify a gateway.
-  if (tls?.ca === undefined || siteCasIn(tls.ca).length === 0)
-    return download({ ...options, request: gatewayRequest }, wanted.from);
-  const client = httpsClient(tls);
+  if (tls?.ca === undefined || siteCasIn(tls.ca).length === 0) return download(options, wanted.from);
+  const agent = new (transportOf('https:').Agent)({ ...downloadTlsOptions(tls), keepAlive: true });
   const from = wanted.from.map(tlsUrl);
   if (otherHost && !from.map(hostOf).includes(otherHost))
     from.push(...new Set(from.map((url) => withHost(url, otherHost))));
-  return download({ ...options, request: client.get }, from).finally(client.close);
+  return download({ ...options, agent }, from).finally(() => agent.destroy());
 }
 
 async function download(options: Download, from: readonly string[]): Promise<Manifest> {
@@ -48,7 +52,7 @@ async function download(options: Download, from: readonly string[]): Promise<Man
   const { release, manifest } = await fromAny(gateways, async (gateway) => {
     const { name, version } = wanted;
     const found = await get(options, `${gateway}/artifacts/releases/${name}/${version}`);
-    return checkedRelease(await found.json(), wanted, trustedKeys);
+    return checkedRelease(decodeJson(found), wanted, trustedKeys);
   });
   const writer = await begin(release.chunks);
   for (const chunk of release.chunks.slice(writer.written)) {
@@ -74,17 +78,31 @@ function checkedRelease(
 }
 
 async function fetchChunk(options: Download, gateway: string, chunk: string): Promise<Uint8Array> {
-  const response = await get(options, `${gateway}/artifacts/chunks/${chunk}`);
-  const bytes = new Uint8Array(await response.arrayBuffer());
+  const bytes = await get(options, `${gateway}/artifacts/chunks/${chunk}`);
   if (chunkHash(bytes) === chunk) return bytes;
   throw new LatticeError('ARTIFACT_INVALID', `A chunk is corrupt: ${chunk.slice(0, 16)}….`);
 }
 
-async function get({ authorization, signal, request }: Download, url: string): Promise<Response> {
-  const headers = authorization === undefined ? {} : { authorization };
-  const response = await request(url, { headers, timeoutMs: ANSWER_TIMEOUT_MS, signal });
-  if (response.ok) return response;
-  await response.body?.cancel();
+/** With the site's CA, redirects are not followed, since one could lead to plaintext. Without it, a proxy may redirect to HTTPS. */
+async function request(
+  { authorization, signal, agent }: Download,
+  url: string,
+  timeoutMs: number,
+): Promise<{ status: number; body: Uint8Array }> {
+  const headers: Record<string, string> = authorization === undefined ? {} : { authorization };
+  if (agent === undefined) {
+    const response = await gatewayRequest(url, { headers, timeoutMs, signal });
+    return { status: response.status, body: await response.bytes() };
+  }
+  const options = { agent, headers, signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]) };
+  return httpRequest(url, options, ANSWER_BYTES_MAX).catch((error: Error) => {
+    throw certificateError(error, new URL(url).origin, systemClock.wallMs()) ?? error;
+  });
+}
+
+async function get(options: Download, url: string): Promise<Uint8Array> {
+  const response = await request(options, url, ANSWER_TIMEOUT_MS);
+  if (response.status === 200) return response.body;
   if (response.status === 404) throw new LatticeError('ARTIFACT_UNKNOWN', `${url} was not found.`);
   throw new LatticeError('UNREACHABLE', `${url} returned HTTP ${response.status}.`);
 }
@@ -116,13 +134,12 @@ async function fromAny<T>(gateways: readonly string[], ask: (gateway: string) =>
 }
 
 /** Moves the gateway that answers /health first to the front. */
-async function nearestFirst(gateways: readonly string[], { request, signal }: Download): Promise<string[]> {
+async function nearestFirst(gateways: readonly string[], options: Download): Promise<string[]> {
   if (gateways.length < 2) return [...gateways];
   const answered: string[] = [];
   const first = Promise.withResolvers<void>();
   const asked = gateways.map(async (gateway) => {
-    const response = await request(`${gateway}/health`, { timeoutMs: NEAREST_TIMEOUT_MS, signal });
-    await response.body?.cancel();
+    await request({ ...options, authorization: undefined }, `${gateway}/health`, NEAREST_TIMEOUT_MS);
     answered.push(gateway);
     first.resolve();
   });

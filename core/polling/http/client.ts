@@ -1,6 +1,9 @@
-import { STATUS_CODES } from 'node:http';
+import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import { unescape as percentDecoded } from 'node:querystring';
-import { fetchFaultOf, LatticeError } from '../../errors/index.ts';
+import { pipeline } from 'node:stream';
+import { createBrotliDecompress, createUnzip } from 'node:zlib';
+import { codeOf, fetchFaultOf, LatticeError } from '../../errors/index.ts';
+import { httpStream, ResponseTooLarge, readBody } from '../../net/http/request.ts';
 import { READING_LIMITS, valuesOf } from '../../protocol/index.ts';
 import type { Clock } from '../../time/index.ts';
 import type { Connection, Poll } from '../descriptor.ts';
@@ -9,6 +12,13 @@ import type { HttpSettings } from './index.ts';
 
 /** The timeout covers the whole exchange, and the size is measured after decompression. */
 const LIMITS = { timeoutMs: 10_000, redirectsMax: 3, bodyBytesMax: READING_LIMITS.payloadBytesMax };
+/** A connection is not kept, so that the next poll cannot meet one that has died. */
+const HEADERS = {
+  connection: 'close',
+  accept: 'application/json, */*;q=0.1',
+  'accept-encoding': 'gzip',
+  'user-agent': 'Lattice',
+};
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 
 export function httpConnection(clock: Clock, timeZone = () => 'UTC'): Connection<HttpSettings> {
@@ -20,28 +30,32 @@ export function httpConnection(clock: Clock, timeZone = () => 'UTC'): Connection
       try {
         return pollOf(await bodyOf(await get(settings, request.signal)), clock.wallMs(), timeZone());
       } catch (error) {
-        throw error instanceof LatticeError ? error : failure(`The request failed: ${fetchFaultOf(error)}`);
+        request.signal.throwIfAborted();
+        if (error instanceof ResponseTooLarge) throw failure(`The response is over ${LIMITS.bodyBytesMax / 1_024} KiB`);
+        throw codeOf(error) === 'POLL_FAILED' ? error : failure(`The request failed: ${fetchFaultOf(error)}`);
       } finally {
         timer.cancel();
-        // Releases the connection of a response that was not read to its end.
-        request.abort();
       }
     },
     close() {},
   };
 }
 
-async function get(settings: HttpSettings, signal: AbortSignal): Promise<Response> {
+async function get(settings: HttpSettings, signal: AbortSignal): Promise<IncomingMessage> {
   let url = new URL(settings.url);
-  const headers = new Headers({ accept: 'application/json, */*;q=0.1' });
+  const headers = new Headers(HEADERS);
   const login = percentDecoded(`${url.username}:${url.password}`);
   if (login !== ':') headers.set('authorization', `Basic ${Buffer.from(login).toString('base64')}`);
   for (const line of settings.headers) headers.set(line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 1));
   for (let redirects = 0; redirects <= LIMITS.redirectsMax; redirects++) {
-    const response = await fetch(url.origin + url.pathname + url.search, { headers, signal, redirect: 'manual' });
-    const { status, ok } = response;
-    if (ok) return response;
-    const next = REDIRECTS.has(status) ? URL.parse(response.headers.get('location') ?? '', url.href) : null;
+    const response = await httpStream(url.origin + url.pathname + url.search, {
+      headers: Object.fromEntries(headers),
+      signal,
+    });
+    const { statusCode: status = 0 } = response;
+    if (status < 300) return response;
+    response.destroy();
+    const next = REDIRECTS.has(status) ? URL.parse(response.headers.location ?? '', url.href) : null;
     if (next === null) throw failure(`The server answered ${status} ${STATUS_CODES[status] ?? ''}`.trim());
     // The operator chose the server, so it may not send the request, with its secrets, to another.
     if (next.origin !== url.origin && (url.port !== '' || next.origin !== `https://${url.hostname}`))
@@ -51,15 +65,10 @@ async function get(settings: HttpSettings, signal: AbortSignal): Promise<Respons
   throw failure(`The server redirects more than ${LIMITS.redirectsMax} times`);
 }
 
-async function bodyOf({ body }: Response): Promise<Buffer> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of body ?? []) {
-    bytes += chunk.length;
-    if (bytes > LIMITS.bodyBytesMax) throw failure(`The response is over ${LIMITS.bodyBytesMax / 1_024} KiB`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks);
+function bodyOf(response: IncomingMessage): Promise<Buffer> {
+  const encoding = response.headers['content-encoding'] ?? '';
+  const decoder = /gzip|deflate/i.test(encoding) ? createUnzip() : /^br$/i.test(encoding) && createBrotliDecompress();
+  return readBody(decoder ? pipeline(response, decoder, () => {}) : response, LIMITS.bodyBytesMax);
 }
 
 /** A response without readings is a failed poll rather than a dead letter. */

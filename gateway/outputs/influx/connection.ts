@@ -1,7 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
-import http from 'node:http';
-import https from 'node:https';
+import type http from 'node:http';
 import { InfluxDB, type ISingleHostConfig } from 'influx';
+import { transportOf } from '../../../core/net/http/request.ts';
 import { type Answer, retryAfterMsOf, type StoreConfig } from '../../../core/store-client/index.ts';
 
 const BODY_LENGTH_MAX = 64 * 1024;
@@ -30,7 +30,7 @@ export class InfluxConnection {
   constructor(config: StoreConfig) {
     const url = new URL(config.url);
     const isSecure = url.protocol === 'https:';
-    this.#agent = new (isSecure ? https : http).Agent({ keepAlive: true, maxSockets: 1 });
+    this.#agent = new (transportOf(url).Agent)({ keepAlive: true, maxSockets: 1 });
     const { username = 'root', password = 'root' } = accountOf(config);
     const query = { db: config.database, precision: 'n' };
     this.#writeRequest = { method: 'POST', path: '/write', query, auth: `${username}:${password}` };

@@ -1,6 +1,6 @@
-import { daysOf } from '../../../cli/commands/site/site.ts';
 import { expect, it } from 'vitest';
 import { durationMs } from '../../../cli/arguments/duration.ts';
+import { daysOf } from '../../../cli/commands/site/site.ts';
 import { periodsOf } from '../../../core/history/periods.ts';
 import { timeMsOf } from '../../../core/history/selection.ts';
 import { DAY_MS, parseDuration } from '../../../core/time/index.ts';

@@ -2,6 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { shardOf } from '../../../core/protocol/index.ts';
 import { type Random, seededRandom } from '../../../core/random/index.ts';
 import { MINUTE_MS } from '../../../core/time/units.ts';
+import { type StubbedRequest, stubHttp } from '../../support/stub-http.ts';
 import { check, type Failure, type Model } from './check.ts';
 import { Cluster, type Node } from './cluster.ts';
 import { type Reading, SITE } from './host.ts';
@@ -25,14 +26,14 @@ export interface Result {
   transcript: string[];
 }
 
-/** Replaces the global `fetch` while it runs, so runs must not overlap. */
+/** Replaces node:http's requests while it runs, so runs must not overlap. */
 export async function simulateRules(seed: number, minutes = 5): Promise<Result> {
-  const [run, { fetch }] = [new Run(seed, minutes * MINUTE_MS), globalThis];
-  globalThis.fetch = async (url, init) => run.receive(new URL(url as URL), init!);
+  const run = new Run(seed, minutes * MINUTE_MS);
+  const unstub = stubHttp((request) => run.receive(request));
   try {
     return await run.run();
   } finally {
-    globalThis.fetch = fetch;
+    unstub();
   }
 }
 
@@ -76,12 +77,12 @@ class Run {
     return this.#cluster.clock.wallMs();
   }
 
-  receive({ pathname }: URL, { headers, body }: RequestInit): Response {
-    const [inbox, { title = '' }] = [this.#inboxes.get(pathname)!, headers as Record<string, string>];
+  receive({ url: { pathname }, headers, body }: StubbedRequest): number {
+    const [inbox, { title = '' }] = [this.#inboxes.get(pathname)!, headers];
     const encoded = /^=\?UTF-8\?B\?(.*)\?=$/.exec(title)?.[1];
-    if (inbox.name === 'webhook') inbox.readJson(String(body), this.#nowMs);
-    else inbox.readText(encoded ? Buffer.from(encoded, 'base64').toString() : title, String(body), this.#nowMs);
-    return new Response();
+    if (inbox.name === 'webhook') inbox.readJson(body, this.#nowMs);
+    else inbox.readText(encoded ? Buffer.from(encoded, 'base64').toString() : title, body, this.#nowMs);
+    return 200;
   }
 
   async run(): Promise<Result> {

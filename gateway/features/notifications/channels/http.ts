@@ -1,5 +1,6 @@
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { errnoOf } from '../../../../core/errors/index.ts';
+import { httpStream } from '../../../../core/net/http/request.ts';
 import { retryAfterMsOf } from '../../../../core/store-client/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { connectionFault, DeliveryError, loginOf, NoResponse, TIMEOUT_MS } from './message.ts';
@@ -27,9 +28,13 @@ export async function callUrl(target: string | URL, call: HttpCall, signal: Abor
   const login = loginOf(url);
   [url.username, url.password] = ['', ''];
   const isJson = typeof call.body === 'object';
-  const body = typeof call.body === 'object' ? JSON.stringify(call.body) : (call.body ?? null);
+  const body = typeof call.body === 'object' ? JSON.stringify(call.body) : call.body;
   const headers = {
-    ...(body !== null && { 'content-type': isJson ? 'application/json' : 'text/plain; charset=utf-8' }),
+    'user-agent': 'Lattice',
+    accept: '*/*',
+    // A connection is not kept, so that a retry cannot meet one that has died.
+    connection: 'close',
+    ...(body !== undefined && { 'content-type': isJson ? 'application/json' : 'text/plain; charset=utf-8' }),
     ...(login && { authorization: basicAuthHeader(login.user, login.pass) }),
     ...call.headers,
   };
@@ -37,17 +42,21 @@ export async function callUrl(target: string | URL, call: HttpCall, signal: Abor
   let status: number;
   let retryAfterMs: number | undefined;
   try {
-    const init = { method, headers, body, redirect: 'manual' } as const;
-    const response = await fetch(url, { ...init, signal: AbortSignal.any([signal, timeout]) });
-    retryAfterMs = retryAfterMsOf(Object.fromEntries(response.headers), systemClock.wallMs());
-    const reader = response.body?.getReader();
+    const options = { method, headers, body: body && Buffer.from(body), signal: AbortSignal.any([signal, timeout]) };
+    const response = await httpStream(url, options);
+    retryAfterMs = retryAfterMsOf(response.headers, systemClock.wallMs());
+    status = response.statusCode ?? 0;
     // Reads only the first chunk, since a response may have any size.
-    const start = statusIn && response.ok ? (await reader?.read())?.value : undefined;
-    status = (start && statusIn?.(Buffer.from(start).toString())) ?? response.status;
-    await reader?.cancel().catch(() => {});
+    if (statusIn && status < 300) {
+      for await (const start of response) {
+        status = statusIn(String(start)) ?? status;
+        break;
+      }
+    }
+    response.destroy();
   } catch (error) {
     if (timeout.aborted) throw new NoResponse(`no response within ${timeoutMs / 1_000} s`);
-    const code = errnoOf((error as Error).cause) ?? 'no code';
+    const code = errnoOf(error) ?? 'no code';
     const fault = connectionFault(code, 'name its CA in NODE_EXTRA_CA_CERTS on each node') ?? 'connection failed';
     throw new NoResponse(`${fault} (${code})`, code);
   }

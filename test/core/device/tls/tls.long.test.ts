@@ -124,7 +124,7 @@ describeWithPeers("a device's TLS", ['openssl'], () => {
     expect(paths).toEqual([]);
     await expect(download(front.port, site.ca)).rejects.toThrow('HTTP 302');
     expect(paths).toEqual(['/artifacts/releases/shim/1']);
-    // As in 0.1.0, the redirect is followed if the CA is only for a TLS proxy and the download itself uses plain HTTP.
+    // The redirect is followed if the CA is only for a TLS proxy and the download itself uses plain HTTP.
     await expect(download(port, selfSigned('DNS:proxy.test').cert)).rejects.toThrow();
     expect(paths).toContain('/moved');
   });

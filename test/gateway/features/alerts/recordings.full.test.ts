@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { stubHttp } from '../../../support/stub-http.ts';
 import { Site } from './site.ts';
 
 /* Replays recordings of real sensors: gzipped JSON, `{ "sensor": [[unixSeconds, { "temperature": 21.5 }], …] }`. */
@@ -19,8 +20,7 @@ it.each(FILES)('reports every long gap of %s, in few messages', async (file) => 
   const site = await Site.start(['gateway-1']);
   onTestFinished(() => site.stop());
   site.store.stop();
-  const pushed = vi.spyOn(globalThis, 'fetch').mockImplementation(async () => new Response());
-  onTestFinished(() => pushed.mockRestore());
+  onTestFinished(stubHttp(() => 200));
   const destinations = [{ channel: 'webhook', format: 'ntfy', url: 'http://127.0.0.1:1/topic' } as const];
   await site.add({ when: 'any temperature > 60', destinations });
   const readings = sensors

@@ -1,6 +1,7 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { newNtfyTopic } from '../../../../core/webhooks/index.ts';
+import { stubHttp } from '../../../support/stub-http.ts';
 import { Site } from '../alerts/site.ts';
 
 /* A chain of shops with 40 fridges each, and what its phones and programs receive. */
@@ -36,12 +37,14 @@ async function phoneOf(username: string, pattern?: string) {
   return Object.assign(() => messages().map(({ title, text }) => `${title} | ${text}`), { messages });
 }
 
+let unstub: () => void;
+
 beforeEach(async () => {
   [requests, status] = [[], 200];
-  vi.stubGlobal('fetch', async (url, { headers, body }) => {
-    if (status !== 200) return new Response('', { status });
-    requests.push({ url: String(url), title: headers.title, text: body, atMs: site.clock.wallMs() });
-    return new Response();
+  unstub = stubHttp(({ url, headers, body }) => {
+    if (status === 200)
+      requests.push({ url: String(url), title: headers.title, text: body, atMs: site.clock.wallMs() });
+    return status;
   });
   site = await Site.start();
   await site.settle(site.service.setup.setServices({ ntfy: 'http://127.0.0.1:1', allowsStaff: true }, 'ada'));
@@ -49,7 +52,7 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await site.stop();
-  vi.unstubAllGlobals();
+  unstub();
   expect(site.errors).toEqual([]);
 });
 
