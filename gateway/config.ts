@@ -94,21 +94,6 @@ export const gatewayConfigSchema = z.strictObject({
   tls: tlsSchema,
   inputs: inputsSchema,
   buffer: bufferConfigSchema.prefault({}).describe('Disk buffer for readings that are not stored yet.'),
-  standBy: z
-    .strictObject({
-      bytesMax: z
-        .int()
-        .min(1024 * 1024)
-        .default(512 * 1024 * 1024)
-        .describe('Ignored.'),
-      segmentBytes: z
-        .int()
-        .min(64 * 1024)
-        .default(4 * 1024 * 1024)
-        .describe('Ignored.'),
-    })
-    .prefault({})
-    .describe("Accepted for compatibility. A standby reads from the brokers' journals and keeps no log."),
   replication: z
     .strictObject({
       consistency: z.enum(['one', 'majority', 'all']).default('majority').describe('Write quorum among the stores.'),

@@ -1,5 +1,6 @@
 import { isNode, LineCounter, parseDocument } from 'yaml';
 import type { z } from 'zod';
+import { REMOVED_SETTINGS } from '../../migrations/removed-settings.ts';
 import { decodeText } from '../bytes/index.ts';
 import { type ErrorCode, isNestedDeeper, LatticeError, messageOf, NESTING_MAX } from '../errors/index.ts';
 import { type MirrorOptions, readMirrored } from '../files/index.ts';
@@ -56,10 +57,23 @@ export function parseConfig<Schema extends z.ZodType>(
     return path.length > 0 ? lineOf(path.slice(0, -1)) : '';
   };
   throw invalid(
-    result.error.issues.map(
-      ({ path, message }) => `${withLines ? lineOf(path) : ''}${path.map(String).join('.') || '(top)'}: ${message}`,
-    ),
+    result.error.issues
+      .flatMap(withRemedies)
+      .map(
+        ({ path, message }) => `${withLines ? lineOf(path) : ''}${path.map(String).join('.') || '(top)'}: ${message}`,
+      ),
   );
+}
+
+/** Gives each removed setting among an object's unknown keys an error of its own, which says what to do. */
+function withRemedies(issue: z.core.$ZodIssue): { path: PropertyKey[]; message: string }[] {
+  if (issue.code !== 'unrecognized_keys') return [issue];
+  const removed = issue.keys.flatMap((key) => {
+    const path = [...issue.path, key];
+    const message = REMOVED_SETTINGS.get(path.map(String).join('.'));
+    return message === undefined ? [] : { path, message };
+  });
+  return removed.length === issue.keys.length ? removed : [...removed, issue];
 }
 
 /** A syntax error quotes its lines, and ends up in logs. If they may hold a secret, only the position is kept. */

@@ -55,17 +55,13 @@ function fillDeliveryMetrics(gauge: SetGauge, { origins, gaps, replayed }: Deliv
 }
 
 function fillShardMetrics(gauge: SetGauge, sharding: ShardsStatus): void {
-  const { epoch, standsBy, next, withoutStandBy, standByLog, takeovers, watermarksRefused } = sharding;
+  const { epoch, standsBy, next, withoutStandBy, takeovers, watermarksRefused } = sharding;
   gauge('shards_epoch', 'Epoch of the shard map in use', () => epoch);
   gauge('shards_stood_by', 'Shards for which this gateway is the standby', () => standsBy.length);
   gauge('shards_next', 'Shards moving to this gateway as owner or standby', () => next.length);
   gauge('shards_without_stand_by', 'Shards of the site without a standby', () => withoutStandBy);
-  gauge('stand_by_log_bytes', 'Always 0; kept for compatibility', () => standByLog.bytes);
-  gauge('stand_by_log_records', 'Always 0; kept for compatibility', () => standByLog.records);
-  gauge('stand_by_log_dropped', 'Always 0; kept for compatibility', () => standByLog.dropped);
   gauge('takeover_shards', 'Shards taken over from failed owners', () => takeovers.shards);
   gauge('takeover_readings', 'Uncommitted messages in shards that were taken over', () => takeovers.readings);
   gauge('takeover_last_ms', 'Duration of the last failover, from map change to first fetch', () => takeovers.lastMs);
-  gauge('readings_healed', 'Always 0; kept for compatibility', () => takeovers.healed);
   gauge('watermarks_refused', 'Invalid progress watermarks from peers', () => watermarksRefused);
 }

@@ -11,6 +11,7 @@ import { patiently } from '../support/patiently.ts';
 import { sweep } from '../support/tier.ts';
 import { Outputs } from './outputs.ts';
 import { extractData, fixturePath, releases } from './releases.ts';
+import { isRemoved } from './removed.ts';
 import { command, connectTo } from './scenario.ts';
 import {
   HISTORY,
@@ -113,7 +114,7 @@ describe.each(sweep(FEW, CASES))('%s of %s under lattice serve', (file, release)
   it('keeps the JSON fields and topics', async () => {
     const released: string[] = JSON.parse(readFileSync(fixturePath(release, 'outputs.json'), 'utf8'));
     const outputs = new Outputs(node);
-    const missing = () => released.filter((line) => !outputs.lines.has(line));
+    const missing = () => released.filter((line) => !outputs.lines.has(line) && !isRemoved(line));
     const stop = await outputs.listen(site);
     await patiently(
       async () => {

@@ -18,8 +18,7 @@ Examples:
     .option('--each', 'a line for each of the 64 shards', false)
     .details(`
 Devices are hashed onto 64 shards. The OWNER stores a shard's readings; on failure, the STANDBY reads them from the
-brokers' journals. NEXT is an incoming owner or standby. LAG counts readings not yet stored; STANDBY
-LOG is always 0.
+brokers' journals. NEXT is an incoming owner or standby. LAG counts readings not yet stored.
 
 Exit code 1 if a shard has no standby in a cluster of two or more.
 
