@@ -1,7 +1,7 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 
-/** The library's declaration files, with their names among the fixtures. Releases up to 0.6.0 have only the first. */
+/** The library's declaration files, with their names among the fixtures. */
 const FIXTURES: Record<string, string> = {
   'library/api.d.ts': 'library.d.ts',
   'library/testing-api.d.ts': 'library-testing.d.ts',
@@ -11,7 +11,6 @@ const FIXTURES: Record<string, string> = {
 /** Copies them into one folder, and points their imports at the copies. */
 export function recordLibraryTypes(checkout: string, folder: string): void {
   for (const [path, fixture] of Object.entries(FIXTURES)) {
-    if (!existsSync(join(checkout, path))) continue;
     const text = readFileSync(join(checkout, path), 'utf8').replace(/(?<=from ')\.[^']*/g, (imported) => {
       const copy = FIXTURES[posix.join(path, '..', imported)];
       if (copy === undefined) throw new Error(`${path} imports ${imported}, which library-types.ts does not list.`);

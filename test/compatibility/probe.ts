@@ -10,14 +10,14 @@ import type { FastifyInstance } from 'fastify';
  */
 const { LATTICE_PROBE_COMMANDS, LATTICE_PROBE_ROUTES } = process.env;
 
-/** One line for each spelling that the command and its subcommands accept. */
+/** One line for each spelling that the command and its subcommands accept, except the options that their help hides. */
 function* spellings(command: Command, path: string): Generator<string> {
   const args = command.registeredArguments;
   for (let count = args.filter(({ required }) => required).length; count <= args.length; count++) {
     yield `${path}${' ARG'.repeat(count)}`;
   }
   if (args.at(-1)?.variadic) yield `${path} ARG...`;
-  for (const option of command.options) {
+  for (const option of command.options.filter(({ hidden }) => !hidden)) {
     for (const flag of [option.short, option.long].filter(Boolean)) {
       if (!option.required) yield `${path} ${flag}`;
       if (option.required || option.optional) {

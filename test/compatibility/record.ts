@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -16,12 +16,12 @@ import { Outputs } from './outputs.ts';
 import { recordData } from './record-data.ts';
 import { archiveData, extractData, fixturePath, RELEASES } from './releases.ts';
 import { prepareNode, recordedSite, recordServe } from './serve-scenario.ts';
-import { type Modules, surfaceOf } from './surface.ts';
+import { surfaceOf } from './surface.ts';
 
 const USAGE = `Usage: node test/compatibility/record.ts CHECKOUT
 
 Records the fixtures of a release from its git checkout, after npm ci there. Add the release to releases.ts first.
-Existing fixtures are kept.`;
+Existing fixtures are kept. Afterwards, delete the previous release's surface.json and library*.d.ts, and update released-library.ts.`;
 
 /** Time to wait for a running site's outputs. Longer than the interval of health reports. */
 const SETTLE_MS = 6_000;
@@ -35,37 +35,14 @@ const checkout = resolve(folder);
 const git = (...args: string[]): string => execFileSync('git', ['-C', checkout, ...args], { encoding: 'utf8' }).trim();
 
 /** Finds an internal export by name, since its file may move between releases. */
-async function exported<T>(name: string, pathspec = ':!test'): Promise<T> {
-  const file = git('grep', '-lwE', `^export (const|function) ${name}`, '--', pathspec);
+async function exported<T>(name: string): Promise<T> {
+  const file = git('grep', '-lwE', `^export (const|function) ${name}`, '--', ':!test');
   return (await import(join(checkout, file)))[name];
-}
-
-async function recordSurface(file: string): Promise<void> {
-  const parts: Modules['parts'] = {};
-  for (const index of globSync('*/index.ts', { cwd: checkout }))
-    parts[dirname(index)] = await import(join(checkout, index));
-  const surface = await surfaceOf(join(checkout, 'lattice.ts'), {
-    parts,
-    errors: await import(join(checkout, 'core', 'errors', 'index.ts')),
-    storeConfigSchema: await exported('storeConfigSchema'),
-    fillRepairMetrics: await exported('fillRepairMetrics'),
-    sensorMetrics: await exported('METRICS', 'core'),
-    fillSimMetrics: await exported('fillMetrics', 'device-sim'),
-  });
-  writeFileSync(file, `${JSON.stringify(surface, null, 2)}\n`);
 }
 
 async function recordDashboards(file: string, sets: string[]): Promise<void> {
   const dashboardsOf = await exported<(set: string) => object[]>('dashboardsOf');
   writeFileSync(file, gzipSync(JSON.stringify(sets.flatMap(dashboardsOf))));
-}
-
-/** The paths below `lattice-mesh/` in the release's build, each with its exports. */
-async function recordImportPaths(file: string): Promise<void> {
-  const paths: Record<string, string> = {};
-  for (const index of globSync('**/index.js', { cwd: join(checkout, 'dist') }).sort())
-    paths[dirname(index)] = Object.keys(await import(join(checkout, 'dist', index))).join(' ');
-  writeFileSync(file, `${JSON.stringify(paths, null, 2)}\n`);
 }
 
 function recordTrial(release: string, file: string): void {
@@ -104,7 +81,7 @@ const archive = fixturePath(release, 'data.tar.gz');
 const snapshot = fixturePath(release, 'surface.json');
 mkdirSync(dirname(archive), { recursive: true });
 console.log(`Recording ${release} into ${dirname(archive)}`);
-if (!existsSync(snapshot)) await recordSurface(snapshot);
+if (!existsSync(snapshot)) writeFileSync(snapshot, `${JSON.stringify(await surfaceOf(checkout), null, 2)}\n`);
 if (!existsSync(archive)) await recordData(checkout, archive);
 if (!existsSync(fixturePath(release, 'serve.tar.gz'))) await recordServe(checkout, release, false);
 if (!existsSync(fixturePath(release, 'serve-encrypted.tar.gz'))) await recordServe(checkout, release, true);
@@ -118,8 +95,6 @@ if (!existsSync(embedded)) await recordDashboards(embedded, ['embedded']);
 recordLibraryTypes(checkout, dirname(archive));
 const outputs = fixturePath(release, 'outputs.json');
 if (!existsSync(outputs)) await recordOutputs(release, outputs);
-const importPaths = fixturePath(release, 'import-paths.json');
-if (!existsSync(importPaths)) await recordImportPaths(importPaths);
 const trial = fixturePath(release, 'trial.tar.gz');
 if (!existsSync(trial)) recordTrial(release, trial);
 if (!existsSync(fixturePath(release, 'shop.tar.gz'))) await recordHub(checkout, release);

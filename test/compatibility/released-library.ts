@@ -1,5 +1,7 @@
 import type * as Current from '../../library/api.d.ts';
-import type * as Released from './releases/0.6.0/library.d.ts';
+import type * as CurrentTesting from '../../library/testing-api.d.ts';
+import type * as Released from './releases/0.7.0/library.d.ts';
+import type * as ReleasedTesting from './releases/0.7.0/library-testing.d.ts';
 
 /* `npm run typecheck` fails here when a program that was written against the released types of the library would not compile. */
 
@@ -18,6 +20,16 @@ export type Inputs = [
   Assignable<Released.SubscribeOptions, Current.SubscribeOptions>,
   KeepsKeys<Released.DeviceOptions, Required<Current.DeviceOptions>>,
   KeepsKeys<Released.SubscribeOptions, Required<Current.SubscribeOptions>>,
+  Assignable<Released.RunOptions<Settings>, Current.RunOptions<Settings>>,
+  Assignable<Released.ConsumptionOptions, Current.ConsumptionOptions>,
+  Assignable<Released.AggregateOptions, Current.AggregateOptions>,
+  Assignable<Released.HistoryOptions, Current.HistoryOptions>,
+  Assignable<Released.DeviceDefinition, Current.DeviceDefinition>,
+  Assignable<ReleasedTesting.SiteOptions, CurrentTesting.SiteOptions>,
+  KeepsKeys<Released.ConsumptionOptions, Required<Current.ConsumptionOptions>>,
+  KeepsKeys<Released.DeviceDefinition, Required<Current.DeviceDefinition>>,
+  KeepsKeys<Released.MetricDefinition, Required<Current.MetricDefinition>>,
+  KeepsKeys<ReleasedTesting.SiteOptions, Required<CurrentTesting.SiteOptions>>,
 ];
 
 /** The library provides everything that a program used. */
@@ -30,4 +42,10 @@ export type Results = [
   Assignable<Current.Device<Settings>, Released.Device<Settings>>,
   Assignable<Current.Reading, Released.Reading>,
   Assignable<Current.Subscription, Released.Subscription>,
+  Assignable<Current.History<Current.StoredReading>, Released.History<Released.StoredReading>>,
+  Assignable<Current.Aggregate, Released.Aggregate>,
+  Assignable<Current.Consumption, Released.Consumption>,
+  Assignable<Current.DeviceContext, Released.DeviceContext>,
+  Assignable<typeof CurrentTesting, typeof ReleasedTesting>,
+  Assignable<CurrentTesting.TestSite, ReleasedTesting.TestSite>,
 ];

@@ -21,7 +21,6 @@ type Fixture =
   | Archive
   | 'surface.json'
   | 'outputs.json'
-  | 'import-paths.json'
   | 'site.backup'
   | 'features.backup'
   | 'fleet.backup'

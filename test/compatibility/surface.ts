@@ -1,30 +1,16 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { Registry } from 'prom-client';
 import type { z } from 'zod';
 import { entryOf } from '../../bin/launcher/entry.js';
-import type * as errors from '../../core/errors/index.ts';
-import type { METRICS } from '../../core/protocol/metrics.ts';
-import type { fillMetrics } from '../../device-sim/summary/metrics.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 
-/* The public surface of a checkout, as lists of lines. A later version is compatible when it still has every line. */
+/* What a checkout's manual shows, as lists of lines. A later version is compatible when it still has every line. */
 
 export type Surface = Record<string, string[]>;
-
-export interface Modules {
-  /** The index.ts of each part, by folder. */
-  parts: Record<string, object>;
-  storeConfigSchema: z.ZodType;
-  errors: typeof errors;
-  sensorMetrics: typeof METRICS;
-  fillSimMetrics: typeof fillMetrics;
-  /** Registers the repair metrics, which a gateway serves only after its first store repair. */
-  fillRepairMetrics: (registry: Registry, repairs: []) => void;
-}
 
 type JsonSchema = z.core.JSONSchema.JSONSchema;
 
@@ -32,34 +18,63 @@ const PROBE = `--import=${new URL('probe.ts', import.meta.url)}`;
 /** Routes left out of the public surface: the console's scripts, styles and page URLs are internal to its web page. */
 const CONSOLE_ASSET = /^console GET (.*\.\w+|\/(?!api\/|health$|login$|login\/|invite$|record$).+)$/;
 
-export async function surfaceOf(entry: string, modules: Modules): Promise<Surface> {
-  const { parts, storeConfigSchema, errors, sensorMetrics } = modules;
-  const schemas = [...Object.values(parts), { storeConfigSchema }]
-    .flatMap((part) => Object.entries(part))
-    .filter(([name]) => name.endsWith('Schema')) as [string, z.ZodType][];
+/** The file that has each part's `PARTConfigSchema`, or for the simulator `scenarioSchema`. */
+const SCHEMAS = {
+  broker: 'broker/config/config.ts',
+  console: 'dashboards/console/config.ts',
+  gateway: 'gateway/config.ts',
+  scenario: 'device-sim/scenario.ts',
+  shim: 'firmware-shim/config.ts',
+  store: 'store/config.ts',
+};
+const EXPORTS = { 'lattice-mesh': 'library/index.ts', 'lattice-mesh/testing': 'library/testing.ts' };
+
+export async function surfaceOf(checkout: string): Promise<Surface> {
+  const load = (file: string) => import(join(checkout, file));
+  const fromEach = async (
+    files: Record<string, string>,
+    lines: (name: string, module: Record<string, unknown>) => Iterable<string>,
+  ) =>
+    (await Promise.all(Object.entries(files).map(async ([name, file]) => [...lines(name, await load(file))]))).flat();
   const env = { ...process.env, LATTICE_PROBE_COMMANDS: '1' };
-  const { routes, metrics } = await httpSurfaceOf(entryOf(dirname(entry)));
+  const help = [PROBE, join(checkout, 'lattice.ts'), '--help'];
+  const { routes, metrics } = await httpSurfaceOf(entryOf(checkout));
+  const internal = internalRoutes(checkout);
+  const { ERROR_CODES, exitCodeOf, LatticeError } = await load('core/errors/index.ts');
+  const { METRICS } = await load('core/protocol/metrics.ts');
+  // A gateway serves these only after its first store repair.
   const repairs = new Registry();
-  modules.fillRepairMetrics(repairs, []);
+  (await load('gateway/api/store-metrics.ts')).fillRepairMetrics(repairs, []);
   const surface: Surface = {
-    commands: execFileSync(process.execPath, [PROBE, entry, '--help'], { env, encoding: 'utf8' }).trim().split('\n'),
-    configuration: schemas.flatMap(([name, schema]) => [
-      ...keysOf(schema.toJSONSchema({ io: 'input', unrepresentable: 'any' }), name.replace(/(Config)?Schema$/, '')),
-    ]),
-    routes,
-    errors: (Object.keys(errors.ERROR_CODES) as errors.ErrorCode[]).map(
-      (code) => `${code} exits ${errors.exitCodeOf(new errors.LatticeError(code, ''))}`,
-    ),
+    commands: execFileSync(process.execPath, help, { env, encoding: 'utf8' }).trim().split('\n'),
+    configuration: await fromEach(SCHEMAS, (part, module) => {
+      const schema = (module[`${part}ConfigSchema`] ?? module[`${part}Schema`]) as z.ZodType;
+      return keysOf(schema.toJSONSchema({ io: 'input', unrepresentable: 'any' }), part);
+    }),
+    routes: routes.filter((route) => !internal.has(route)),
+    errors: Object.keys(ERROR_CODES).map((code) => `${code} exits ${exitCodeOf(new LatticeError(code, ''))}`),
     metrics: [
       ...metrics,
       ...metricsIn('gateway', await repairs.metrics()),
-      ...metricsIn('sim', await simMetricsPage(modules)),
-      ...Object.entries(sensorMetrics).map(([name, { unit }]) => `sensor ${name} ${unit}`),
+      ...metricsIn('sim', await simMetricsPage((await load('device-sim/summary/metrics.ts')).fillMetrics)),
+      ...Object.keys(METRICS).map((name) => `sensor ${name} ${METRICS[name].unit}`),
     ],
-    topics: documentedTopics(dirname(entry)),
-    exports: Object.entries(parts).flatMap(([part, module]) => Object.keys(module).map((name) => `${part} ${name}`)),
+    topics: documentedTopics(checkout),
+    exports: await fromEach(EXPORTS, (path, module) => Object.keys(module).map((name) => `${path} ${name}`)),
   };
   return Object.fromEntries(Object.entries(surface).map(([name, lines]) => [name, [...new Set(lines)].sort()]));
+}
+
+/** The routes that the generated reference reserves for the mesh's own processes. */
+function internalRoutes(checkout: string): Set<string> {
+  const sections = readFileSync(join(checkout, 'docs/reference/http-api.md'), 'utf8').split('\n## ');
+  return new Set(
+    sections.flatMap((section) =>
+      [...section.matchAll(/^\| `(.+?)` \| internal /gm)].map(
+        ([, route]) => `${section.split('\n', 1)[0]} ${route!.replace(/\{\w+\}/g, ':param')}`,
+      ),
+    ),
+  );
 }
 
 /** The topics and topic kinds of the generated reference; outputs.ts has those that a running site publishes. */
@@ -118,14 +133,11 @@ export async function httpSurfaceOf(entry: string): Promise<{ routes: string[]; 
   }
 }
 
-function simMetricsPage({ fillSimMetrics }: Modules): Promise<string> {
+function simMetricsPage(fillMetrics: (registry: Registry, summary: object) => void): Promise<string> {
   const registry = new Registry();
   // Only the names matter: every field of this summary is 0.
   const zeros = (fields: object = {}): object => new Proxy(fields, { get: (_, key) => Reflect.get(fields, key) ?? 0 });
-  fillSimMetrics(
-    registry,
-    zeros({ received: zeros({ latencyMs: zeros() }), latencyMs: zeros() }) as Parameters<typeof fillMetrics>[1],
-  );
+  fillMetrics(registry, zeros({ received: zeros({ latencyMs: zeros() }), latencyMs: zeros() }));
   return registry.metrics();
 }
 

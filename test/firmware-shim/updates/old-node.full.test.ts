@@ -45,7 +45,7 @@ describe.skipIf(!isInstalled('micromamba'))('a Pi with Node.js 24 (needs microma
       await node.cli('rollout start shim --device shed');
       await eventually(async () => {
         const { stdout } = await lattice('rollout', 'status', '--data', node.dataDir);
-        expect(stdout).toMatch(/halted.*needs Node.js 26, and the device has 24.*lattice device add NAME --kind pi/s);
+        expect(stdout).toMatch(/HALTED.*needs Node.js 26, and the device has 24.*lattice device add NAME --kind pi/s);
       });
       expect(pi.output.match(/^This shim needs Node.js 26/gm)).toHaveLength(1);
       expect(JSON.parse(pi.read('data/releases/state.json'))).not.toHaveProperty('runs');
