@@ -13,6 +13,8 @@ import { systemClock as clock, delay } from '../core/time/index.ts';
 import { brokersOf, gatewayConfigSchema } from '../gateway/config.ts';
 import { notifySaved } from '../gateway/features/alerts/index.ts';
 import { holdSafeStates } from '../gateway/features/automations/index.ts';
+import { migratedAlertsFile } from '../migrations/alerts.ts';
+import { migratedAutomationsFile } from '../migrations/automations.ts';
 import { ownRecord, readState } from './folder.ts';
 import { createNodeLog } from './log.ts';
 import { LOG_LEVEL, type PartConfigs, partConfigs } from './plan.ts';
@@ -73,7 +75,12 @@ async function standIn(configs: PartConfigs, summary: string, signal: AbortSigna
     }));
   const safe: ReturnType<typeof holdSafeStates> | undefined =
     server &&
-    holdSafeStates(readSaved(join(dataDir, 'automations.json'), log), { site, clock, log, send: server.send });
+    holdSafeStates(migratedAutomationsFile(readSaved(join(dataDir, 'automations.json'), log)), {
+      site,
+      clock,
+      log,
+      send: server.send,
+    });
   const atMs = Math.floor(clock.wallMs());
   const notice = { id: randomUUID(), site, rule: 'site', when: 'node down', device: 'site', devices: [], count: 1 };
   let cached: AccountDirectory | undefined;
@@ -86,8 +93,8 @@ async function standIn(configs: PartConfigs, summary: string, signal: AbortSigna
     return directory;
   };
   void notifySaved(
-    readSaved(join(dataDir, 'alerts.json'), log),
-    { ...notice, state: 'firing', severity: 'critical', summary, sinceMs: atMs, atMs },
+    migratedAlertsFile(readSaved(join(dataDir, 'alerts.json'), log)),
+    { ...notice, state: 'firing', severity: 'critical', summary, sinceMs: atMs, atMs, facts: { kind: 'notice' } },
     { keys: config, accounts, clock, log, signal },
   );
   return async () => {

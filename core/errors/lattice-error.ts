@@ -35,6 +35,11 @@ export class LatticeError extends Error {
   }
 }
 
+/** An error about one key of a request, which the console shows at that key's field. */
+export function invalidField(code: ErrorCode, field: string, fault: string, cause?: unknown): LatticeError {
+  return new LatticeError(code, `${field}: ${fault}`, { cause, facts: { fields: [field], values: { fault } } });
+}
+
 /** A LatticeError's code, DISK_FULL for a full disk or quota, otherwise INTERNAL. */
 export function codeOf(error: unknown): ErrorCode {
   if (error instanceof LatticeError) return error.code;

@@ -228,7 +228,7 @@ export function referencesOf(formula: string): readonly Reference[] {
   try {
     return parseExpression(formula).references;
   } catch {
-    // A formula that cannot be parsed, such as a later version's, may read any device. Return a placeholder device, so that a user who is
+    // A formula that cannot be parsed may read any device. Return a placeholder device, so that a user who is
     // limited to some devices sees the formula's results only if their device pattern is `*`.
     return [{ device: '?', metric: '?' }];
   }

@@ -61,7 +61,7 @@ ${tag('p', `${facts} Created ${minuteAt(createdAtMs, timeZone)}.`)}${report.warn
 ${sectionsOf(report)
   .map((section) => sectionHtml(section, report))
   .join('\n')}${report.meters?.map((meter) => meterHtml(meter, timeZone)).join('\n') ?? ''}
-${report.rules ? logHtml('Limit changes and silences', report.rules, timeZone) : ''}
+${logHtml('Limit changes and silences', report.rules, timeZone)}
 ${logHtml('Alerts and acknowledgements', report.alerts, timeZone)}
 ${logHtml('Calibrations and deletions', report.changes, timeZone)}
 ${logHtml('Notes', { ...report.notes, entries: notes }, timeZone)}

@@ -71,7 +71,7 @@ export interface Report extends TimeRange, Record<'alerts' | 'changes' | 'notes'
   sections: Section[];
   /** The daily consumption of the device's cumulative counters, such as an energy meter. Absent if the report covers no counter. */
   meters?: MeterSection[];
-  /** When the limits of alert rules were changed, and when alerts were silenced. Absent in a report made by release 0.4.0. */
-  rules?: Log;
+  /** When the limits of alert rules were changed, and when alerts were silenced. */
+  rules: Log;
   warnings: string[];
 }

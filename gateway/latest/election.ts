@@ -12,7 +12,7 @@ export interface Peer {
 export const SILENCE_MS = 3_000;
 /**
  * How long a gateway waits to hear from its peers. After a start or a stall its state may be outdated, so it waits `unreachable`
- * for a connection and `connected` for a beat. `woken` covers peers of a release without automations.
+ * for a connection and `connected` for a beat. After an idle time, it waits `woken` for a connected peer's beat.
  */
 const LISTEN_MS = { unreachable: 5_000, connected: 15_000, woken: 2_000 };
 /** A peer counts as able to take over from a stopping gateway only if its last heartbeat arrived within this time. */

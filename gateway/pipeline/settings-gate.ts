@@ -79,7 +79,7 @@ export class SettingsGate {
     if (this.isOpen || (this.hasCopy && this.#waitedMs < 2 * WAIT_MS.unreachable)) return [];
     const reason =
       "Waiting for the site's settings from the other nodes; start or remove them. Readings wait in the brokers' journals.";
-    return [{ code: 'SETTINGS_NOT_LOADED', reason }];
+    return [{ code: 'SETTINGS_NOT_LOADED', reason, subject: {} }];
   }
 
   get #waitedMs(): number {

@@ -12,7 +12,7 @@ export function faultsOf({ readings, cluster }: Site): Finding[] {
   const errors = [readings.fault, cluster.agreement?.failure].filter((error) => error !== undefined);
   return errors.map((error) => {
     const errno = error instanceof Error ? errnoOf(error.cause) : undefined;
-    return { code: codeOf(error), reason: messageOf(error), ...(errno && { values: { errno } }) };
+    return { code: codeOf(error), reason: messageOf(error), subject: {}, ...(errno && { values: { errno } }) };
   });
 }
 

@@ -57,7 +57,7 @@ export class Admission {
       log.warn({ ...fields, connectionsMax, strangersMax }, `connection refused${cause}`);
       const reason = `A client at ${address} cannot connect${cause || ': limits.connectionsMax is reached'}.`;
       // Report only a full broker. The limit on unauthenticated connections merely delays a fleet that reconnects all at once.
-      if (isFull) refusedClients?.note(address, { code, reason });
+      if (isFull) refusedClients?.note(address, { code, reason, subject: {} });
       socket.destroy();
       return;
     }

@@ -61,8 +61,7 @@ export async function addRule(options: SettingOptions & { when: string; replace:
     when,
     until: options.until,
     forMs,
-    // A 0.2.0 gateway knows only `device`.
-    ...(device.length === 1 ? { device: options.device?.[0] } : { devices: device }),
+    devices: options.device,
     exclude,
     locations,
     where: options.where,

@@ -115,7 +115,7 @@ const policy = {
   notifiesScopes: z.boolean().optional(),
   /** The time between reminders of an unacknowledged alert. */
   repeatMs: waitMsSchema.optional(),
-  /** How long an acknowledgement lasts. Default: 4 hours for a new rule, and until the alert recovers for a rule created before 0.5.0. */
+  /** How long an acknowledgement lasts. Default: 4 hours. */
   ackForMs: ackForMsSchema,
   /** Each step notifies its `contact` once an alert has been unacknowledged for `afterMs`. */
   escalations: z
@@ -229,13 +229,10 @@ export const alertUnsilenceSchema = z.object({
 export type AlertUnsilence = z.output<typeof alertUnsilenceSchema>;
 
 const alertSilenceSchema = z.object({
-  device: z
-    .string()
-    .describe('A pattern. With `location` or `where`, it is followed by a comma and their encoded form.'),
+  device: z.string().describe('A pattern.'),
   location: z.string().optional(),
   where: z.array(z.string()).optional(),
-  /** Absent in silences created by 0.2.0. */
-  sinceMs: z.number().optional(),
+  sinceMs: z.number(),
   untilMs: z.number(),
   by: z.string(),
   reason: z.string().optional(),
@@ -253,11 +250,11 @@ export const alertRuleSchema = z.object({
   when: z.string(),
   until: z.string().optional(),
   forMs: z.number(),
-  /** The rule's one pattern, or else the lists below as one text. They are absent in responses from 0.2.0. */
+  /** The rule's one pattern, or else the lists below as one text. */
   device: z.string(),
-  devices: z.array(z.string()).optional(),
-  exclude: z.array(z.string()).optional(),
-  locations: z.array(z.string()).optional(),
+  devices: z.array(z.string()),
+  exclude: z.array(z.string()),
+  locations: z.array(z.string()),
   where: z.array(z.string()).optional(),
   /** 0 if the comparisons have different defaults. */
   hysteresis: z.number(),
@@ -269,6 +266,7 @@ export const alertRuleSchema = z.object({
   /** The site's time zone, if the rule has recurring silences. */
   timeZone: z.string().optional(),
   ...policy,
+  ackForMs: z.number(),
   createdBy: z.string(),
   createdAtMs: z.number(),
   /** Why the rule cannot fire at present, such as a metric that no device reports. */

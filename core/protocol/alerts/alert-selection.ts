@@ -11,28 +11,27 @@ export function recurrenceText({ between, days }: RecurringSilence): string {
   return `${between} every ${days?.map((day) => day.charAt(0).toUpperCase() + day.slice(1)).join(', ') ?? 'day'}`;
 }
 
-/**
- * The devices that a silence covers. With a location, `device` is such as `fridge-*,@store%2007`, and terms follow likewise. No name has a
- * comma, so code that knows only `device` silences nothing with it rather than too much. Equal targets have the same `device`.
- */
+/** The devices that a silence covers: those that match the pattern `device`, and the location and terms if it has any. */
 export interface SilenceTarget {
   device: string;
   location?: string | undefined;
   where?: string[] | undefined;
 }
 
-export function silenceTarget(pattern = '*', location?: string, where: string[] = []): SilenceTarget {
-  const place = location === undefined ? [] : [`@${encodeURIComponent(locationKey(location))}`];
-  const terms = where.flatMap((text) => parseTerm(text) ?? []);
-  const keys = terms.map(
-    ({ key, isNegated, pattern }) => `=${encodeURIComponent(`${key}${isNegated ? '!' : ''}=${pattern}`)}`,
-  );
-  const device = [pattern, ...place, ...new Set(keys.sort())].join();
-  return { device, ...(location !== undefined && { location }), ...(where.length > 0 && { where }) };
+export function silenceTarget(device = '*', location?: string, where: readonly string[] = []): SilenceTarget {
+  return { device, ...(location !== undefined && { location }), ...(where.length > 0 && { where: [...where] }) };
 }
 
-export const patternOf = ({ device, location, where }: SilenceTarget): string =>
-  (location ?? where) === undefined ? device : device.replace(/,.*/, '');
+/** Equal for targets that differ only in case, spacing or the order of their terms. */
+export function targetKey({ device, location, where = [] }: SilenceTarget): string {
+  const terms = new Set(where.map((text) => JSON.stringify(parseTerm(text))).sort());
+  return JSON.stringify([device, location && locationKey(location), ...terms]);
+}
+
+export const isAmong = (targets: readonly SilenceTarget[], target: SilenceTarget): boolean =>
+  targets.map(targetKey).includes(targetKey(target));
+
+export const isForAll = ({ device, location, where }: SilenceTarget): boolean => device === '*' && !location && !where;
 
 /** Any location is in an undefined `wanted`. */
 export const isIn = (wanted: string | undefined, location = ''): boolean =>
@@ -40,7 +39,7 @@ export const isIn = (wanted: string | undefined, location = ''): boolean =>
 
 /** Without `facts`, a target with a location or terms covers nothing. */
 export function isTargeted(target: SilenceTarget, device: string, facts: DeviceFacts | undefined): boolean {
-  if (!matchesPattern(patternOf(target), device) || !isIn(target.location, facts?.location)) return false;
+  if (!matchesPattern(target.device, device) || !isIn(target.location, facts?.location)) return false;
   return target.where === undefined || (facts !== undefined && matchesWhere(target.where, device, facts));
 }
 
@@ -48,18 +47,17 @@ const whereText = (where: readonly string[] = []): string => (where.length > 0 ?
 
 /** Such as " for fridge-* in Store 07". Empty for all devices. */
 export function targetText(target: SilenceTarget, nameOf = (device: string) => device): string {
-  const [pattern, { location }] = [patternOf(target), target];
+  const { device: pattern, location } = target;
   return `${pattern === '*' ? '' : ` for ${nameOf(pattern)}`}${location === undefined ? '' : ` in ${location}`}${whereText(target.where)}`;
 }
 
 /** The devices that a rule covers, such as "freezer-*, fridge in Barn except freezer-9". */
 export function selectionText(
-  rule: Pick<AlertRule, 'device' | 'devices' | 'exclude' | 'locations'> & Pick<Selector, 'where'>,
+  { devices, exclude, locations, where }: Selector,
   nameOf = (device: string) => device,
 ): string {
-  const { device, devices = [device], exclude = [], locations = [] } = rule;
   const places = locations.length > 0 ? ` in ${locations.join(' or ')}` : '';
-  return `${devices.map(nameOf).join(', ')}${places}${whereText(rule.where)}${exclude.length > 0 ? ` except ${exclude.map(nameOf).join(', ')}` : ''}`;
+  return `${devices.map(nameOf).join(', ')}${places}${whereText(where)}${exclude.length > 0 ? ` except ${exclude.map(nameOf).join(', ')}` : ''}`;
 }
 
 /** The recipients of a rule with `notifiesScopes`. */

@@ -2,7 +2,7 @@ import { z } from 'zod';
 
 /*
  * What an automation reports, as data. Code decides from these facts, and `wording/automation-text.ts` turns them into sentences. The
- * released `reason`, `problem` and `warnings` carry those sentences beside them. Gateways up to 0.5.0 send and store only the sentences.
+ * API has those sentences in `reason`, `problem` and `warnings`.
  */
 
 const onOff = z.enum(['on', 'off']);
@@ -21,7 +21,7 @@ const fact = <Kind extends string, Shape extends z.ZodRawShape>(kind: Kind, shap
   z.object({ kind: z.literal(kind), ...shape });
 
 /** Why an output is on or off. */
-const reasonSchema = z.discriminatedUnion('kind', [
+const reasons = z.discriminatedUnion('kind', [
   z.object({
     kind: z.enum([
       'notStarted',
@@ -47,7 +47,7 @@ const reasonSchema = z.discriminatedUnion('kind', [
 ]);
 
 /** A problem, a warning, or the end of a problem. */
-const faultSchema = z.discriminatedUnion('kind', [
+const faults = z.discriminatedUnion('kind', [
   z.object({ kind: z.enum(['recovered', 'commandUnsent', 'savedCopy', 'noActor', 'hiddenFault']) }),
   fact('notObeying', { ...ofSwitch, state: onOff, reported: z.enum(['on', 'off', 'offline', 'nothing']) }),
   fact('commandUnconfirmed', ofSwitch),
@@ -65,16 +65,18 @@ const faultSchema = z.discriminatedUnion('kind', [
   fact('lateReadings', { device: z.string(), ageMs: z.number() }),
   fact('inputsDropped', { devicesMax: z.number() }),
   fact('peerOffline', { gateway: z.string() }),
-  /** A warning that another module has worded. */
-  fact('note', { text: z.string() }),
-  /** The sentence of a record without facts. */
-  fact('released', { text: z.string() }),
 ]);
 
-/** The reference documents these as open objects, since releases may add kinds. */
-export const FACT_SCHEMAS: readonly z.ZodType[] = [reasonSchema, faultSchema];
+/** A text that another module has worded, or whose facts were not kept. */
+const note = fact('note', { text: z.string() });
 
-export const automationFactSchema = z.discriminatedUnion('kind', [reasonSchema, faultSchema]);
+export const reasonSchema = z.discriminatedUnion('kind', [...reasons.options, note]);
+const faultSchema = z.discriminatedUnion('kind', [...faults.options, note]);
+export const faultsSchema = z.array(faultSchema);
+export const automationFactSchema = z.discriminatedUnion('kind', [reasons, faultSchema]);
+
+/** The reference documents these as open objects, since releases may add kinds. */
+export const FACT_SCHEMAS: readonly z.ZodType[] = [reasons, reasonSchema, faultSchema];
 
 export type AutomationReason = z.infer<typeof reasonSchema>;
 export type AutomationFault = z.infer<typeof faultSchema>;
@@ -82,8 +84,3 @@ export type AutomationFact = AutomationReason | AutomationFault;
 export type AutomationInput = z.infer<typeof input>;
 export type AutomationReading = z.infer<typeof reading>;
 export type Obstacle = z.infer<typeof obstacle>;
-
-// A kind from a later release reads as no fact, so that the reader falls back on the sentence.
-export const optionalFact = automationFactSchema.optional().catch(undefined);
-export const optionalReason = reasonSchema.optional().catch(undefined);
-export const optionalFaults = z.array(faultSchema).optional().catch(undefined);

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { DAY_MS } from '../../time/units.ts';
 import { alertNameSchema } from '../alerts/alert-rules.ts';
-import { optionalFact, optionalFaults, optionalReason } from './automation-facts.ts';
+import { automationFactSchema, faultsSchema, reasonSchema } from './automation-facts.ts';
 import { RUNS_MAX } from './automation-runs.ts';
 
 export const AUTOMATIONS_MAX = 100;
@@ -69,11 +69,11 @@ const switchStateSchema = z.object({
   state: onOff.optional(),
   sinceMs: z.number().optional(),
   reason: z.string(),
-  reasonFact: optionalReason,
+  reasonFact: reasonSchema,
   reported: onOff.optional(),
   /** Why the automation needs attention, such as a switch that does not obey. */
   problem: z.string().optional(),
-  problemFacts: optionalFaults,
+  problemFacts: faultsSchema.optional(),
   overrideUntilMs: z.number().optional(),
 });
 
@@ -95,7 +95,7 @@ export const automationSchema = z.object({
   /** The switch's auto-off timer is not known to work, so the switch may stay on if Lattice fails, even with `deviceTimerMs` set. */
   isTimerUncertain: z.boolean().optional(),
   warnings: z.array(z.string()),
-  warningFacts: optionalFaults,
+  warningFacts: faultsSchema,
 });
 export type Automation = z.infer<typeof automationSchema>;
 
@@ -126,7 +126,7 @@ export const automationEventSchema = z.object({
   switch: z.string().optional(),
   event: z.enum(['on', 'off', 'fault', 'recovered']),
   reason: z.string(),
-  reasonFact: optionalFact,
+  reasonFact: automationFactSchema,
 });
 export type AutomationEvent = z.infer<typeof automationEventSchema>;
 

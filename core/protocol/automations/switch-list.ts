@@ -2,7 +2,7 @@ import { z } from 'zod';
 
 /**
  * The topic through which automations register their switches, so that a broker that refuses other devices keeps the switches connected. A
- * gateway subscribes at every broker, with one user property `switch` per switch; older brokers ignore the properties. A gateway that
+ * gateway subscribes at every broker, with one user property `switch` per switch. A gateway that
  * cannot ingest adds the property `reports` to get copies of the switches' messages. A broker that cannot write its journal signals this
  * with an empty message on this topic every second.
  */

@@ -11,8 +11,8 @@ export const findingSchema = z.object({
   code: z.string(),
   /** The problem in words for an operator. Show it, but never parse or compare it. */
   reason: z.string(),
-  /** The code and the subject identify the problem, whichever node reports it. Release 0.5.0 omits this field and the next. */
-  subject: z.record(z.string(), z.string()).optional(),
+  /** The code and the subject identify the problem, whichever node reports it. */
+  subject: z.record(z.string(), z.string()),
   /** The other facts that its wording needs. They may change while the problem lasts. A later `worsenedMs` notifies the contact again. */
   values: z.record(z.string(), z.union([z.string(), z.number()])).optional(),
 });

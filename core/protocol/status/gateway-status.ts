@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { alertsStatusSchema } from '../alerts/alert-rules.ts';
-import { optionalFaults } from '../automations/automation-facts.ts';
+import { faultsSchema } from '../automations/automation-facts.ts';
 import { SHARD_COUNT } from '../shards/shards.ts';
 import { clockStatusSchema } from './clock-status.ts';
 import { consensusStatusSchema } from './consensus-status.ts';
@@ -99,7 +99,7 @@ export const gatewayStatusSchema = z.object({
       findingSchema.extend({
         automation: z.string().optional(),
         /** The facts behind the `reason` of an automation's problem. */
-        automationFaults: optionalFaults,
+        automationFaults: faultsSchema.optional(),
         job: z.string().optional(),
         rule: z.string().optional(),
       }),

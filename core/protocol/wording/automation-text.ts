@@ -1,7 +1,6 @@
 import type { AutomationFact, AutomationInput, AutomationReading } from '../automations/automation-facts.ts';
 import { DAYS, dailyOf, type Run, runsOf } from '../automations/automation-runs.ts';
 import type { Automation } from '../automations/automations.ts';
-import { plainReason } from './released-sentences.ts';
 import { outputText } from './words.ts';
 
 const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 };
@@ -51,7 +50,7 @@ export type Lookup = (
 ) => { name: string; label: string; text?(value: number | boolean): string } | undefined;
 
 /**
- * Words a fact, without a final period. Without `lookup`, the result is the released text of the API and the CLI. With it, the result is for
+ * Words a fact, without a final period. Without `lookup`, the result is the text of the API and the CLI. With it, the result is for
  * the console and notifications: it has labels, the reader's units, and buttons instead of commands.
  */
 export function factText(fact: AutomationFact, lookup?: Lookup): string {
@@ -76,9 +75,9 @@ const OBSTACLES = {
   noGateway: 'no gateway can send commands',
 };
 const CONDITIONS = {
-  holds: { released: 'the condition holds', plain: 'the readings call for it' },
-  pending: { released: 'the condition is pending', plain: 'waiting for its delay' },
-  clear: { released: 'the condition does not hold', plain: 'not needed now' },
+  holds: { api: 'the condition holds', plain: 'the readings call for it' },
+  pending: { api: 'the condition is pending', plain: 'waiting for its delay' },
+  clear: { api: 'the condition does not hold', plain: 'not needed now' },
 };
 const REPORTS = { on: 'reports on', off: 'reports off', offline: 'is offline', nothing: 'reports no state' };
 const SAVED_COPY = 'This node has no quorum, and uses its saved copy, which may have been changed or removed';
@@ -101,7 +100,7 @@ export const SENTENCES: { [Kind in AutomationFact['kind']]: Sentence<Kind> } = {
   condition: (fact, lookup) =>
     lookup && fact.state !== 'pending' && fact.readings?.length
       ? readingsText(fact, lookup)
-      : withReadings(CONDITIONS[fact.state][lookup ? 'plain' : 'released'], fact, lookup),
+      : withReadings(CONDITIONS[fact.state][lookup ? 'plain' : 'api'], fact, lookup),
   manual: ({ by }) => `switched by ${by}`,
   noInput: (fact, lookup) => `${noReading(fact, lookup)}: safe state`,
   loop: ({ changes }) => `stopped after ${changes} changes in a minute: safe state`,
@@ -141,7 +140,6 @@ export const SENTENCES: { [Kind in AutomationFact['kind']]: Sentence<Kind> } = {
     `${gateway} is offline, and has missed this change. If it runs while the other nodes are down, it acts on its old automations`,
 
   note: ({ text }) => text,
-  released: ({ text }, lookup) => (lookup ? plainReason(text, lookup) : text),
 };
 
 const ruleName = ({ automation, label }: { automation: string; label?: string | undefined }): string =>

@@ -307,10 +307,8 @@ export class MeshModel {
         symptoms: status.problems?.flatMap(({ job, reason }) => (job === 'repair' ? reason : [])),
         deviceProblems: (status.problems ?? []).filter(isDeviceProblem).map(({ reason }) => reason),
         automationFaults: Object.fromEntries(
-          (status.problems ?? []).flatMap(({ automation, reason, automationFaults }) =>
-            (automation ?? automationFaults) === undefined
-              ? []
-              : [[reason, automationFaults ?? [{ kind: 'released', text: reason }]]],
+          (status.problems ?? []).flatMap(({ reason, automationFaults }) =>
+            automationFaults ? [[reason, automationFaults]] : [],
           ),
         ),
         latencyP50Ms: status.latencyMs.p50,

@@ -48,9 +48,9 @@ export function useActiveAlerts(page: {
   return { total, error, active: data?.active ?? matches.slice(offset, offset + limit) };
 }
 
-/** The number of active alerts of each kind. A gateway of release 0.6.0 lists all alerts instead. */
+/** The number of active alerts of each kind. */
 export function countsOf(view: AlertsView | undefined): AlertCount[] {
-  return view?.counts ?? view?.active.map((each) => ({ ...each, isAcknowledged: !!each.ack, count: 1 })) ?? [];
+  return view?.counts ?? [];
 }
 
 export const firingOf = (view: AlertsView | undefined): AlertCount[] =>
@@ -58,7 +58,7 @@ export const firingOf = (view: AlertsView | undefined): AlertCount[] =>
 
 export const sumOf = (counts: readonly AlertCount[]): number => counts.reduce((sum, { count }) => sum + count, 0);
 
-/** An alert's text, with a fallback: a gateway supplies `text` only for the first 200 alerts in its list, and an older gateway for none. */
+/** An alert's text, with a fallback: a gateway supplies `text` only for the first 200 alerts in its list. */
 export function alertText({ text, device, label = device, metric, value }: Partial<ActiveAlert>): string {
   return text ?? [label, metric && metricLabel(metric), value].filter((part) => part !== undefined).join(': ');
 }

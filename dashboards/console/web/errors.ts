@@ -1,6 +1,5 @@
 /* Words an error for the console from its facts, and finds the form field that it is about. */
 import { type ErrorFacts, textOf } from '../../../core/errors/facts.ts';
-import { errorFactsIn } from '../../../core/protocol/wording/released-sentences.ts';
 
 export interface FieldName {
   label: string;
@@ -47,7 +46,7 @@ export function explain(
   { message, code, field: label, facts }: Error & { code?: string; field?: string; facts?: ErrorFacts | undefined },
   fields: readonly FieldName[] = [],
 ): { field: FieldName | undefined; text: string } {
-  const { fields: keys = [], values, parts } = facts ?? errorFactsIn(message);
+  const { fields: keys = [], values, parts } = facts ?? {};
   const first = (...all: (string | undefined)[]) => all.map((each) => fieldFor(each, fields)).find(Boolean);
   const keyed = first(...keys);
   if (keyed && values?.['fault']) return { field: keyed, text: faultText(keyed.label, values) };

@@ -11,11 +11,8 @@ import {
   type RuleRecord,
   ruleOf,
   selectedRefs,
-  selectionOf,
-  selectorText,
+  selectorOf,
   settingsOf,
-  storedUntil,
-  storedWhen,
 } from './core/index.ts';
 import { movedSilence } from './core/silences.ts';
 import { type AwayRecord, awayKey, HEARTBEAT_KEY, ruleKey } from './state/records.ts';
@@ -24,7 +21,10 @@ import { type AwayRecord, awayKey, HEARTBEAT_KEY, ruleKey } from './state/record
 export const ALERT_RULES: Declaration<RuleRecord> = {
   name: 'alert rule',
   prefix: ruleKey(''),
-  schema: z.custom<RuleRecord>((record) => Array.isArray(ruleOf(record as RuleRecord).silences)),
+  schema: z.custom<RuleRecord>((record) => {
+    const { silences, selector } = ruleOf(record as RuleRecord);
+    return [silences, selector.devices, selector.exclude, selector.locations].every(Array.isArray);
+  }),
   auditsUnchanged: true,
   refs(record) {
     const { condition, selector } = ruleOf(record);
@@ -35,12 +35,14 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
   moveAct: ALERTS.edit.audit,
   moveDetails: (after, _, change) =>
     after && change?.kind === 'location'
-      ? { locations: ruleOf(after).selector.locations, ...whereOf(after), keepsFrom: !!change.keepsFrom }
+      ? { locations: after.selector.locations, ...whereOf(after), keepsFrom: !!change.keepsFrom }
       : { ...(change?.replaced && { replaced: change.replaced }) },
   example: ({ device, metric, location, contact }) => ({
     ...settingsOf({ when: `${metric} > 5`, device, locations: [location] }),
     name: 'example',
     id: '1',
+    selection: 0,
+    ackForMs: 0,
     createdBy: 'ada',
     createdAtMs: 0,
     secret: '',
@@ -72,8 +74,7 @@ export const HEARTBEAT: Declaration<HeartbeatSetting> = {
   auditsUnchanged: true,
 };
 
-function whereOf(record: RuleRecord): { where?: string[] } {
-  const { where } = ruleOf(record).selector;
+function whereOf({ selector: { where } }: RuleRecord): { where?: string[] } {
   return where ? { where: [...where] } : {};
 }
 
@@ -82,7 +83,7 @@ function movedRule(record: RuleRecord, change: NameChange): RuleRecord {
   const { kind, from, to, site, isMerge } = change;
   const { when, until, selector, condition } = ruleOf(record);
   if (site !== undefined || !isAboutDevices(condition)) return record;
-  const device = selectorText(
+  const moved = selectorOf(
     kind === 'location' ? movedLocations(selector, change) : movedSelector(selector, from, to, isMerge),
   );
   const follow = <T extends SilenceTarget>(silences: T[]): T[] =>
@@ -91,14 +92,10 @@ function movedRule(record: RuleRecord, change: NameChange): RuleRecord {
       .filter((silence, at, all) => all.findIndex((each) => isDeepStrictEqual(each, silence)) === at);
   const rule = {
     ...record,
-    ...(device !== record.device && { device, selection: selectionOf(record) }),
+    selector: moved,
     ...(record.recurringSilences && { recurringSilences: follow(record.recurringSilences) }),
     silences: follow(record.silences),
   };
   if (kind === 'location') return rule;
-  return {
-    ...rule,
-    when: storedWhen(movedWhen(when, from, to)),
-    until: until && storedUntil(movedWhen(until, from, to)),
-  };
+  return { ...rule, when: movedWhen(when, from, to), until: until && movedWhen(until, from, to) };
 }

@@ -4,6 +4,7 @@ import { codeOf } from '../../../core/errors/index.ts';
 import { stateFile } from '../../../core/files/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
+import { migratedAlertsFile } from '../../../migrations/alerts.ts';
 import { Alerts } from '../../analytics/anomalies/index.ts';
 import { restartLagMs } from '../../devices/live-state/index.ts';
 import type { EditEvent } from '../../edits/index.ts';
@@ -133,7 +134,11 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     random: deps.random.fork('alerts'),
     log: deps.log,
     isDiskUnwritable: () => readings.isDiskUnwritable,
-    disk: stateFile(join(config.dataDir, 'alerts.json'), savedSchema, { log: deps.log }),
+    disk: stateFile(
+      join(config.dataDir, 'alerts.json'),
+      { parse: (json) => savedSchema.parse(json), migrate: migratedAlertsFile },
+      { log: deps.log },
+    ),
     devices: { entries: site.devices.scan, lastSeen: (name) => state.devices.lastSeen(name) },
     entryOf: site.devices.entry,
     latest: site.latest,
@@ -168,7 +173,6 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
       return {
         currentShards: isCurrent ? [...Array(SHARD_COUNT).keys()].filter(owns) : [],
         brokers: journals.map(({ broker, state }) => ({ id: broker, isUp: state === 'up' })),
-        isStoreUp: readings.replicator.status().every(({ isUp }) => isUp),
         storesDown: readings.replicator
           .status()
           .flatMap(({ name, isUp }) => (isUp ? [] : (EMBEDDED.exec(name)?.[1] ?? name))),

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { Sees } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError, messageOf, phrase } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import type { TimeRange } from '../../../core/history/index.ts';
 import {
@@ -43,20 +43,19 @@ import {
   acknowledge,
   clarifiedWhen,
   conditionFor,
+  hasWildcard,
   isAboutDevices,
   isSelected,
   keyOf,
   NO_DEVICE,
-  parseCondition,
   type Rule,
   type RuleRecord,
   readsAttributes,
-  refuse,
   ruleOf,
+  selectorText,
   subjectOf,
   withFacts,
   withParts,
-  writtenWhen,
 } from './core/index.ts';
 import { Engine, type EngineOptions } from './engine/engine.ts';
 import { silenceNotice, tallyOf } from './evaluation/silence-notice.ts';
@@ -95,8 +94,6 @@ type Sources = WarningSources & { count: number };
 
 export interface AlertServiceOptions extends EngineOptions {
   author: AuditAuthor;
-  /** The gateways that may run release 0.6.0 or earlier. */
-  olderGateways?: () => Promise<string[]>;
 }
 
 /** The alert operations of the API. In each method, `by` is the user to record in the audit log, and `sees` that user's scope. */
@@ -263,7 +260,6 @@ export class AlertService {
 
   async add(request: RuleRequest, by: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(request));
-    await this.#checkUpgraded(request);
     const until = request.until && this.#clarified(request.until);
     return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until }, by));
   }
@@ -279,7 +275,6 @@ export class AlertService {
 
   async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(change));
-    await this.#checkUpgraded(change);
     const clarified = { ...change };
     for (const key of ['when', 'until'] as const) {
       const text = change[key];
@@ -319,7 +314,7 @@ export class AlertService {
     const target = silenceTarget(request.device, location, request.where);
     const devices = this.#scoped(sees)?.owns(name, target) ? undefined : own;
     if (target.where && !devices) {
-      await Promise.all([labels.load(), this.#checkUpgraded(request)]);
+      await labels.load();
       const names = Array.from(this.#options.devices.lastSeen(this.#options.site), ([each]) => each).concat([
         ...labels.devices(),
       ]);
@@ -344,9 +339,10 @@ export class AlertService {
   async unsilence(name: string, by: string, which: AlertUnsilence = {}, sees?: Sees): Promise<AlertRule> {
     const [devices, scoped] = [await this.#ownDevices(name, which, sees), this.#scoped(sees)];
     const { silences = [], recurringSilences = [] } = this.engine.mirror.rules.get(name) ?? {};
-    for (const each of (which.device ?? which.where) === undefined ? [...silences, ...recurringSilences] : [])
-      if (isIn(which.location, each.location) && scoped?.owns(name, each)) devices?.push(each.device);
-    return this.#shown(await this.#book.unsilence(name, which, by, devices), sees);
+    const locations = ((which.device ?? which.where) === undefined ? [...silences, ...recurringSilences] : [])
+      .filter((each) => isIn(which.location, each.location) && scoped?.owns(name, each))
+      .flatMap(({ location }) => location ?? []);
+    return this.#shown(await this.#book.unsilence(name, which, by, devices, devices && locations), sees);
   }
 
   /** Throws ALERT_RULE_UNKNOWN, ALERT_NOT_FIRING, and without a quorum the KV store's error. */
@@ -389,13 +385,12 @@ export class AlertService {
   async test(name: string, by: string): Promise<AlertTestResult> {
     const { site, clock } = this.#options;
     const rule = await this.#book.noteTest(name, by);
-    const when = writtenWhen(rule.when);
     const atMs = Math.floor(clock.wallMs());
     const about: Omit<AlertNotification, 'summary'> = {
       id: `test-${this.#newId()}`,
       site,
       rule: name,
-      when,
+      when: rule.when,
       state: 'test',
       atMs,
       sinceMs: atMs,
@@ -482,16 +477,6 @@ export class AlertService {
     return this.#checkedView(record, await this.#sources(rule));
   }
 
-  /** Refuses the site's first use of terms or attributes while a gateway could not evaluate them. */
-  async #checkUpgraded(request: Pick<RuleChange, 'when' | 'until' | 'where'>): Promise<void> {
-    const conditions = [request.when, request.until].flatMap((text) => (text ? parseCondition(text) : []));
-    if (!request.where?.length && !conditions.some(readsAttributes)) return;
-    const rules = [...this.engine.mirror.rules.values()];
-    if (rules.some(({ selector, condition }) => selector.where || readsAttributes(condition))) return;
-    const older = (await this.#options.olderGateways?.())?.join(', ');
-    if (older) refuse(phrase`Every node needs release 0.7.0 for --where and attributes. Upgrade or start ${older}.`);
-  }
-
   #clarified(when: string): string {
     return clarifiedWhen(when, (metric) =>
       [...this.#options.devices.entries()].some(
@@ -544,7 +529,8 @@ export class AlertService {
     const { detector, devices, entryOf } = this.#options;
     const { directory, mirror, watcher } = this.engine;
     const patterns = [...mirror.rules.values()].filter(
-      ({ device, condition }) => (device !== '*' && device.includes('*')) || readsAttributes(condition),
+      ({ selector, condition }) =>
+        (hasWildcard(selector) && selectorText(selector) !== '*') || readsAttributes(condition),
     );
     const [kept, alike] = [new Map<string, DeviceEntry>(), new Map<string, number>()];
     let count = 0;

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { type AlertRule, alertRuleSchema } from '../../../core/protocol/alerts/alert-rules.ts';
-import { patternOf } from '../../../core/protocol/alerts/alert-selection.ts';
+import { isAmong, silenceTarget } from '../../../core/protocol/alerts/alert-selection.ts';
 import { heartbeatSchema } from '../../../core/protocol/alerts/heartbeat.ts';
 import type { AlertSilenceRequest } from '../../../core/protocol/index.ts';
 import { DAY_MS } from '../../../core/time/index.ts';
@@ -23,7 +23,7 @@ type Silence = z.output<typeof silenceView>;
 const LISTS = ['silences', 'recurringSilences'] as const;
 
 function requestOf({ by, sinceMs, device = '*', ...silence }: Silence): AlertSilenceRequest {
-  return JSON.parse(JSON.stringify({ ...silence, device: patternOf({ ...silence, device }) }));
+  return JSON.parse(JSON.stringify({ ...silence, device }));
 }
 
 /** Adds `forMs` to a silence that gives its end. Throws ALERT_RULE_INVALID. */
@@ -83,8 +83,6 @@ export function alertWriteBacks(alerts: () => AlertService, { config, clock }: P
       });
       const isDefault = hasDefaultHysteresis && hysteresis === settingsOf({ when, until }).hysteresis;
       return {
-        // A rule from before 0.5.0 has no `ackForMs`, which means the same as 0.
-        ackForMs: 0,
         ...body,
         ...(devices && { device: undefined }),
         ...(isDefault && { hysteresis: undefined }),
@@ -96,10 +94,10 @@ export function alertWriteBacks(alerts: () => AlertService, { config, clock }: P
   });
   const silence = writeBack({
     view: silenceView,
-    async stored({ device, between }, { params, sees }) {
+    async stored({ device, location, where, between }, { params, sees }) {
       const { silences = [], recurringSilences = [] } = (!sees && (await recordOf(Object(params).name))) || {};
-      const all: Silence[] = [...silences, ...recurringSilences];
-      return all.find((each) => each.device === device && each.between === between);
+      const all = between === undefined ? silences : recurringSilences.filter((each) => each.between === between);
+      return all.find((each) => isAmong([each], silenceTarget(device, location, where)));
     },
     bodyOf: (body) => requestOf(body),
   });

@@ -25,8 +25,6 @@ export const AUTOMATION_RULES: Declaration<Rule> = {
   prefix: 'lattice/automations/v1/rules/',
   head: HEAD_KEY,
   schema: z.custom<Rule>((rule) => Array.isArray((rule as Rule).onEnter)),
-  encode: toStored,
-  decode: (value) => fromStored(JSON.parse(value)),
   refs(rule) {
     const threshold = thresholdOf(rule);
     const commanded = [rule.target, ...rule.onEnter, ...rule.onLeave].filter((part) => part && 'device' in part);
@@ -39,6 +37,7 @@ export const AUTOMATION_RULES: Declaration<Rule> = {
     id: '1',
     createdBy: 'ada',
     isPaused: false,
+    holdsStates: true,
     locations: [location],
     onEnter: [],
     onLeave: [],
@@ -50,23 +49,6 @@ export const automationsRestore: RestorePolicy = {
   review: () => 'Automations added since the backup are gone; check that their switches are off.',
   secretFiles: ['automations.json'],
 };
-
-/**
- * Encodes a rule for the KV store. A 0.3.0 gateway would misread the newer conditions, and a 0.4.0 one would silently skip `moreRuns`. Such
- * gateways see a condition on a metric that no device has, and so keep the safe state and report a fault.
- */
-function toStored(rule: Rule): string {
-  const when = '"needs a newer Lattice" > 0';
-  if (rule.moreRuns?.length) return JSON.stringify({ ...rule, when, runsWhen: rule.when ?? '' });
-  const isNewer =
-    rule.until ?? rule.staleMsByInput ?? thresholdOf(rule)?.inputs.some(({ metric }) => metric === 'battery low');
-  return JSON.stringify(isNewer ? { ...rule, when, newerWhen: rule.when } : rule);
-}
-
-export function fromStored({ newerWhen, runsWhen, ...rule }: Rule & { newerWhen?: string; runsWhen?: string }): Rule {
-  if (runsWhen !== undefined) return { ...rule, when: runsWhen || undefined };
-  return newerWhen === undefined ? rule : { ...rule, when: newerWhen };
-}
 
 /** Updates a rule after a device or location was renamed or merged. The rule keeps its id, so its switch keeps its state and timers. */
 export function movedRule(rule: Rule, move: NameChange, rules: Rule[], switches?: Switches): Rule {

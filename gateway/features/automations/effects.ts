@@ -6,6 +6,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import { type ListedSwitch, SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
 import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../../core/protocol/index.ts';
+import { factText } from '../../../core/protocol/wording/automation-text.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import { adminAccount } from '../../admin/accounts.ts';
 import type { Shadows } from '../../devices/shadows/index.ts';
@@ -100,7 +101,7 @@ export class MeshEffects implements Effects {
     );
   }
 
-  async run(action: Action, { rule, isEntered, reason }: Pick<Output, 'rule' | 'isEntered' | 'reason'>): Promise<void> {
+  async run(action: Action, { rule, isEntered, reasonFact }: Parameters<Effects['run']>[1]): Promise<void> {
     const { site, keys, sender, clock, shadows, ownName } = this.#options;
     const { name = '', when = '' } = rule ?? {};
     if (action.kind === 'publish') await this.#publish(action);
@@ -111,9 +112,16 @@ export class MeshEffects implements Effects {
     } else {
       const atMs = Math.floor(clock.wallMs());
       const state = isEntered ? 'firing' : 'resolved';
-      const summary = `${name} is ${onOff(isEntered)}: ${reason}`;
+      const summary = `${name} is ${onOff(isEntered)}: ${factText(reasonFact)}`;
       const event = { id: randomUUID(), site, rule: name, when, state, summary, atMs, sinceMs: atMs } as const;
-      const sent = { ...event, device: 'site', devices: [], count: 0, isRoutine: true };
+      const sent = {
+        ...event,
+        device: 'site',
+        devices: [],
+        count: 0,
+        isRoutine: true,
+        facts: { kind: 'notice' } as const,
+      };
       for (const destination of decryptDestinations(action.secret, keys))
         await sender.send(destination, sent, new AbortController().signal);
     }

@@ -7,7 +7,6 @@ import { TokenBucket } from '../../../core/structures/index.ts';
 import { type Clock, type ClockStep, delay, type Span, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { type Beat, Election, READY_MS, SILENCE_MS } from '../../latest/index.ts';
-import { fromStored } from './collection.ts';
 import { Actor, logged, type Round } from './core/actor.ts';
 import type { Directory } from './core/condition.ts';
 import type { Override } from './core/controller.ts';
@@ -47,7 +46,7 @@ const REVIEW = { noticeMs: 15_000, waitMs: 30_000 };
 
 export interface Saved extends Snapshot {
   wallMs: number;
-  /** Absent up to 0.4.0. */
+  /** If it is unknown, safe states ignore schedules. */
   timeZone?: string;
   rules: Rule[];
   refusals?: Span[];
@@ -68,7 +67,7 @@ export interface Effects {
   use(isNeeded: boolean): boolean;
   /** Resolves with the state that a GPIO output replied (null without a reply), and with undefined for other switches. */
   switch(target: Target, isOn: boolean): Promise<boolean | null | 'absent' | undefined>;
-  run(action: Action, output: Pick<Output, 'rule' | 'isEntered' | 'reason'>): Promise<void>;
+  run(action: Action, output: Pick<Output, 'rule' | 'isEntered' | 'reasonFact'>): Promise<void>;
 }
 
 export interface EngineOptions {
@@ -195,7 +194,7 @@ export class Engine {
       isKnown ? saved : { ...saved, samples: [] },
       this.nowMs() - (isKnown ? Math.max(0, downMs) : SAVE_MS_MAX),
     );
-    this.#applyRules(saved.rules.map(fromStored));
+    this.#applyRules(saved.rules);
     this.#noteCrash(saved.wallMs);
   }
 
@@ -436,7 +435,7 @@ export class Engine {
     const nowMs = this.nowMs();
     if (changed.length > 0) this.#send({ nowMs, outputs: withRecentFacts(changed) });
     for (const { target, isOn, messages } of commands) {
-      const cause = { isEntered: isOn, reason: '' };
+      const cause = { isEntered: isOn, reasonFact: { kind: 'note', text: '' } } as const;
       const published = messages?.map((message) => effects.run({ kind: 'publish', ...message }, cause));
       (published ? Promise.all(published).then(() => undefined) : effects.switch(target, isOn)).then(
         (value) => {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { messageOf } from '../../../core/errors/index.ts';
 import { stateFile } from '../../../core/files/index.ts';
 import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../../core/protocol/index.ts';
+import { migratedAutomationsFile } from '../../../migrations/automations.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import type { ProbeState } from '../alerts/core/index.ts';
 import { notifications } from '../notifications/feature.ts';
@@ -17,7 +18,11 @@ async function start(site: Site): Promise<Running> {
   const { agreement, author, timeTrust } = cluster;
   if (agreement === undefined || author === undefined)
     return { routes: (app) => automationRoutes(app, site, undefined) };
-  const file = stateFile(join(config.dataDir, 'automations.json'), { parse: (json) => json as Saved }, { log });
+  const file = stateFile(
+    join(config.dataDir, 'automations.json'),
+    { parse: (json) => json as Saved, migrate: migratedAutomationsFile },
+    { log },
+  );
   const { labels } = devices;
   const directory = { ...devices, locationOf: labels.locationOf };
   /** Reads a switch's state from a message that bypassed the pipeline. Its other values are ignored, as they are not calibrated. */

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { adminAccess } from '../../api/admin-access.ts';
@@ -49,7 +49,7 @@ export function automationRoutes(
   });
 }
 
-function invalid({ issues }: z.ZodError): LatticeError {
-  const faults = issues.map(({ path, message }) => `${String(path[0] ?? 'request')}: ${message}`);
-  return new LatticeError('AUTOMATION_INVALID', `${faults.join('; ')}.`);
+function invalid(error: z.ZodError): LatticeError {
+  const faults = error.issues.map(({ path, message }) => `${String(path[0] ?? 'request')}: ${message}`);
+  return new LatticeError('AUTOMATION_INVALID', `${faults.join('; ')}.`, { facts: schemaFacts(error) });
 }

@@ -12,14 +12,7 @@ import { factText, faultsText } from '../../../core/protocol/wording/automation-
 import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay, HOUR_MS } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import {
-  clarifiedWhen,
-  hysteresisWarnings,
-  isHeldState,
-  parseSelector,
-  readsField,
-  selectorText,
-} from '../alerts/core/index.ts';
+import { clarifiedWhen, hysteresisWarnings, isHeldState, readsField, selectorOf } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
 import { actionText, checkTopic, parseAction, refuse, writtenAction } from './actions.ts';
 import { checkRule, checkSensors, conflictOf, timeFlags } from './checks.ts';
@@ -92,7 +85,8 @@ export class AutomationService {
       .flatMap(({ history }) => history.toReversed())
       .filter((event) => [undefined, event.automation, event.switch, event.switch?.split(':')[0]].includes(name))
       .sort((a, b) => b.atMs - a.atMs)
-      .slice(0, limit);
+      .slice(0, limit)
+      .map((event) => ({ ...event, reason: factText(event.reasonFact) }));
   }
 
   /**
@@ -106,7 +100,13 @@ export class AutomationService {
     const problem = (code: string, automation: string | undefined, automationFaults: AutomationFault[]) =>
       automationFaults.length === 0
         ? []
-        : { code, reason: `${faultsText(automationFaults)}.`, automation, automationFaults };
+        : {
+            code,
+            reason: `${faultsText(automationFaults)}.`,
+            subject: { ...(automation && { automation }) },
+            automation,
+            automationFaults,
+          };
     const faults = [...(election.isActing || engine.obstacle ? table.outputs : [])].flatMap(([key, { rule, target }]) =>
       problem('AUTOMATION_FAULT', rule?.name ?? target?.device, faultsOf(engine, key, now)),
     );
@@ -141,7 +141,7 @@ export class AutomationService {
       onEnter: old?.onEnter ?? onEnter,
       onLeave: old?.onLeave ?? onLeave,
       isPaused: request.isPaused ?? false,
-      holdsStates: old ? old.holdsStates : true,
+      holdsStates: old?.holdsStates ?? true,
       ...(old?.formerNames && { formerNames: old.formerNames }),
       createdBy: by,
     };
@@ -255,7 +255,7 @@ export class AutomationService {
     const outcome = dryRun(rule, values, this.#options);
     const results = (run === undefined ? [] : run === 'enter' ? rule.onEnter : rule.onLeave).map((action) =>
       effects
-        .run(routedAction(action, directory), { rule, isEntered: run === 'enter', reason: factText({ kind: 'test' }) })
+        .run(routedAction(action, directory), { rule, isEntered: run === 'enter', reasonFact: { kind: 'test' } })
         .then(
           () => ({ action: actionText(action) }),
           (error: unknown) => ({ action: actionText(action), error: messageOf(error) }),
@@ -414,11 +414,10 @@ export class AutomationService {
     const { engine, tap, directory } = this.#options;
     const { name, when = '', target } = rule;
     const threshold = thresholdOf(rule);
-    const device = selectorText(rule);
     // Sets `isSimple` to false, since the warnings for a simple condition suggest a command that is for alerts, not automations.
     const notes = threshold
       ? deviceWarnings(
-          { name, when, device, selector: parseSelector(device), condition: { ...threshold, isSimple: false } },
+          { name, when, selector: selectorOf(rule), condition: { ...threshold, isSimple: false } },
           { devices, locationOf: directory.locationOf, factsOf: () => ({}), detector: undefined, reports: [] },
         )
       : [];
@@ -448,8 +447,8 @@ export class AutomationService {
   }
 
   /**
-   * Returns a warning if the rule asks for a device's auto-off timer, but its switch has no reliable one. That happens if an earlier
-   * release accepted the rule, or the switch was replaced. Any timer command stored in the rule is still sent, in case it works.
+   * Returns a warning if the rule asks for a device's auto-off timer, but its switch has no reliable one. That happens if the switch
+   * was replaced, or its firmware has changed. Any timer command stored in the rule is still sent, in case it works.
    */
   #timerProblem(rule: Rule): AutomationFault | undefined {
     const { deviceTimerMs, target } = rule;

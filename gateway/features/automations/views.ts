@@ -15,8 +15,8 @@ import type { Engine } from './engine.ts';
 /** Why the output under `key` needs attention. */
 export function faultsOf(engine: Engine, key: string, now = engine.now()): AutomationFault[] {
   const { outputs, inputs } = engine.table;
-  const { fault, faultFact, isStopped, isLockedOut } = outputs.get(key) ?? {};
-  const faults: AutomationFault[] = fault === undefined ? [] : [faultFact ?? { kind: 'released', text: fault }];
+  const { faultFact, isStopped, isLockedOut } = outputs.get(key) ?? {};
+  const faults: AutomationFault[] = faultFact ? [faultFact] : [];
   const rule = engine.rules.get(key);
   if (rule === undefined || rule.isPaused) return faults;
   const [subject, missing, { obstacle }] = [subjectOf(rule), inputs.missing(rule, now), engine];
@@ -64,13 +64,13 @@ const SCOPED: AutomationFact['kind'][] = [
   'commandUnconfirmed',
 ];
 
-/** The view for a user who is limited to some devices. A reason without a fact is hidden, since it may name any device. */
+/** The view for a user who is limited to some devices. */
 export function scopedView({ reasonFact: fact, problemFacts = [], ...view }: SwitchView): SwitchView {
   const isShown = ({ kind }: AutomationFact): boolean => SCOPED.includes(kind);
-  const hidden = fact?.kind === 'noInput' ? 'hiddenInput' : 'hiddenReason';
+  const hidden = fact.kind === 'noInput' ? 'hiddenInput' : 'hiddenReason';
   return {
     ...view,
-    ...reasonFields(fact && isShown(fact) ? fact : { kind: hidden }),
+    ...reasonFields(isShown(fact) ? fact : { kind: hidden }),
     ...problemFields(problemFacts.every(isShown) ? problemFacts : [{ kind: 'hiddenFault' }]),
   };
 }
@@ -83,7 +83,7 @@ function stateView(engine: Engine, key: string, target: Target | undefined): Omi
   const reported = target && inputs.reportOf(target, nowMs).isOn;
   return {
     ...(output?.isOn !== undefined && { state: onOff(output.isOn), sinceMs: wallOf(output.changedMs) }),
-    ...(output ? { reason: output.reason, reasonFact: output.reasonFact } : reasonFields({ kind: 'notStarted' })),
+    ...reasonFields(output?.reasonFact ?? { kind: 'notStarted' }),
     ...(reported !== undefined && { reported: onOff(reported) }),
     ...problemFields(faultsOf(engine, key)),
     ...(output?.mode === 'override' && override !== undefined && { overrideUntilMs: wallOf(override.untilMs) }),

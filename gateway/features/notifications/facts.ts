@@ -4,25 +4,11 @@ import type { MetricValue } from '../../../core/protocol/index.ts';
 
 /*
  * What an alert or a notification is about, as data. Titles, units and scopes are decided from these facts, never from a sentence.
- * They are stored with the event but not published. Events of releases up to 0.5.0 have none.
+ * They are stored with the event but not published.
  */
 
-/**
- * Why an alert ended without a recovery. The values are codes, stored as an observation's `detail`. They must not change, since releases
- * up to 0.5.0 print them.
- */
-export const ENDS = {
-  unwatched: 'is no longer watched',
-  away: 'was put away',
-  replaced: 'has a new sensor',
-  deleted: 'had a reading that was deleted',
-  reinstalled: 'was reinstalled or restored',
-  newLimit: 'is reporting within its new limit',
-} as const;
-export type End = keyof typeof ENDS | 'removed';
-
-export const endOf = (detail: string | undefined): End =>
-  (Object.keys(ENDS) as (keyof typeof ENDS)[]).find((end) => ENDS[end] === detail) ?? 'removed';
+/** Why an alert ended without a recovery. */
+export type End = 'removed' | 'unwatched' | 'away' | 'replaced' | 'deleted' | 'reinstalled' | 'newLimit';
 
 export type NoDataCause =
   | 'unknown'
@@ -43,10 +29,7 @@ export type SiteFault = 'quorum' | 'unsaved' | 'single copy';
 /** A breached comparison: its index in the rule's `checks`, and its inputs. A tuple, since a rule's alerts must fit in the KV store. */
 export type Breach = [check: number, ...inputs: [metric: string, value: MetricValue, reported?: MetricValue][]];
 
-/** The stored `detail` of an alert with `breaches`, which must not change. A leader of release 0.5.0 shows it instead of the values. */
-export const SEE_BREACHES = 'condition met';
-
-/** The facts behind an alert's `detail`. */
+/** The facts of an alert's breach. */
 export interface Cause {
   breaches?: Breach[];
   /** The machine that runs a part which is down. */
@@ -107,7 +90,7 @@ export type Kind =
   | 'overflow'
   | 'test';
 
-/** These have no device names or readings, so they read the same for everyone: their text is their `summary`. */
+/** These read the same for everyone: their text is their `summary`. */
 type NoticeKind = 'notice' | 'downtime' | 'silence';
 
 /** The subject is in the notification's `device`, `devices`, `count` and `metric`. Each kind sets the fields that it needs. */
@@ -154,4 +137,4 @@ export interface Facts extends Omit<Cause, 'breaches'> {
   by?: string;
 }
 
-export type Notification = AlertNotification & { facts?: Facts | undefined };
+export type Notification = AlertNotification & { facts: Facts };

@@ -1,5 +1,6 @@
 import type { AlertNotification } from '../../../core/protocol/index.ts';
 import { SITE_PROBLEM } from './channels/index.ts';
+import type { Notification } from './facts.ts';
 import { contactTarget, eventId, type NewEvent } from './records.ts';
 
 /* Notifications about the whole site, which have no rule of their own. */
@@ -30,7 +31,7 @@ export function problemEvent(
 export function generalNotice(
   { id, site, state, atMs, sinceMs }: AlertNotification,
   kind: keyof typeof NOTICES,
-): AlertNotification {
+): Notification {
   const about = { rule: 'site', when: SITE_PROBLEM, ...NOTICE };
   return { ...about, id, site, state: kind === 'group' ? 'firing' : state, atMs, sinceMs, summary: NOTICES[kind] };
 }

@@ -28,7 +28,7 @@ export interface Host {
   /** Whether this gateway acts for the whole site. */
   isActing(): boolean;
   /** The other gateways that are reachable. */
-  peers(): { gateway: string; hasRelay?: boolean | undefined }[];
+  peers(): { gateway: string }[];
   /** Keeps `isActing` current while `isNeeded()` is true, even on a site without alert rules. It is called again when a record changes. */
   keepRunning(isNeeded: () => boolean): void;
 }
@@ -55,7 +55,7 @@ export class Notifications {
   constructor(given: NotificationsOptions, host: Host) {
     const [options, { mirror, signal }] = [{ ...given, ...host }, host];
     [this.host, this.#options] = [host, options];
-    const relays = (): string[] => host.peers().flatMap((peer) => (peer.hasRelay ? peer.gateway : []));
+    const relays = (): string[] => host.peers().map(({ gateway }) => gateway);
     const sender = new Relay({ ...given, random: given.random.fork('relay') }, relays);
     signal.addEventListener('abort', () => sender.stop());
     const collections = new Collections([], { ...given, onCommit: (revision) => mirror.reach(revision) });

@@ -33,11 +33,8 @@ export interface ContactRecord {
   label: string;
   /** The encrypted destination. */
   secret: string;
-  /**
-   * Used in place of `secret` if the contact is limited to the permissions of `user`. Code that does not check those permissions reads only
-   * `secret`, and so cannot deliver to the contact.
-   */
-  staffSecret?: string;
+  /** Set if the contact is limited to the permissions of `user`. */
+  isLimited?: boolean;
   /** The service, and the encrypted address from which the destination was derived. */
   service?: 'ntfy' | 'email' | 'pushover';
   address?: string;
@@ -72,14 +69,12 @@ export interface EventRecord {
   fallback?: string | undefined;
   /** The targets that have rejected it, and are already counted as failed. */
   refused?: Target[];
-  /** The devices that the notification does not list, until it is delivered. Release 0.6.0 stores at most 500, and only for staff. */
+  /** The devices that the notification does not list, until it is delivered. */
   unnamed?: string[] | undefined;
   /** The event is deleted once it is delivered, since another one records the change in the history. */
   isTransient?: boolean;
   /** The gateway that queued it while cut off from the KV store. */
   mergedBy?: string;
-  /** What release 0.6.0 sets in place of `isTransient`. */
-  isJoin?: boolean;
 }
 
 export type NewEvent = Omit<EventRecord, 'sequence' | 'queuedMs'>;

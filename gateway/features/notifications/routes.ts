@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { alertContactSchema } from '../../../core/protocol/alerts/alert-rules.ts';
 import { servicesViewSchema } from '../../../core/protocol/alerts/contact-services.ts';
@@ -47,9 +47,9 @@ export function contactRoutes(app: FastifyInstance, notifications: Notifications
   route(ALERTS.removeContact, ({ params, user }) => service().contacts.remove(params.name, user));
 }
 
-export function invalid({ issues }: z.ZodError): LatticeError {
-  const faults = issues.map(
-    ({ path, message }) => `${path.findLast((key) => typeof key === 'string') ?? 'request'}: ${message}`,
-  );
-  return new LatticeError('ALERT_RULE_INVALID', `${faults.join('; ')}.`);
+export function invalid(error: z.ZodError): LatticeError {
+  const fields = error.issues.map(({ path }) => path.findLast((key) => typeof key === 'string') ?? 'request');
+  const faults = error.issues.map(({ message }, at) => `${fields[at]}: ${message}`);
+  const facts = { ...schemaFacts(error), fields: fields.slice(0, 1) };
+  return new LatticeError('ALERT_RULE_INVALID', `${faults.join('; ')}.`, { facts });
 }

@@ -11,7 +11,7 @@ export interface Source {
   /** Whether one of them is also neither acknowledged nor silenced. */
   isUnanswered(sent: AlertNotification): boolean;
   /** Returns a function that lists the devices within a scope, or undefined if that is not known yet. Each delivery checks again. */
-  coverage(sent: AlertNotification, devices: string[]): (scope: Scope) => string[] | undefined;
+  coverage(sent: Notification, devices: string[]): (scope: Scope) => string[] | undefined;
   /** `staff` is given for a contact that is limited to its user's permissions. */
   viewOf(staff?: { scope?: Scope | undefined }): Promise<View>;
 }

@@ -2,7 +2,7 @@ import type { FastifyRequest } from 'fastify';
 import { type AccountEditor, type Audit, addDevice } from '../../../core/accounts/index.ts';
 import { mergeGrants } from '../../../core/auth/index.ts';
 import { parseConfig } from '../../../core/config/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { invalidField, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import { registerMapSchema, SHIPPED_MAPS } from '../../../core/modbus/index.ts';
 import type { POLLING } from '../../../core/operations/adding.ts';
@@ -41,7 +41,7 @@ export async function preview(site: Site, input: Input, request: FastifyRequest,
     groups: ['polled'],
   });
   const { poller, settings, node = config.id } = parsePolling(polling);
-  if (node !== config.id) throw new LatticeError('USAGE', `node: Choose ${node}, which reads this address.`);
+  if (node !== config.id) throw invalidField('USAGE', 'node', `Choose ${node}, which reads this address.`);
   const details = { ...input.params, ...auditDetails(polling, {}) };
   const poll = await auditedRequest(admin, request, details, () => service.readOnce(polling));
   if (poll instanceof Error) return { metrics: {}, problems: [poll.message] };
@@ -84,6 +84,6 @@ function under<T>(key: string, parse: () => T): T {
   try {
     return parse();
   } catch (cause) {
-    throw new LatticeError('USAGE', `${key}: ${messageOf(cause).replace(/\s+/g, ' ')}`, { cause });
+    throw invalidField('USAGE', key, messageOf(cause).replace(/\s+/g, ' '), cause);
   }
 }

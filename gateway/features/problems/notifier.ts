@@ -142,7 +142,7 @@ function write(key: string, value: unknown): Operation {
 }
 
 function summaryOf(problems: News['begun'], state: 'firing' | 'resolved'): string {
-  const lineOf = ({ text, headline = text, returns }: Told): string =>
+  const lineOf = ({ text, headline, returns }: Told): string =>
     state === 'resolved' ? `Resolved: ${headline}` : returns > 0 ? `${text} ${RETURNED}` : text;
   // Lists one problem of each code first, in case the message is truncated.
   const kinds = [...Map.groupBy(problems, ({ id }) => codeIn(id)).values()];

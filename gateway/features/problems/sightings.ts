@@ -7,7 +7,6 @@ import type { Subject } from '../../../core/protocol/status/finding.ts';
 import type { Problem } from '../../../core/protocol/verdict.ts';
 import { factText, type Lookup } from '../../../core/protocol/wording/automation-text.ts';
 import { faultHeadline, problemText } from '../../../core/protocol/wording/problem-text.ts';
-import { withoutFigures } from '../../../core/protocol/wording/released-sentences.ts';
 import type { Sighting } from './tracker.ts';
 
 const LENGTH_MAX = 400;
@@ -19,13 +18,13 @@ export interface Names {
 
 type Worded = { subject: Subject; headline: string; text: string };
 
-/** Gives each problem its id, and words it for the owner. If it has facts, the id omits its reporter, which changes in a failover. */
+/** Gives each problem its id, and words it for the owner. The id omits its reporter, which changes in a failover. */
 export function sightingsOf(
   problems: readonly Problem[],
   names: Names,
   coverOf: (problem: Problem) => Sighting['cover'],
 ): Sighting[] {
-  const identified = problems.filter(hasFacts).flatMap((problem) => {
+  return problems.flatMap((problem) => {
     const { code, part, automationFaults, values } = problem;
     const all = automationFaults?.map((fault) => wordFault(fault, problem, names)) ?? [wordProblem(problem, names)];
     return all.map(({ subject, headline, text }) => ({
@@ -33,22 +32,10 @@ export function sightingsOf(
       text: shown(text),
       headline: shown(headline),
       part,
-      isIdentified: true,
       ...(values?.['worsenedMs'] !== undefined && { worsenedMs: Number(values['worsenedMs']) }),
       cover: coverOf(problem),
     }));
   });
-  const unidentified = problems.flatMap((problem) => {
-    const { code, reason, part } = problem;
-    if (hasFacts(problem)) return [];
-    const subject = { reason: withoutFigures(reason), ...(part && { part: names.nodeOf(part) }) };
-    return { id: idOf(code, subject), text: shown(reason), part, cover: coverOf(problem) };
-  });
-  return [...identified, ...unidentified];
-}
-
-function hasFacts({ subject, automationFaults }: Problem): boolean {
-  return automationFaults?.every(({ kind }) => kind !== 'released') ?? subject !== undefined;
 }
 
 /** The subject is hashed because the id becomes a KV key, and a subject may contain any text. */
@@ -56,7 +43,7 @@ function idOf(code: string, subject: Subject): string {
   return `${code}/${hash('sha256', JSON.stringify(subject, Object.keys(subject).sort())).slice(0, 16)}`;
 }
 
-function wordProblem({ code, reason, subject = {}, values }: Problem, { nodeOf, labelOf }: Names): Worded {
+function wordProblem({ code, reason, subject, values }: Problem, { nodeOf, labelOf }: Names): Worded {
   const facts = { ...subject, ...values };
   const { part, device } = facts;
   const node = part && nodeOf(String(part));

@@ -61,8 +61,7 @@ export class Survey {
     const { id: own, members, machines } = this.#site.config;
     const ask = (peer: string) => this.#rpc.call(peer, FACTS, null, { deadlineMs: TIMEOUT_MS }).catch(() => []);
     const nodes = (await Promise.all([this.#own(), ...peers.map(ask)])).flat();
-    // A peer may be up and not reply, as on release 0.4.0. The shards and brokers that it would have reported must then not be counted as
-    // unowned or down.
+    // A peer may be up and not reply. The shards and brokers that it would have reported must then not be counted as unowned or down.
     const isPartial = nodes.length <= peers.length;
     const gateways = nodes.map(({ status }) => status);
     const [delivery, { account, unowned }] = [meshDelivery(gateways), meshAccount(gateways)];

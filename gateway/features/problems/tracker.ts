@@ -34,13 +34,8 @@ const ENDS_TOGETHER = 'READINGS_REJECTED';
 const sightingSchema = z.object({
   text: z.string(),
   /** The start of `text`, without details or advice. */
-  headline: z.string().optional(),
+  headline: z.string(),
   part: z.string().optional(),
-  /**
-   * Whether the id is derived from the problem's subject. Release 0.5.0 neither reports nor stores subjects, so the id of its problem
-   * may change while the problem lasts.
-   */
-  isIdentified: z.boolean().optional(),
   /** When the problem last got worse. An open problem is then reported again, at most once a day. */
   worsenedMs: z.number().optional(),
 });
@@ -52,16 +47,15 @@ export type Sighting = z.infer<typeof sightingSchema> & { id: string; cover?: 't
 
 export const codeIn = (id: string): string => id.slice(0, id.indexOf('/'));
 
-/**
- * A problem that has been announced to the site's contact. `atMs` is when this record last changed. It must have no field `key`: release
- * 0.5.0 would then accept the record, fail to match it, and announce the problem as resolved.
- */
+/** A problem that has been announced to the site's contact. `atMs` is when this record last changed. */
 export const toldSchema = sightingSchema.extend({
   state: z.enum(['open', 'absent', 'over']),
   sinceMs: z.number(),
   atMs: z.number(),
   returns: z.number(),
   isByRule: z.boolean(),
+  /** The id does not derive from the problem's subject, so no sighting will have it. */
+  isUnidentified: z.boolean().optional(),
 });
 export type Told = z.infer<typeof toldSchema>;
 
@@ -128,26 +122,20 @@ export class Tracker {
 
   #end(seen: Map<string, Sighting>, { told, unheard, nowMs }: Check, { ended, writes }: News): void {
     const isKnown = ({ part }: Told): boolean => (part === undefined ? unheard.length === 0 : !unheard.includes(part));
-    const codesOf = (sightings: Sighting[]): Set<string> => new Set(sightings.map(({ id }) => codeIn(id)));
-    const codes = codesOf([...seen.values()]);
-    const unidentified = codesOf([...seen.values()].filter(({ isIdentified }) => !isIdentified));
-    // An identified problem may have moved to a node that reports no subjects.
-    const maybeSeen = (id: string, { isIdentified }: Told): boolean =>
-      seen.has(id) || (isIdentified === true && unidentified.has(codeIn(id)));
-    const absent = [...told].filter(([id, each]) => !maybeSeen(id, each) && each.state !== 'over' && isKnown(each));
+    const codes = new Set(seen.keys().map(codeIn));
+    const absent = [...told].filter(([id, each]) => !seen.has(id) && each.state !== 'over' && isKnown(each));
     this.#absences = new Map(absent.map(([id]) => [id, (this.#absences.get(id) ?? 0) + 1]));
     const ageMs = ({ atMs }: Told): number => Math.abs(nowMs - atMs);
     // An unidentified problem may persist under another id, which is announced separately.
-    const isReplaced = (id: string, { isIdentified }: Told): boolean => !isIdentified && codes.has(codeIn(id));
+    const isReplaced = (id: string, { isUnidentified = false }: Told): boolean =>
+      isUnidentified && codes.has(codeIn(id));
     const ready = absent.filter(
       ([id, each]) => each.state === 'open' || isReplaced(id, each) || ageMs(each) >= (QUIET_MS[each.returns] ?? 0),
     );
     for (const [id, record] of dueOf(ready, ([id]) => CHECKS.over - (this.#absences.get(id) ?? 0))) {
       const state = record.state === 'open' && record.returns > 0 ? 'absent' : 'over';
       const isSilent = record.isByRule || isReplaced(id, record);
-      // The end of an unidentified problem is not remembered, since the next one with its id may be another problem.
-      const isForgotten = isSilent || (state === 'over' && !record.isIdentified);
-      writes.set(id, isForgotten ? undefined : { ...record, state, atMs: nowMs });
+      writes.set(id, isSilent ? undefined : { ...record, state, atMs: nowMs });
       if (state === 'over' && !isSilent) ended.push({ ...record, id });
     }
     for (const [id, record] of told) {
@@ -176,7 +164,7 @@ function repeatWorsened(seen: Map<string, Sighting>, { told, nowMs }: Check, { b
 function lingering({ seen, told }: Check): Sighting[] {
   if (!seen.some(({ id }) => codeIn(id) === ENDS_TOGETHER)) return [];
   return [...told].flatMap(([id, record]) =>
-    codeIn(id) === ENDS_TOGETHER && record.state === 'open' && record.isIdentified ? { ...record, id } : [],
+    codeIn(id) === ENDS_TOGETHER && record.state === 'open' && !record.isUnidentified ? { ...record, id } : [],
   );
 }
 
@@ -195,7 +183,7 @@ function limited(sightings: readonly Sighting[], isTracked: (id: string) => bool
     const example = excess.find(({ cover }) => cover === undefined);
     if (example === undefined) continue;
     const [id, more] = [`${code}/*`, `${excess.length} more like this: `];
-    seen.set(id, { ...example, id, text: more + example.text, headline: more + (example.headline ?? example.text) });
+    seen.set(id, { ...example, id, text: more + example.text, headline: more + example.headline });
   }
   return seen;
 }

@@ -66,7 +66,7 @@ function settingText(name: string, value: number | null | undefined, unit: Pick<
 
 export function deletedRange({ details, atMs }: Pick<Act, 'details' | 'atMs'>, timeZone: string): TimeRange {
   const request = details as Partial<DeleteRequest> & { range?: TimeRange };
-  // An audit entry written by release 0.3.0 has no `range`, so the `from` and `to` that the user entered are parsed again.
+  // If the audit entry has no `range`, the `from` and `to` that the user entered are parsed again.
   const typed = (end: 'from' | 'to'): TimeRange => timeRangeOf({ [end]: request[end] }, timeZone, atMs);
   return request.range ?? { fromMs: typed('from').fromMs, toMs: Math.min(typed('to').toMs, atMs) };
 }

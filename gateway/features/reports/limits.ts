@@ -5,9 +5,10 @@ import { type DeviceFacts, parseTerm } from '../../../core/protocol/index.ts';
 import { type Limit, type LogEntry, SIDES } from '../../../core/report/index.ts';
 import { minus, type Span, union } from '../../../core/time/index.ts';
 import type { DisplayUnit } from '../../../core/units/index.ts';
+import { selectorOfText } from '../../../migrations/alerts.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Records } from '../../history/index.ts';
-import { conditionFor, parseCondition, parseSelector, type Selector, selects } from '../alerts/core/index.ts';
+import { conditionFor, parseCondition, type Selector, selects } from '../alerts/core/index.ts';
 import { checksOn, limitChecks } from '../alerts/index.ts';
 
 /**
@@ -39,7 +40,7 @@ function during<T extends Period>(periods: T[], other: Period): T[] {
 /** How a version of a rule applied to a device with these facts. `isDoubtful` if that depends on a fact whose past is unknown. */
 function applied({ selector: given, checks }: Recorded<'rule'>, device: string, facts: DeviceFacts) {
   try {
-    const selector: Selector = typeof given === 'string' ? parseSelector(given) : given;
+    const selector: Selector = typeof given === 'string' ? selectorOfText(given) : given;
     const unlogged = ['model', 'firmware', ...(facts.location === undefined && facts.area ? ['location'] : [])];
     const where = selector.where?.filter((term) => !unlogged.includes(parseTerm(term)?.key ?? ''));
     const condition =
@@ -50,7 +51,7 @@ function applied({ selector: given, checks }: Recorded<'rule'>, device: string, 
       checks: typeof checks !== 'string' ? checks : condition ? limitChecks({ when: checks, condition }) : [],
     };
   } catch {
-    // A site of a later release may send a hub rules that it cannot read.
+    // A site may send a hub a rule that it cannot parse.
     return undefined;
   }
 }

@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import type { ZodError } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
 import { SETTING_LABELS } from '../../../core/operations/settings.text.ts';
 import { type NodeUsage, SETTINGS, type SettingName, type SettingsChange } from '../../../core/operations/settings.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
@@ -43,11 +43,10 @@ function start(site: Site): Running {
   };
 }
 
-function invalid({ issues }: ZodError): LatticeError {
-  const faults = issues.map(
-    ({ path: [name], message }) => `${SETTING_LABELS[name as SettingName] ?? 'Request'}: ${message}.`,
-  );
-  return new LatticeError('USAGE', faults.join(' '));
+function invalid(error: ZodError): LatticeError {
+  const labels = error.issues.map(({ path: [name] }) => SETTING_LABELS[name as SettingName] ?? 'Request');
+  const faults = error.issues.map(({ message }, at) => `${labels[at]}: ${message}.`);
+  return new LatticeError('USAGE', faults.join(' '), { facts: { ...schemaFacts(error), fields: labels.slice(0, 1) } });
 }
 
 function serve(route: Route, site: Site): void {

@@ -185,7 +185,7 @@ export class SendLoop {
     const reason = isOfHub ? messageOf(error) : `Some data is not reaching the hub. ${messageOf(error)}`;
     const bounds = { firstMs: 1_000, lastMs: intervalMs };
     const waitMs = code === 'HUB_REVOKED' ? INTERVALS.revoked * intervalMs : backoffMs(count, random, bounds);
-    const failure = { code, reason, count: count + 1, retryMs: clock.monotonicMs() + waitMs };
+    const failure = { code, reason, subject: {}, count: count + 1, retryMs: clock.monotonicMs() + waitMs };
     this.#failures.set(of, failure);
     if (isReported(failure) && !(before?.code === code && isReported(before)))
       log.warn({ code, reason }, 'cannot send to the hub');

@@ -274,16 +274,11 @@ describe('the overview', () => {
     const automationFaults = [{ kind: 'stopped' as const, automation: 'fan' }];
     const problems = [
       { code: 'AUTOMATION_FAULT', reason: 'New.', automation: 'fan', automationFaults },
-      { code: 'AUTOMATION_FAULT', reason: 'Old.', automation: 'pump' },
       { code: 'POLL_FAILED', reason: 'meter: the condition holds' },
     ];
     apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), problems } });
     const listed = overview().problems.filter(({ subject }) => subject === 'devices');
-    expect(listed.map(({ faults }) => faults)).toEqual([
-      automationFaults,
-      [{ kind: 'released', text: 'Old.' }],
-      undefined,
-    ]);
+    expect(listed.map(({ faults }) => faults)).toEqual([automationFaults, undefined]);
   });
 
   it('puts the worst first, and says so when healthy', () => {

@@ -118,7 +118,15 @@ export function startGateway(host: Host, scenario: Scenario) {
     },
     seenLagMs: SEEN_LAG_MS,
     detector: () => undefined,
-    report: async () => ({ ...host.status(), brokers: [{ id: 'broker', isUp: true }], isStoreUp: true, losses: [] }),
+    report: async () => ({
+      storesDown: [],
+      singleCopy: [],
+      isDiskFull: false,
+      upMs: Number.MAX_SAFE_INTEGER,
+      ...host.status(),
+      brokers: [{ id: 'broker', isUp: true }],
+      losses: [],
+    }),
   };
   const openNotifications = (outbox) => new Notifications({ ...options, transport }, outbox);
   const alerts: AlertService = new AlertService({ ...options, openNotifications });

@@ -3,7 +3,7 @@ import { ALERT_CONDITIONS } from '../../../../core/protocol/index.ts';
 import { NUMBER } from '../../../../core/units/attributes.ts';
 import { OWN_LIMIT } from '../../../../core/units/conditions.ts';
 import { type Comparison, comparable, isEquality, OPERATORS } from './comparison.ts';
-import { isBatteryLow, ownThreshold, parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
+import { ownThreshold, parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
 
 export type Condition =
   | Threshold
@@ -32,13 +32,12 @@ const DISK_PERCENT = 90;
 
 const FORMULA_LIKE = /\b(?:and|or|not|any|battery +low)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
 const WITH_UNIT = /[<>=] ?-?[\d.]+ ?(?:°|% ?(?:$|\)|and\b|or\b)|[CF]\b)/;
-const WRAPPED = /^"([^"]*)" == "needs (?:a newer Lattice|Lattice 0\.[457])"$/;
 
-/** Parses a rule's condition, written or stored. Throws ALERT_RULE_INVALID, with a caret under the fault. */
+/** Parses a rule's condition. Throws ALERT_RULE_INVALID, with a caret under the fault. */
 export function parseCondition(given: string): Condition {
-  const text = writtenWhen(given).replace(/\p{Cc}/gu, ' ');
+  const text = given.replace(/\p{Cc}/gu, ' ');
   try {
-    // The simple syntax comes first, so that `probe-1 > 5` and `mode == eco` keep the meaning that they had in 0.2.0.
+    // The simple syntax comes first, so that `probe-1 > 5` is no subtraction, and `mode == eco` compares with a text.
     return parseSimple(text);
   } catch (simpleError) {
     try {
@@ -49,33 +48,6 @@ export function parseCondition(given: string): Condition {
       throw FORMULA_LIKE.test(text) ? error : simpleError;
     }
   }
-}
-
-/**
- * A condition as the KV store has it. A 0.2.0 gateway must be able to parse each one, so a formula is disguised as a comparison of
- * a metric that no device has. A tab, which a written condition cannot contain, stands for a quote. 0.3.0 unwraps
- * and parses what "needs a newer Lattice", so the conditions that it lacks have another marker.
- */
-export function storedWhen(when: string): string {
-  const condition = parseCondition(when);
-  if (condition.kind === 'site alert') return '"site alert" == "needs Lattice 0.5"';
-  const wrapped = (release: string): string => `"${writtenWhen(when).replaceAll('"', '\t')}" == "needs ${release}"`;
-  if (condition.kind === 'threshold' && condition.attributes) return wrapped('Lattice 0.7');
-  const isNew = isUnknownTo030(condition);
-  if (!isNew && (condition.kind !== 'threshold' || condition.isSimple)) return when;
-  return wrapped(isNew ? 'Lattice 0.4' : 'a newer Lattice');
-}
-
-/** An `until` as the KV store has it: disguised likewise if release 0.6.0 could not parse it. */
-export function storedUntil(until: string): string {
-  const condition = parseCondition(until);
-  return condition.kind === 'threshold' && condition.attributes ? storedWhen(until) : until;
-}
-
-export function isUnknownTo030(condition: Condition): boolean {
-  return condition.kind === 'threshold'
-    ? condition.references.some(isBatteryLow)
-    : condition.kind === 'automation fault' || condition.kind === 'site silent';
 }
 
 /**
@@ -92,10 +64,6 @@ export function clarifiedWhen(when: string, isReported: (metric: string) => bool
   } catch {
     return when;
   }
-}
-
-export function writtenWhen(stored: string): string {
-  return WRAPPED.exec(stored)?.[1]?.replaceAll('\t', '"') ?? stored;
 }
 
 function parseSimple(text: string): Condition {

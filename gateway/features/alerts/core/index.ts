@@ -7,13 +7,12 @@ export {
   quantityOf,
   sendsOnChange,
 } from '../../../devices/registry/quantity.ts';
-export {
-  ENDS,
-  type Facts,
-  type NoDataCause,
-  type Notification,
-  type SiteFault,
-  type Value,
+export type {
+  Facts,
+  NoDataCause,
+  Notification,
+  SiteFault,
+  Value,
 } from '../../notifications/facts.ts';
 export { acknowledge } from './acknowledge.ts';
 export { BATTERY_LOW, type Gauge, gaugeOf, isFlaggedGood, isLithiumIon, mayBeBars } from './battery.ts';
@@ -21,11 +20,7 @@ export { comparable, type Level, levelOf } from './comparison.ts';
 export {
   type Condition,
   clarifiedWhen,
-  isUnknownTo030,
   parseCondition,
-  storedUntil,
-  storedWhen,
-  writtenWhen,
 } from './condition.ts';
 export { isErrorValue, type Measured, measuredBy } from './error-values.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
@@ -43,20 +38,20 @@ export {
   type Rule,
   type RuleRecord,
   ruleOf,
-  selectionOf,
   settingsOf,
   severityOf,
 } from './rule.ts';
 export { type DeviceRules, RuleIndex } from './rule-index.ts';
 export {
   type FactSource,
+  hasWildcard,
   isSelected,
   movedLocations,
   movedSelector,
   namesOnly,
-  parseSelector,
   type Selector,
   selectedRefs,
+  selectorOf,
   selectorText,
   selects,
 } from './selector.ts';
@@ -65,7 +60,6 @@ export { isInForce, isSilenced, isSilencedThroughout } from './silences.ts';
 export { isAboutSites } from './silent-sites.ts';
 export {
   automationFaults,
-  isOld,
   nodeLevels,
   type Report,
   reportSchema,

@@ -2,7 +2,7 @@ import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
-import { type Cause, type NoDataCause, SEE_BREACHES } from '../../notifications/facts.ts';
+import type { Cause, End, NoDataCause } from '../../notifications/facts.ts';
 import type { Level } from './comparison.ts';
 import {
   crossesLimit,
@@ -59,11 +59,13 @@ interface NoData {
 export interface Observation {
   /** The alert's key; see `subjectOf`. */
   device: string;
-  /** `gone`: the device was removed, or for the reason in `detail`, the rule no longer applies. */
+  /** `gone`: the rule no longer applies to the device. */
   level: Level | 'gone';
   atMs: number;
   value?: number | undefined;
-  /** Replaces the default wording in the notification. With `gone`, it is one of ENDS. */
+  /** Why it is `gone`. Default: the device was removed. */
+  reason?: End | undefined;
+  /** What `value` and `cause` cannot hold, such as a text value, a probe's fault or another site's alert. */
   detail?: string | undefined;
   cause?: Cause | undefined;
   /** Earlier readings were skipped, so it is unknown how long the condition held. */
@@ -100,8 +102,8 @@ export interface Alert {
   /** Set by transitions.ts: identifies the alerts that one event reported, by its time, negated if they were muted. */
   group?: number | undefined;
   /** Set when the device has recovered or was removed, until the `resolved` transition reports that. */
-  end?: Pick<Observation, 'atMs' | 'value' | 'detail'> & { isGone: boolean };
-  /** Set by transitions.ts while a recovery waits for its event: the alert as it really is. Release 0.6.0 sees only `end`. */
+  end?: Pick<Observation, 'atMs' | 'value' | 'reason'> & { isGone: boolean };
+  /** Set by transitions.ts while a recovery waits for its event: the alert as it really is. */
   closed?: Alert | undefined;
   /** Tracks whether the alert is flapping, that is, alternating between breach and recovery. Present after a recent recovery. */
   flap?: Flap | undefined;
@@ -274,9 +276,7 @@ function heldMs({ condition }: Rule, sinceMs: number, atMs: number, step: ClockS
 
 function observe(rule: Rule, known: Alert | undefined, seen: Observation, input: Step): Alert | undefined {
   const { nowMs, clockStep } = input;
-  const { level, atMs, value, cause, noData, episode } = seen;
-  // Stores a breach's facts without their text, since a rule's alerts must fit in the KV store.
-  const detail = cause?.breaches ? SEE_BREACHES : seen.detail;
+  const { level, atMs, value, detail, cause, noData, episode } = seen;
   if (known !== undefined && atMs <= known.lastMs && known.lastMs < nowMs + CLOCK_STEP_MS) return undefined;
   const isBetweenDropouts = known?.flap?.isDropout && known.end?.isGone === false;
   if (known === undefined || known.phase === 'over' || (isBetweenDropouts && !isSensorsFault(noData))) {
@@ -359,7 +359,13 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
     flap && flap.state === undefined && isSteady(known.flap, atMs - rule.forMs) ? { ...flap, holdMs: 0 } : flap;
   // A probe's failure that ended before it was notified must not mute the all-clear of its dropouts.
   const unsent = known.flap?.isDropout && known.isMuted && { isMuted: false, detail: undefined };
-  return { ...open, ...unsent, lastMs: atMs, end: { atMs, value, isGone, ...(isGone && { detail }) }, flap: damped };
+  return {
+    ...open,
+    ...unsent,
+    lastMs: atMs,
+    end: { atMs, value, isGone, ...(isGone && { reason: seen.reason }) },
+    flap: damped,
+  };
 }
 
 function fire(rule: Rule, alerts: Map<string, Alert>, input: Step): Member[] {

@@ -1,7 +1,6 @@
 import { matchesPattern } from '../../../../core/protocol/index.ts';
-import { nodeDownFacts } from '../../../../core/protocol/wording/released-sentences.ts';
 import type { Cause } from '../../notifications/facts.ts';
-import type { Alert, Alerts, Observation } from './machine.ts';
+import type { Alerts, Observation } from './machine.ts';
 
 type Reading = Pick<Observation, 'value' | 'detail' | 'cause'> & { level: Observation['level'] | undefined };
 
@@ -12,11 +11,6 @@ export type Machines = Readonly<Record<string, string>>;
 const QUORUM = 'site/quorum';
 
 const namesQuorum = (cause: Cause | undefined): boolean => cause?.faults?.includes('quorum') ?? false;
-
-/** The facts of a `node down` alert about a part, or about `site`. */
-export function causeOf(part: string, alert: Alert | undefined): Cause | undefined {
-  return alert?.cause ?? (alert?.detail === undefined ? undefined : nodeDownFacts(alert.detail, part === 'site'));
-}
 
 export function machineOf(machines: Machines | undefined, part: string): string | undefined {
   return machines !== undefined && Object.hasOwn(machines, part) ? machines[part] : undefined;
@@ -54,7 +48,7 @@ export function byMachine(
     for (const part of members) if (!isOpen(part)) reduced.delete(part);
     const detail = `${machine} is down (${chosen} is unreachable)${text === undefined ? '' : `. ${text}`}`;
     reduced.set(chosen, { level: 'breach', detail, cause: { ...cause, machine } });
-    const notified = isOpen(chosen) ? causeOf(chosen, alerts.get(chosen)) : cause;
+    const notified = isOpen(chosen) ? alerts.get(chosen)?.cause : cause;
     open.push({ notified, isMuted: isMuted(chosen) });
   }
   const isCovered = namesQuorum(cause)
@@ -62,7 +56,7 @@ export function byMachine(
     : open.some((each) => each.notified?.faults?.length && !each.isMuted);
   if (isCovered && !isOpen('site')) reduced.delete('site');
   if (!namesQuorum(cause)) reduced.set(QUORUM, { level: 'clear' });
-  else if (!isCovered && isOpen('site') && !namesQuorum(causeOf('site', alerts.get('site'))))
+  else if (!isCovered && isOpen('site') && !namesQuorum(alerts.get('site')?.cause))
     reduced.set(QUORUM, { level: 'breach', detail: text, cause });
   return reduced;
 }

@@ -5,7 +5,7 @@ import { own, quantityOf } from '../../../devices/registry/quantity.ts';
 import type { FieldChanges } from '../../../edits/index.ts';
 import { required } from './coverage.ts';
 import type { Observation } from './machine.ts';
-import { isAboutDevices, type Rule, selectionOf } from './rule.ts';
+import { isAboutDevices, type Rule } from './rule.ts';
 import { subjectOf } from './subject.ts';
 import { type Input, isBatteryLow } from './threshold.ts';
 import { readsField } from './verdict.ts';
@@ -85,7 +85,7 @@ export function breachesAfterEdit(
   return discarded.flatMap(({ device, noData }): Observation[] => {
     if (noData === undefined || !isAboutDevices(rule.condition)) return [];
     if (noData.cause === 'moved')
-      return noData.selection === selectionOf(rule) ? [{ device, level: 'breach', atMs, noData }] : [];
+      return noData.selection === rule.selection ? [{ device, level: 'breach', atMs, noData }] : [];
     const metrics = inputsFrom(rule, subjectOf(device).device)
       .map(({ metric }) => metric)
       .filter((metric) => noData.metrics?.some((lost) => isSameText(lost, metric)));

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import { conditionFor } from './own-limits.ts';
 import type { Rule } from './rule.ts';
-import { type FactSource, isSelected, type Selector } from './selector.ts';
+import { type FactSource, isSelected, type Selector, selectorText } from './selector.ts';
 import type { Input, Threshold } from './threshold.ts';
 
 /** The rules for one selector that read one input. No value strictly between `low` and `high` can cause a breach of any. */
@@ -50,7 +50,7 @@ export class RuleIndex {
     for (const rule of rules) {
       const { condition, selector } = rule;
       if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') continue;
-      const entry = getOrCreate(this.#selectors, rule.device, () => ({
+      const entry = getOrCreate(this.#selectors, selectorText(selector), () => ({
         selector,
         inputs: new Map(),
         anomalies: [],

@@ -1,25 +1,25 @@
 import { phrase } from '../../../../core/errors/index.ts';
 import { renameDevice } from '../../../../core/expression/index.ts';
-import { type AlertRule, type AlertRuleRequest, type DeviceFacts, fnv1a } from '../../../../core/protocol/index.ts';
-import { type Condition, parseCondition, storedUntil, storedWhen, writtenWhen } from './condition.ts';
+import type { AlertRule, AlertRuleRequest, DeviceFacts } from '../../../../core/protocol/index.ts';
+import { type Condition, parseCondition } from './condition.ts';
 import { FLAP_WINDOW_MS } from './flapping.ts';
 import { takesHysteresis } from './hysteresis.ts';
 import { readsAttributes } from './own-limits.ts';
-import { parseSelector, type Selector, selectorText } from './selector.ts';
+import { type Selector, selectorOf, selectorText } from './selector.ts';
 import { isAboutSites } from './silent-sites.ts';
 import { isBatteryLow, refuse, withAny } from './threshold.ts';
 import { checkThreshold, withUntil } from './until.ts';
 
-/** A rule in the KV store. `when` is its condition, encoded by `storedWhen`; `device` is its selector, encoded by `selectorText`. */
-export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed' | 'timeZone' | keyof Selector> {
+/** A rule in the KV store. */
+export interface RuleRecord
+  extends Omit<AlertRule, 'warnings' | 'isUnconfirmed' | 'timeZone' | 'device' | keyof Selector> {
+  selector: Selector;
   /** A new id is assigned when the condition or device pattern changes, which ends the rule's current alerts. */
   id: string;
   /** The rule's destinations, encrypted because read-only users can read the KV store. */
   secret: string;
-  /**
-   * A hash of the `device` selector as a user last saved it. Set when a rename rewrites the selector, so that this is not seen as an edit.
-   */
-  selection?: number | undefined;
+  /** A hash of the selector as a user last saved it. A rename that rewrites the selector keeps it, so that this is not seen as an edit. */
+  selection: number;
   /**
    * The total duration of recent silences set by staff, and when the last one ends. At a total of a day, the site's contact is notified and
    * the total is reset.
@@ -27,10 +27,9 @@ export interface RuleRecord extends Omit<AlertRule, 'warnings' | 'isUnconfirmed'
   staffSilences?: { totalMs: number; untilMs: number } | undefined;
 }
 
-/** A parsed rule. Unlike in the stored record, `when` is the text that the user wrote. */
+/** A parsed rule. */
 export interface Rule extends RuleRecord {
   condition: Condition;
-  selector: Selector;
   /** An alert that fires again this soon after a recovery may be flapping, so its next recovery is reported only once it has lasted. */
   flapWindowMs?: number;
   /** The site's time zone, for recurring silences. */
@@ -39,7 +38,7 @@ export interface Rule extends RuleRecord {
   factsOf?: (device: string) => DeviceFacts | undefined;
 }
 
-type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'device'>;
+type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'selector'>;
 
 const FOR_MS: Partial<Record<Condition['kind'], number>> = {
   silent: 300_000,
@@ -56,19 +55,18 @@ export const CLOCK_STEP_MS = 60_000;
 /** Throws ALERT_RULE_INVALID. */
 export function ruleOf(record: RuleRecord): Rule {
   const condition = conditionOf(record);
-  const rule = { ...record, when: writtenWhen(record.when), condition, selector: parseSelector(record.device) };
-  if (record.until) rule.until = writtenWhen(record.until);
+  const rule = { ...record, condition };
   const isBattery = condition.kind === 'threshold' && condition.inputs.some(isBatteryLow);
   if (hasLimit(condition) || isBattery) return { ...rule, flapWindowMs: FLAP_WINDOW_MS.threshold };
   return condition.kind === 'threshold' ? { ...rule, flapWindowMs: FLAP_WINDOW_MS.state } : rule;
 }
 
-function conditionOf({ when, until }: Pick<RuleRecord, 'when' | 'until'>): Condition {
+export function conditionOf({ when, until }: Pick<RuleRecord, 'when' | 'until'>): Condition {
   const condition = parseCondition(when);
   return condition.kind === 'threshold' ? withUntil(condition, until) : condition;
 }
 
-/** Fills in defaults, and converts to the stored form. `known` is the rule that is edited. Throws ALERT_RULE_INVALID. */
+/** Fills in defaults. `known` is the rule that is edited. Throws ALERT_RULE_INVALID. */
 export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settings): Settings {
   const [when = '', until] = [given.when, given.until].map((text) => text?.replace(/\p{Cc}/gu, ' ').trim());
   const condition = conditionOf({ when: given.when, until });
@@ -81,15 +79,15 @@ export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settin
   const named = condition.kind === 'threshold' ? condition.inputs.map(({ device }) => device) : [undefined];
   if (devices.length === 0 && !named.includes(undefined)) devices.push(named[0] as string);
   if (named.some((name) => name !== undefined && !/^[\w.-]{1,64}$/.test(name))) refuse('A device name must follow @.');
-  const device = selectorText({ ...given, devices });
-  const stored = until && storedUntil(until);
-  const isKept = known?.when === storedWhen(when) && known.until === stored && hysteresisOf(known) === given.hysteresis;
+  const selector = selectorOf({ ...given, devices });
+  const isKept = known?.when === when && known.until === until && hysteresisOf(known) === given.hysteresis;
   if (condition.kind === 'threshold' && !isKept) checkThreshold(condition, given.hysteresis);
   if (condition.kind !== 'threshold' && until !== undefined)
     refuse(phrase`--until applies only to a condition on metrics.`);
   if (hysteresis > 0 && !hasLimit(condition)) refuse('Hysteresis applies only to >, >=, < and <=.');
   if (condition.kind === 'silent' && forMs < SILENT_MS_MIN) refuse('`silent` needs a duration of at least 1 s.');
-  if (condition.kind === 'store unreachable' && device !== '*') refuse('`store unreachable` takes no device pattern.');
+  if (condition.kind === 'store unreachable' && selectorText(selector) !== '*')
+    refuse('`store unreachable` takes no device pattern.');
   if (given.locations?.length && isAboutSites(when)) refuse('Sites have no location.');
   if (given.locations?.length && !isAboutDevices(condition))
     refuse(`${condition.kind === 'automation fault' ? 'Automations' : 'Brokers and gateways'} have no location.`);
@@ -98,12 +96,12 @@ export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settin
     refuse('Only a rule about devices or sites can notify the people responsible for them.');
   const hasDefaultHysteresis = given.hysteresis === undefined && (until !== undefined || hasLimit(condition));
   return {
-    when: storedWhen(when),
-    ...(stored && { until: stored }),
+    when,
+    ...(until && { until }),
     forMs,
     hysteresis,
     ...(hasDefaultHysteresis && { hasDefaultHysteresis }),
-    device,
+    selector,
   };
 }
 
@@ -123,14 +121,12 @@ export function hysteresisOf({ hysteresis, hasDefaultHysteresis }: Settings): nu
   return hasDefaultHysteresis ? undefined : hysteresis;
 }
 
-/** The written condition, with `@from` replaced by `@to`. */
+/** The condition, with `@from` replaced by `@to`. */
 export function movedWhen(when: string, from: string, to: string): string {
   const condition = parseCondition(when);
   const isFormula = condition.kind === 'threshold' && !condition.isSimple;
   return isFormula ? withAny(when, (formula) => renameDevice(formula, from, to)) : when;
 }
-
-export const selectionOf = ({ selection, device }: RuleRecord): number => selection ?? fnv1a(device);
 
 /** Whether it takes more than a device's name to tell if and how the rule watches it. */
 export const dependsOnFacts = ({ selector, condition }: Pick<Rule, 'selector' | 'condition'>): boolean =>

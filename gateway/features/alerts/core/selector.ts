@@ -16,32 +16,27 @@ export const isSelected = (selector: Selector, device: string, source: FactSourc
 
 export const namesOnly = (selector: Selector): Selector => ({ ...selector, locations: [], where: undefined });
 
-/*
- * The devices that a rule covers, as one comma-separated text: patterns, `!exclusions` and percent-encoded `@locations`, such as
- * `freezer-*,fridge,!freezer-9,@Cold%20room`. No name has a comma, so a 0.2.0 gateway, which reads the text as one pattern, matches
- * nothing with it rather than too much. With `=terms`, each pattern starts with `?`, so that release 0.6.0 matches nothing either.
- */
+export const hasWildcard = ({ devices }: Selector): boolean => devices.some((pattern) => pattern.includes('*'));
 
-export function selectorText(selector: { [Key in keyof Selector]?: readonly string[] | undefined }): string {
-  const { devices = [], exclude = [], locations = [], where = [] } = selector;
-  const patterns = (devices.length === 0 ? ['*'] : devices).map((each) => (where.length > 0 ? `?${each}` : each));
-  const places = locations.map((location) => `@${encodeURIComponent(location)}`);
-  const terms = [...patterns, ...exclude.map((pattern) => `!${pattern}`), ...places];
-  terms.push(...where.map((term) => `=${encodeURIComponent(term)}`));
-  return [...new Set(terms)].join(',');
+/** A selector without duplicates. Without patterns, it has all devices. */
+export function selectorOf(lists: { [Key in keyof Selector]?: readonly string[] | undefined }): Selector {
+  const distinct = (list: readonly string[] = []): string[] => [...new Set(list)];
+  return {
+    devices: lists.devices?.length ? distinct(lists.devices) : ['*'],
+    exclude: distinct(lists.exclude),
+    locations: distinct(lists.locations),
+    ...(lists.where?.length && { where: distinct(lists.where) }),
+  };
 }
 
-export function parseSelector(text: string): Selector {
-  const terms = text.split(',');
-  const marked = (mark: string): string[] => terms.flatMap((term) => (term.startsWith(mark) ? term.slice(1) : []));
-  const devices = terms.filter((term) => !/^[!@=]/.test(term)).map((term) => term.replace(/^\?/, ''));
-  const where = marked('=').map(decodeURIComponent);
-  return {
-    devices,
-    exclude: marked('!'),
-    locations: marked('@').map(decodeURIComponent),
-    ...(where.length > 0 && { where }),
-  };
+/** Identifies a selector, as in `freezer-*,!freezer-9,@Cold%20room,=type%3Dchest`. For a single pattern, it is that pattern. */
+export function selectorText({ devices, exclude, locations, where = [] }: Selector): string {
+  return [
+    ...devices,
+    ...exclude.map((pattern) => `!${pattern}`),
+    ...locations.map((location) => `@${encodeURIComponent(location)}`),
+    ...where.map((term) => `=${encodeURIComponent(term)}`),
+  ].join();
 }
 
 /** Updates a selector after the device `from` is renamed to `to`. In a merge, `to` stays selected if it was selected before. */

@@ -41,6 +41,7 @@ interface Parts {
 }
 
 export const LISTED_MAX = 5;
+const FAULTS_LENGTH_MAX = 500;
 
 const AFTER_REPLACEMENT = 'Correct the sensor or the rule, or acknowledge to accept that';
 const CAUSES: Record<NoDataCause, string> = {
@@ -144,7 +145,7 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
   'node down': ({ who, machine = who, text = `${who} is down`, pick }) => pick(text, `${machine} is up again`),
   'automation fault': ({ who, text, automation, words, pick }) =>
     pick(
-      words.lookup ? plainFaults(automation, text, words.lookup) : `${text}`,
+      automation?.length ? oneLine(`${faultsText(automation, words.lookup)}.`, FAULTS_LENGTH_MAX) : `${text}`,
       who === 'site' ? 'The automations are confirmed again' : `The automation ${who} no longer has a fault`,
     ),
   disk: ({ who, value, pick }) => `${who}: the disk is ${pick(`${value}% full`, `back at ${value}%`)}`,
@@ -182,7 +183,7 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
   test: ({ label, words }) => `This is a test of the rule ${label} (${words.condition('holds')})`,
 };
 
-/** Undefined for a notice, or for a kind from a later release. */
+/** Undefined for a notice. */
 export function sentenceOf(sent: Subject, facts: Facts, given: Words): string | undefined {
   if (!Object.hasOwn(SENTENCES, facts.kind)) return undefined;
   const { device, devices, count, state } = sent;
@@ -247,8 +248,6 @@ function outcomeOf({ ack, state, isPast, isUnwatched, isMissing, isFlapping, wor
   return isMissing ? `no data${isFlapping ? '; keeps dropping out' : ''}` : words.condition('holds');
 }
 
-const plainFaults = (faults: Facts['automation'], text = '', lookup: Lookup): string =>
-  faults?.length ? `${faultsText(faults, lookup)}.` : faultsText([{ kind: 'released', text }], lookup);
 const idOrName = (device: string, words: Words): string => (words.isPlain ? words.name(device) : device);
 const causeText = (cause: NoDataCause | undefined): string => (cause && CAUSES[cause] ? `; ${CAUSES[cause]}` : '');
 const stillOpen = ({ remaining }: Context, how: string): string => (remaining ? `; ${remaining} still ${how}` : '');

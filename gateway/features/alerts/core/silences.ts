@@ -1,12 +1,5 @@
 import type { AlertSilence, RecurringSilence } from '../../../../core/protocol/alerts/alert-rules.ts';
-import {
-  isIn,
-  isTargeted,
-  patternOf,
-  type SilenceTarget,
-  silenceTarget,
-  WEEKDAYS,
-} from '../../../../core/protocol/alerts/alert-selection.ts';
+import { isIn, isTargeted, type SilenceTarget, WEEKDAYS } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { matchesPattern } from '../../../../core/protocol/index.ts';
 import { utcOffsetMs } from '../../../../core/protocol/payload/timestamps.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
@@ -36,8 +29,14 @@ export function isSilencedThroughout(rule: Silences, key: string, fromMs: number
   return isSilenced(rule, key, toMs);
 }
 
+/** The targets of a user with a scope: single devices, and the whole locations that the scope lists. */
+export const ownTargets = (devices: readonly string[], locations: readonly string[] = []): SilenceTarget[] => [
+  ...devices.map((device) => ({ device })),
+  ...locations.map((location) => ({ device: '*', location })),
+];
+
 /** Whether a silence is active. One that starts in the future was set by a wrong clock, and is ignored. */
-export function isInForce({ sinceMs = 0, untilMs }: AlertSilence, nowMs: number): boolean {
+export function isInForce({ sinceMs, untilMs }: AlertSilence, nowMs: number): boolean {
   return nowMs < untilMs && sinceMs < nowMs + CLOCK_STEP_MS;
 }
 
@@ -49,18 +48,18 @@ export function movedSilence<T extends SilenceTarget & { between?: string | unde
   given: T,
   change: Omit<NameChange, 'by'>,
 ): T[] {
-  const [{ kind, from, to, replaced, keepsFrom }, device] = [change, patternOf(given)];
+  const [{ kind, from, to, replaced, keepsFrom }, { device }] = [change, given];
   if (replaced !== undefined && given.between === undefined) return [given];
   // Extending a `!=` term only narrows a silence, so a merge may do that too.
   const { where } = withMovedTerms(given, { ...change, isMerge: false });
-  const silence = where === given.where ? given : { ...given, ...silenceTarget(device, given.location, where) };
+  const silence = where === given.where ? given : { ...given, where };
   if (kind === 'location') {
     if (!isIn(from, silence.location)) return [silence];
-    return [...(keepsFrom && !isIn(from, to) ? [silence] : []), { ...silence, ...silenceTarget(device, to, where) }];
+    return [...(keepsFrom && !isIn(from, to) ? [silence] : []), { ...silence, location: to }];
   }
   const follows = replaced === to ? device === from : matchesPattern(device, from) && !matchesPattern(device, to);
   if (!follows) return [silence];
-  return [...(device === from ? [] : [silence]), { ...silence, ...silenceTarget(to, silence.location, where) }];
+  return [...(device === from ? [] : [silence]), { ...silence, device: to }];
 }
 
 /** A window across midnight belongs to the day on which it starts. While the time zone is unknown, nothing is silenced. */

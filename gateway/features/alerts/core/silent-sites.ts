@@ -1,5 +1,4 @@
 import type { SiteContacts } from '../../../../core/operations/sites.ts';
-import { ENDS } from '../../notifications/facts.ts';
 import type { Alerts, Observation } from './machine.ts';
 import type { Rule } from './rule.ts';
 import { selects } from './selector.ts';
@@ -19,7 +18,7 @@ export function silentSites(rule: Rule, alerts: Alerts, sites: SiteContacts, atM
   let [isImminent, isOverdue] = [false, false];
   for (const [device, { phase }] of alerts) {
     if (phase !== 'over' && !(sites.has(device) && selects(rule.selector, device)))
-      ended.push({ device, level: 'gone', atMs, detail: ENDS.unwatched });
+      ended.push({ device, level: 'gone', atMs, reason: 'unwatched' });
   }
   for (const [device, { quietMs, limitMs, listenedMs }] of sites) {
     if (!selects(rule.selector, device)) continue;

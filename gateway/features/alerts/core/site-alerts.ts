@@ -1,6 +1,5 @@
 import type { SiteAlert, SiteContacts } from '../../../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
-import { ENDS } from '../../notifications/facts.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { type Rule, severityOf } from './rule.ts';
 import { selects } from './selector.ts';
@@ -31,7 +30,7 @@ export function siteAlerts(rule: Rule, alerts: Alerts, view: SiteAlertsView, atM
   for (const name of new Set([...sites.keys(), ...bySite.keys()])) {
     const [known, contact] = [bySite.get(name) ?? [], selects(rule.selector, name) ? sites.get(name) : undefined];
     if (contact === undefined) {
-      for (const [device] of known) observations.push({ device, level: 'gone', atMs, detail: ENDS.unwatched });
+      for (const [device] of known) observations.push({ device, level: 'gone', atMs, reason: 'unwatched' });
       continue;
     }
     const [{ quietMs, limitMs, listenedMs }, site] = [contact, contact.alerts()];
@@ -59,7 +58,7 @@ export function siteAlerts(rule: Rule, alerts: Alerts, view: SiteAlertsView, atM
     for (const [device, { phase, ack }] of known) {
       if (due.has(device)) continue;
       if (phase === 'firing' && isOfEnded(device)) {
-        if (ack) observations.push({ device, level: 'gone', atMs, detail: ENDS.reinstalled });
+        if (ack) observations.push({ device, level: 'gone', atMs, reason: 'reinstalled' });
       } else if (firing.has(subjectOf(device).metric ?? '') ? phase === 'pending' : site.isCurrent)
         observations.push({ device, level: 'clear', atMs, isLate: true });
     }

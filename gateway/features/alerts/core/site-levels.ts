@@ -1,18 +1,18 @@
 import { z } from 'zod';
 import { oneLine } from '../../../../core/command/output.ts';
 import { heartbeatCallsSchema } from '../../../../core/protocol/alerts/heartbeat.ts';
-import { optionalFaults } from '../../../../core/protocol/automations/automation-facts.ts';
+import { faultsSchema } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isOptional } from '../../../devices/registry/quantity.ts';
-import { ENDS, type SiteFault } from '../../notifications/facts.ts';
+import type { SiteFault } from '../../notifications/facts.ts';
 import { type Level, levelOf } from './comparison.ts';
 import { refersTo } from './coverage.ts';
 import type { Alerts, Observation } from './machine.ts';
 import { byMachine, type Machines } from './machines.ts';
 import { conditionFor } from './own-limits.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
-import { type FactSource, isSelected, selects } from './selector.ts';
+import { type FactSource, hasWildcard, isSelected, selects } from './selector.ts';
 import { isSilenced } from './silences.ts';
 import { silentSites } from './silent-sites.ts';
 import { type SiteAlertsView, siteAlerts } from './site-alerts.ts';
@@ -26,65 +26,40 @@ export const reportSchema = z.object({
   /** The shards that this gateway owns and whose readings it has evaluated up to the present. */
   currentShards: z.array(z.int()),
   brokers: z.array(z.object({ id: z.string(), isUp: z.boolean() })),
-  isStoreUp: z.boolean(),
-  /** The names of the unreachable stores; absent in reports from 0.2.0. */
-  storesDown: z.array(z.string()).optional(),
+  /** The names of the unreachable stores. */
+  storesDown: z.array(z.string()),
   /** A sentence for each broker that should replicate but acknowledges with one copy. */
-  singleCopy: z.array(z.string()).optional(),
+  singleCopy: z.array(z.string()),
   diskPercent: z.number().optional(),
   /** The latest time at which a node lost readings. */
   losses: z.array(z.object({ node: z.string(), cause: z.string(), atMs: z.number() })),
   /** Some devices whose latest readings were too old to evaluate. */
   lagging: z.array(z.string()),
-  /** This field and the following ones are absent in reports from 0.2.0. */
-  role: z.enum(['leader', 'follower', 'alone']).optional(),
-  isDiskFull: z.boolean().optional(),
+  role: z.enum(['leader', 'follower', 'alone']),
+  isDiskFull: z.boolean(),
   /** The gateway has handed its devices to other gateways because its disk is failing. Its last-seen times for them may be stale. */
   hasHandedOver: z.boolean().optional(),
   heartbeat: heartbeatCallsSchema.optional(),
-  /**
-   * `isEvaluating`: the gateway has recently evaluated all rules. `isStuck`: its queued observations are not getting written to the KV
-   * store. Both are absent before 0.5.0.
-   */
-  isEvaluating: z.boolean().optional(),
-  isStuck: z.boolean().optional(),
-  /** Up to 0.5.0, a leader leaves it to the other gateways to find metrics that have stopped. */
-  findsMissingMetrics: z.boolean().optional(),
-  /** Up to 0.5.0, a gateway delivers no notification for another. */
-  hasRelay: z.boolean().optional(),
-  /** Up to 0.6.0, a gateway ignores a rule's `notifiesScopes`, and the silences of locations. */
-  hasScopes: z.boolean().optional(),
-  upMs: z.number().optional(),
+  /** The gateway has recently evaluated all rules. */
+  isEvaluating: z.boolean(),
+  /** Its queued observations are not getting written to the KV store. */
+  isStuck: z.boolean(),
+  upMs: z.number(),
   /** The last time at which the gateway is known to have run before its start. */
   lastRanMs: z.number().optional(),
-  /** Problems with the gateway's automations. Each fault is `[automation name, reason for the fault]`. Release 0.3.0 omits this field. */
-  automations: z
-    .object({
-      faults: z.array(z.tuple([z.string(), z.string()])),
-      unconfirmed: z.string().optional(),
-      /** The facts of each fault, in the same order. Absent up to 0.5.0. */
-      facts: z.array(optionalFaults).optional(),
-    })
-    .optional(),
+  /** The faults of the gateway's automations by name, and the notice that it runs unconfirmed ones. */
+  automations: z.object({ faults: z.array(z.tuple([z.string(), faultsSchema])), unconfirmed: z.string().optional() }),
 });
 export type Report = z.infer<typeof reportSchema>;
 
-/** Whether the report is from 0.2.0. */
-export const isOld = ({ role }: Report): boolean => role === undefined;
-
 const REASON_LENGTH_MAX = 500;
 
-export function automationFaults(problems: GatewayStatus['problems'] = []): NonNullable<Report['automations']> {
+export function automationFaults(problems: GatewayStatus['problems'] = []): Report['automations'] {
   const found = problems.filter(({ code }) => code === 'AUTOMATION_FAULT');
-  const faults = found.map(({ automation = 'site', reason }): [string, string] => [
-    automation,
-    oneLine(reason, REASON_LENGTH_MAX),
-  ]);
   const [first, ...others] = problems.filter(({ code }) => code === 'AUTOMATION_UNCONFIRMED');
   const more = others.length === 0 ? '' : ` Also unconfirmed: ${others.map((each) => each.automation).join(', ')}.`;
   return {
-    faults,
-    facts: found.map((each) => each.automationFaults ?? []),
+    faults: found.map(({ automation = 'site', automationFaults = [] }) => [automation, automationFaults]),
     unconfirmed: first && oneLine(first.reason + more, REASON_LENGTH_MAX),
   };
 }
@@ -139,7 +114,7 @@ export function siteLevels(
   const nodes = isAboutDevices(rule.condition) ? undefined : nodeLevels(rule, site, nowMs);
   const isNodeDown = rule.condition.kind === 'node down';
   if (isNodeDown) {
-    const singleCopy = site.reports.flatMap((report) => report.singleCopy ?? []);
+    const singleCopy = site.reports.flatMap((report) => report.singleCopy);
     const detail = [...new Set([site.alone?.text ?? [], singleCopy].flat())].join('. ');
     const faults = [site.alone?.fault ?? [], singleCopy.length > 0 ? (['single copy'] as const) : []].flat();
     nodes?.set('site', faults.length === 0 ? { level: 'clear' } : { level: 'breach', detail, cause: { faults } });
@@ -173,7 +148,7 @@ export function siteLevels(
         !(isMissing && refersTo(rule, device))) ||
       isGivenUp(device, metric)
     )
-      observations.push({ device: key, level: 'gone', atMs: nowMs, detail: ENDS.unwatched });
+      observations.push({ device: key, level: 'gone', atMs: nowMs, reason: 'unwatched' });
   }
   if (rule.condition.kind === 'store unreachable' && alerts.get('store')?.phase !== 'firing' && site.isCovered(rule))
     nodes?.set('store', { level: 'clear' });
@@ -202,7 +177,7 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
   const due: Observation[] = [];
   let longestMs = 0;
   let isImminent = false;
-  const devices = rule.device.includes('*') ? site.seenMs.keys() : rule.selector.devices;
+  const devices = hasWildcard(rule.selector) ? site.seenMs.keys() : rule.selector.devices;
   for (const device of devices) {
     const seenMs = site.seenMs.get(device);
     if (seenMs === undefined || site.isAway?.(device)) continue;
@@ -249,8 +224,8 @@ export function nodeLevels(
     return each(nodes, (name) => ({ level: isUp(name) ? 'clear' : 'breach' }));
   }
   if (condition.kind === 'automation fault') {
-    const faults = reports.flatMap(({ automations: { faults = [], facts, unconfirmed } = {} }) => [
-      ...faults.map(([name, detail], at) => ({ name, detail, cause: { automation: facts?.[at] } })),
+    const faults = reports.flatMap(({ automations: { faults, unconfirmed } }) => [
+      ...faults.map(([name, automation]) => ({ name, cause: { automation } })),
       ...(unconfirmed ? [{ name: 'site', detail: unconfirmed }] : []),
     ]);
     return new Map(faults.toReversed().map(({ name, ...fault }) => [name, { level: 'breach', ...fault }]));
@@ -262,6 +237,6 @@ export function nodeLevels(
       return { level: loss === undefined ? 'clear' : 'breach', detail: loss?.cause };
     });
   }
-  const cutOff = reports.filter(({ isStoreUp }) => !isStoreUp).map(({ gateway }) => gateway);
+  const cutOff = reports.filter(({ storesDown }) => storesDown.length > 0).map(({ gateway }) => gateway);
   return each(['store'], () => ({ level: cutOff.length > 0 ? 'breach' : 'clear', detail: cutOff.join(', ') }));
 }

@@ -1,9 +1,8 @@
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { DeviceLabel } from '../../../../core/protocol/index.ts';
-import { endOf, type Facts, type Notification, SEE_BREACHES } from '../../notifications/facts.ts';
+import type { Facts, Notification } from '../../notifications/facts.ts';
 import { silentSinceMs } from './flapping.ts';
 import type { Alert } from './machine.ts';
-import { causeOf } from './machines.ts';
 import { conditionFor, readsAttributes, whenFor } from './own-limits.ts';
 import { ANY_METRIC } from './replacement.ts';
 import { isAboutDevices, type Rule } from './rule.ts';
@@ -106,7 +105,7 @@ export function bridgeOf(devices: readonly string[], names: Names): string | und
 
 function isUnwatched(condition: Rule['condition'], { state, members }: Transition): boolean {
   if (condition.kind === 'site alert') return state === 'resolved' && members.every(([, { end }]) => end?.isGone);
-  const hasLeft = ({ end }: Alert) => end?.isGone && ['removed', 'away', 'unwatched'].includes(endOf(end.detail));
+  const hasLeft = ({ end }: Alert) => end?.isGone && ['removed', 'away', 'unwatched'].includes(end.reason ?? 'removed');
   return state === 'resolved' && isAboutDevices(condition) && members.every(([, alert]) => hasLeft(alert));
 }
 
@@ -129,10 +128,10 @@ function singleFacts(
   names: Names,
 ): Facts {
   const [{ device, metric }, { detail: text, sinceMs, noData }] = [fieldOf(condition, key), alert];
-  const end = alert.end?.isGone ? endOf(alert.end.detail) : undefined;
+  const end = alert.end?.isGone ? (alert.end.reason ?? 'removed') : undefined;
   if (condition.kind === 'site alert')
     return noData ? { kind: 'site unwatched', end } : { kind: 'site alert', end, text };
-  const cause = condition.kind === 'node down' ? causeOf(device, alert) : undefined;
+  const cause = condition.kind === 'node down' ? alert.cause : undefined;
   if (end && state === 'resolved') {
     const isOfField = metric !== undefined && end !== 'removed' && end !== 'away' && (!noData || noData.isPartial);
     return { kind: 'ended', end, ...cause, label: isOfField ? metricLabel(metric, names.entryOf(device)) : undefined };
@@ -184,17 +183,17 @@ function thresholdFacts(
   }
   const first = checks[0] as Check;
   if (state !== 'firing') {
-    if (metric !== undefined && inputs.every(isBatteryLow) && detail !== undefined) return { kind: 'battery', label };
+    if (metric !== undefined && inputs.every(isBatteryLow) && (detail ?? cause?.breaches) !== undefined)
+      return { kind: 'battery', label };
     if (metric === undefined || end?.value === undefined) return { kind: 'condition', label };
     const back = valuesOf({ ...first, limit: undefined }, [{ metric, value: end.value }], entryOf);
     return { kind: 'values', label, values: [back] };
   }
   const isImplied = checks.every(({ limit }) => limit !== undefined);
   const quotes = metric !== undefined ? undefined : isImplied ? 'implied' : 'needed';
-  // An older leader replaces `detail` without touching the facts, which are then outdated.
-  if (cause?.breaches && alert.detail === SEE_BREACHES)
+  if (cause?.breaches)
     return { kind: 'values', label, quotes, values: breachedValues(checks, cause.breaches, entryOf) };
-  // The owner was an older gateway, or the values were too many to store.
+  // The values were too many to store.
   if (metric === undefined || (!isSimple && detail !== undefined))
     return { kind: 'condition', label, quotes, text: `${detail ?? value}` };
   return {

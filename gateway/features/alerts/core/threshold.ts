@@ -49,7 +49,7 @@ export interface Threshold {
   until?: Threshold;
   /** The input that each reference node in the expression stands for, by the node's index. */
   references: Input[];
-  /** True if the condition was parsed as a plain `METRIC OPERATOR LIMIT` rather than as a formula, which release 0.2.0 cannot read. */
+  /** True if the condition was parsed as a plain `METRIC OPERATOR LIMIT` rather than as a formula. */
   isSimple: boolean;
   /** The condition is about one quantity only, so that each of its fields can have an alert of its own. */
   isPerField: boolean;

@@ -19,7 +19,7 @@ import { isAboutDevices } from './rule.ts';
 import { subjectOf } from './subject.ts';
 
 /*
- * Turns the devices' changes into the events of the history, which programs also receive. Their form and timing are released: many alerts
+ * Turns the devices' changes into the events of the history, which programs also receive. Their form and timing are documented: many alerts
  * that fire in one step are one event (a batch), and their recoveries are reported together. People's messages are collected from the
  * events by gateway/features/notifications.
  */
@@ -86,8 +86,8 @@ export function step(
   return { alerts, transitions, untracked };
 }
 
-/** Whether an alert has ended, and only its event is still due. A leader of release 0.6.0 may leave an outdated `closed` behind. */
-export const isClosed = ({ end, closed }: Alert): boolean => !!end && !!closed && closed.lastMs >= end.atMs;
+/** Whether an alert has ended, and only its event is still due. */
+export const isClosed = ({ closed }: Alert): boolean => closed !== undefined;
 
 /** Marks a batch's alerts in whichever of `states` has them as firing, since an alert can fire and end in one step. */
 function firings(rule: Rule, states: Map<string, Alert>[], members: Member[], nowMs: number): Transition[] {

@@ -4,7 +4,6 @@ import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import type { HeartbeatCalls, HeartbeatRequest, HeartbeatView } from '../../../../core/protocol/alerts/heartbeat.ts';
 import type { Finding } from '../../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { httpStatusIn } from '../../../../core/protocol/wording/released-sentences.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import {
   callUrl,
@@ -73,7 +72,7 @@ export class Heartbeat {
       failures: sum('failures'),
       lastCallMs: Math.max(...all.map(({ lastCallMs = 0 }) => lastCallMs)) || undefined,
       failure: failing?.failure,
-      httpStatus: failing?.httpStatus ?? httpStatusIn(failing?.failure),
+      httpStatus: failing?.httpStatus,
       paused: active.length > 0 ? undefined : this.own.paused,
     };
   }

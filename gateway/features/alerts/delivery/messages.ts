@@ -47,13 +47,13 @@ export function messageFor(all: [Part, ...Part[]], reader: Reader, options: Mess
     const time = (ms: number): string => new Date(ms).toLocaleString('en-GB', format);
     const hasSentences = rules.length === 1 && parts.length <= SENTENCES_MAX && parts.every(isSingle);
     const list =
-      isPlain || hasSentences || sent.facts?.kind === 'visible part'
+      isPlain || hasSentences || sent.facts.kind === 'visible part'
         ? undefined
         : listOf(sent, rules, devices, reader, options);
-    const facts = !isPlain && sent.facts && options.isSplit() ? { ...sent.facts, remaining: 0 } : sent.facts;
+    const facts = !isPlain && options.isSplit() ? { ...sent.facts, remaining: 0 } : sent.facts;
     const { text, when } = plainWords({ ...sent, facts }, directory, units, list?.inline);
     const lines = hasSentences ? parts.map((part) => plainWords(part.notification, directory, units).text) : [text];
-    if (hasSentences && !isPlain && facts?.remaining)
+    if (hasSentences && !isPlain && facts.remaining)
       lines.push(`${facts.remaining} more still ${sent.isMissing ? 'without data' : 'firing'}.`);
     const mayBePartial = sent.state === 'resolved' && !sent.isPast && (sent.isMissing || sent.metric !== undefined);
     const reported = new Set(devices);
@@ -99,7 +99,7 @@ function merged(
   const all = parts.map(({ notification }) => notification);
   const { id, site, rule, when, state, isMissing, isUnwatched, reminder, escalatedTo, url } = all[0]!;
   const about = { site, rule, when, state, isMissing, isUnwatched, reminder, escalatedTo };
-  const facts = parts.map(({ event }) => event.notification.facts as Facts);
+  const facts = parts.map(({ event }) => event.notification.facts);
   const shared = <Key extends keyof Facts>(key: Key): Facts[Key] | undefined =>
     facts.every((each) => each[key] === facts[0]?.[key]) ? facts[0]?.[key] : undefined;
   const isFlapping = all.every((each) => each.isFlapping);
@@ -121,7 +121,7 @@ function merged(
   const open = rules.flatMap((name) => [...reader.alerts(name).values()].flat());
   const remaining =
     state === 'firing' ? 0 : new Set(open.flatMap((each) => (!each.isMissing === !isMissing ? each.device : []))).size;
-  if (devices.length === 1 && all.some((each) => each.facts?.kind === 'visible part'))
+  if (devices.length === 1 && all.some((each) => each.facts.kind === 'visible part'))
     return withFacts(subject, { kind: 'visible part', remaining: isMissing ? 0 : remaining });
   const isOutage = facts.every(({ noData }) => noData === 'unknown' || noData === 'offline') || rules.length > 1;
   const flapping = parts.flatMap((part) => (isMissing && part.notification.isFlapping ? part.devices : []));

@@ -56,7 +56,7 @@ export class AlertSource implements Source {
       .some((each) => count > devices.length || devices.includes(each.device) || each.sinceMs === sinceMs);
   }
 
-  coverage(sent: AlertNotification, devices: string[]): (scope: Scope) => string[] | undefined {
+  coverage(sent: Notification, devices: string[]): (scope: Scope) => string[] | undefined {
     const { site, directory, labels } = this.#options;
     if (isAboutSites(sent.when)) return (scope) => devices.filter((name) => seesSite(scope, name, site));
     const places = Map.groupBy(devices, (device) => placeOf(device, directory));
@@ -107,7 +107,7 @@ export class AlertSource implements Source {
   /** Whether an alarm has overtaken the news of its device, as just after a rename on another gateway. Its location is then unknown. */
   #hasUnknown({ state, facts, atMs }: Notification, devices: string[]): boolean {
     const { directory, clock } = this.#options;
-    if (state !== 'firing' || facts?.noun || facts?.noData || Math.abs(clock.wallMs() - atMs) > PROMPT_MS) return false;
+    if (state !== 'firing' || facts.noun || facts.noData || Math.abs(clock.wallMs() - atMs) > PROMPT_MS) return false;
     return devices.some((device) => device !== 'site' && !directory.locationOf(device) && !directory.entryOf(device));
   }
 
@@ -138,7 +138,7 @@ export class AlertSource implements Source {
     });
     if (state === 'test') return scoped.devicesOf(sent.rule).length > 0 ? whole : undefined;
     if (sent.devices.length === 0) return notice(sent.silencedRule ? 'silenced' : state);
-    // An event of release 0.6.0, or about more breaches than a rule can have alerts, does not name all its devices.
+    // An event about more breaches than a rule can have alerts does not name all its devices.
     const isCut = sent.count > whole.devices.length;
     const firing = (rule && isCut && state === 'firing' ? stillFiring(sent, rule, mirror) : [])
       .map(subjectOf)
@@ -160,7 +160,7 @@ export class AlertSource implements Source {
     if (state !== 'firing' || rule?.destinations.length !== 0) return undefined;
     const isTold = (name: string): boolean => {
       const other = mirror.contacts.get(name);
-      if (!other?.staffSecret) return other !== undefined;
+      if (!other?.isLimited) return other !== undefined;
       const user = accountOf(other, people);
       const theirs = user?.scope && scopedTo(user.scope);
       return user !== undefined && all.some((device) => theirs?.shows({ ...sent, device }, sent.when) !== false);
@@ -225,5 +225,5 @@ export class AlertSource implements Source {
 
 /** Whether a notification is about the present state of devices, rather than about the past, the site, a node or a whole rule. */
 function isChange({ facts, isPast }: Notification): boolean {
-  return facts !== undefined && !facts.noun && !isPast && facts.kind !== 'unmatched' && facts.kind !== 'overflow';
+  return !facts.noun && !isPast && !['notice', 'unmatched', 'overflow'].includes(facts.kind);
 }

@@ -166,7 +166,7 @@ export function isReport({
     !ack &&
     !escalatedTo &&
     !isPast &&
-    facts?.kind !== 'overflow'
+    facts.kind !== 'overflow'
   );
 }
 

@@ -54,7 +54,7 @@ export interface EngineInputs
   /** How far the devices' last-seen times may be behind. */
   seenLagMs: number;
   detector: () => Pick<Detector, 'anomalyOf' | 'monitors'> | undefined;
-  report: () => Promise<Omit<Report, 'gateway' | 'lagging'>>;
+  report: () => Promise<Omit<Report, 'gateway' | 'lagging' | 'role' | 'isEvaluating' | 'isStuck' | 'automations'>>;
   automationProblems: () => GatewayStatus['problems'];
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;

@@ -7,7 +7,7 @@ import { delay } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { Move, Replacement } from '../../../edits/index.ts';
 import { Committer, type NewEvent, type Notifications } from '../../notifications/index.ts';
-import { isOld, type Report } from '../core/index.ts';
+import type { Report } from '../core/index.ts';
 import { noDataFindings } from '../delivery/findings.ts';
 import { Heartbeat } from '../delivery/heartbeat.ts';
 import { alarmsAfterMove } from '../delivery/new-recipients.ts';
@@ -121,8 +121,6 @@ export class Engine {
     this.watcher = new Watcher({
       ...parts,
       overflow,
-      hasOldPeer: () => role.gateways.length > 1 && reports.fresh().some(isOld),
-      hasOldLeader: () => reports.fresh().some((each) => each.role === 'leader' && !each.findsMissingMetrics),
       isAlone: () => role.isAlone,
       onUnsaved: () => fallback.noteUnsaved(),
     });

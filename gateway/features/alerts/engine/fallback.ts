@@ -30,7 +30,7 @@ export const savedSchema = z.object({
   version: z.literal(1),
   records: keyValues,
   base: keyValues.optional(),
-  /** By device, the values that await evaluation. Absent up to 0.5.0. */
+  /** By device, the values that await evaluation. */
   waiting: z
     .array(z.tuple([z.string(), values]))
     .optional()

@@ -59,9 +59,6 @@ export class Reporter {
       {
         ...stall.report(writer),
         automations,
-        findsMissingMetrics: true,
-        hasRelay: true,
-        hasScopes: true,
         ...own,
         currentShards,
         role: role.isAlone ? 'alone' : role.isLeader ? 'leader' : 'follower',

@@ -1,7 +1,6 @@
 import type { Logger } from 'pino';
 import type { AccountDirectory, SiteKeyRing } from '../../../../core/auth/index.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
-import type { AlertNotification } from '../../../../core/protocol/index.ts';
 import { type Clock, delay } from '../../../../core/time/index.ts';
 import {
   accountOf,
@@ -11,6 +10,7 @@ import {
   generalNotice,
   sendTo,
 } from '../../notifications/index.ts';
+import type { Notification } from '../core/index.ts';
 import { ruleKey } from '../state/records.ts';
 import type { SavedAlerts } from './fallback.ts';
 
@@ -28,7 +28,7 @@ interface Options {
 /** For a gateway that cannot start: notifies each destination of its saved rules and contacts once, retrying until the signal aborts. */
 export async function notifySaved(
   saved: SavedAlerts | undefined,
-  notification: AlertNotification,
+  notification: Notification,
   { keys, accounts, clock, log, signal }: Options,
 ): Promise<void> {
   const warn = (error: unknown): void => log.warn({ reason: messageOf(error) }, 'failed to deliver an alert');
@@ -36,10 +36,12 @@ export async function notifySaved(
     try {
       if (!key.startsWith(ruleKey('')) && !key.startsWith(contactKey(''))) return [];
       const record = JSON.parse(value);
-      const staff = record.staffSecret && accountOf(record, { accounts });
-      const secret = staff ? record.staffSecret : record.secret;
+      const staff = record.isLimited && accountOf(record, { accounts });
+      if (record.isLimited && !staff) return [];
       const sent = staff?.scope ? generalNotice(notification, 'firing') : notification;
-      return secret ? decryptDestinations(secret, keys).map((destination) => ({ destination, sent })) : [];
+      return record.secret
+        ? decryptDestinations(record.secret, keys).map((destination) => ({ destination, sent }))
+        : [];
     } catch (error) {
       warn(error);
       return [];

@@ -87,7 +87,7 @@ export class SiteViews {
       this.#seenMs = new Map(names.map((name) => [name, this.#seenMs.get(name) ?? nowMs]));
     const reports = this.#options.reports.fresh();
     if (isWarm) this.#outage.note(reports, rules.values(), clock.wallMs());
-    const { upMs = Infinity, lastRanMs = 0 } = reports.toSorted((a, b) => (b.upMs ?? 0) - (a.upMs ?? 0))[0] ?? {};
+    const { upMs = Infinity, lastRanMs = 0 } = reports.toSorted((a, b) => b.upMs - a.upMs)[0] ?? {};
     const isCovered = (rule: Rule): boolean =>
       rule.condition.kind === 'silent'
         ? this.isCatchingUp || this.#outage.covers(rule, nowMs)

@@ -28,7 +28,6 @@ import {
   step,
   subjectOf,
   type Transition,
-  writtenWhen,
 } from '../core/index.ts';
 import type { Step } from '../core/machine.ts';
 import { archivedOf } from '../past/archive.ts';
@@ -159,7 +158,7 @@ export class Evaluator {
     );
     const breaches = edited ? breachesAfterEdit(edited, open, nowMs()) : [];
     const reason = `the rule was ${edited ? 'changed' : 'removed'}`;
-    const rule = { name, id: ruleId, when: writtenWhen(when), condition: parseCondition(when), destinations: [] };
+    const rule = { name, id: ruleId, when, condition: parseCondition(when), destinations: [] };
     return [
       { op: 'delete', range: { prefix: statePrefix(name) } },
       ...endAll(alerts, nowMs()).flatMap((transition) => this.record(rule, transition, head, reason)),

@@ -3,7 +3,7 @@ import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { getOrCreate, inSlices } from '../../../../core/structures/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import { eventId, type NewEvent, put, targetsOf } from '../../notifications/index.ts';
-import { isSilenced, type Observation, type Rule, subjectOf, withFacts, writtenWhen } from '../core/index.ts';
+import { isSilenced, type Observation, type Rule, subjectOf, withFacts } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { type OverflowRecord, overflowKey } from '../state/records.ts';
 
@@ -168,7 +168,7 @@ export class Overflow {
 
   #recordOf({ rule: { id, name, when }, due, firedMs: sinceMs = 0 }: Untracked): OverflowRecord {
     const [{ gateway }, devices] = [this.#options, [...due].slice(0, NAMED_MAX)];
-    return { ruleId: id, gateway, rule: name, when: writtenWhen(when), count: due.size, devices, sinceMs };
+    return { ruleId: id, gateway, rule: name, when, count: due.size, devices, sinceMs };
   }
 
   #eventOf({ ruleId, gateway, ...record }: OverflowRecord, state: 'firing' | 'resolved', atMs: number): NewEvent {

@@ -1,5 +1,4 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import type { AlertNotification } from '../../../../core/protocol/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import {
   decryptDestinations,
@@ -9,7 +8,7 @@ import {
   type Target,
   targetsOf,
 } from '../../notifications/index.ts';
-import { isSilenced, type Rule } from '../core/index.ts';
+import { isSilenced, type Notification, type Rule } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
 
 /* Notifications about the whole site, which have no rule of their own and use the destinations of other rules. */
@@ -26,7 +25,7 @@ type Named = Pick<Rule, 'id' | 'name' | 'when'>;
 export function toEachDestination(
   rules: Rule[],
   keys: SiteKeyRing,
-  notificationOf: (rule: Named) => AlertNotification,
+  notificationOf: (rule: Named) => Notification,
   escalatedMs?: number,
 ): NewEvent[] {
   const reached = new Set<string>();
@@ -105,7 +104,7 @@ export class UnconfirmedNotice {
     const { site, gateway, keys, clock } = this.#options;
     const { rules, sinceMs } = this.#open;
     const facts = { site, state, summary, sinceMs, ...NOTICE, when: 'automation fault' };
-    const notificationOf = ({ id, name }: Omit<Named, 'when'>): AlertNotification => ({
+    const notificationOf = ({ id, name }: Omit<Named, 'when'>): Notification => ({
       ...facts,
       id: eventId(id, [gateway, state, sinceMs]),
       rule: name,

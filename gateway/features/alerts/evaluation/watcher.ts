@@ -26,7 +26,6 @@ import {
   conditionFor,
   dependsOnFacts,
   doubtedSamplesIn,
-  ENDS,
   hysteresisOf,
   type Input,
   isBatteryLow,
@@ -73,7 +72,6 @@ const STORED_MS_MAX = 3_600_000;
 const LATEST_AGE_MS_MAX = 300_000;
 /** Delay before a new field is checked again, since its label and unit arrive after its first reading and may identify it as a battery. */
 const DESCRIBED_MS = 15_000;
-const SWEEP_MS = 60_000;
 /** How long a gateway may take to notice a rename, or that it is cut off from the KV store. */
 const NOTICE_MS = 15_000;
 
@@ -91,10 +89,6 @@ export interface WatcherOptions
   writer: InboxWriter;
   directory: Pick<Directory, 'entryOf' | 'locationOf' | 'factsOf'>;
   labels: { isKnown: boolean; isLoaded: boolean };
-  /** Whether a 0.2.0 gateway is up. As the leader, it would take a field's alert for that of a removed device. */
-  hasOldPeer: () => boolean;
-  /** Whether the leader runs 0.5.0 or earlier. */
-  hasOldLeader: () => boolean;
   overflow: Overflow;
   reporting: ReportingStore;
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
@@ -126,7 +120,6 @@ export class Watcher {
   /** The time at the last tick, cached to avoid a clock call for each reading. */
   #nowMs = 0;
   #tickedRulesVersion = 0;
-  #sweptMs = 0;
 
   constructor(options: WatcherOptions) {
     this.#options = options;
@@ -198,7 +191,7 @@ export class Watcher {
 
   /** Checks a rule that has just come to cover a device against its latest values, since its next reading may be far off. */
   seed(rule: Rule, entry: DeviceEntry, why?: 'moved' | 'changed' | 'review'): void {
-    const { mirror, directory, hasOldPeer, limitsOf } = this.#options;
+    const { mirror, directory, limitsOf } = this.#options;
     const { condition, selector } = rule;
     const { device, lastSeenMs = 0 } = entry;
     const ageMs = (why === 'review' ? rule.createdAtMs : this.#nowMs) - lastSeenMs;
@@ -227,7 +220,7 @@ export class Watcher {
             isOverdue(each, input) ? { ...each, isStale: true } : each,
           )
         : samplesIn(input.device === undefined ? entry : directory.entryOf(input.device), input);
-    if (!condition.isPerField || hasOldPeer()) check(device, stored);
+    if (!condition.isPerField) check(device, stored);
     else
       for (const sample of stored(condition.inputs[0] as Input))
         check(keyOf({ device, metric: sample.metric }), () => [sample]);
@@ -263,7 +256,7 @@ export class Watcher {
       for (const rule of this.#openRules(key)) {
         const [{ condition }, alert] = [rule, this.#options.mirror.alertsOf(rule).get(key)];
         if (alert === undefined) continue;
-        const fired = alert.value ?? alert.detail ?? null;
+        const fired = alert.value ?? alert.detail ?? alert.cause?.breaches?.[0]?.[1]?.[1] ?? null;
         const wasCause = (name: string): boolean => isDeleted(name, fired, alert.sinceMs);
         let isOver = condition.kind === 'anomaly' && wasCause(alert.detail ?? '');
         // Re-evaluates only if the device's stored values are as recent as the alert. Values replicated from another gateway may lag.
@@ -278,8 +271,8 @@ export class Watcher {
           // the values must also be past the hysteresis band (`clear`).
           isOver = Object.keys(left.metrics).filter(isRead).some(wasCause) ? level !== 'breach' : level === 'clear';
         }
-        const [atMs, detail] = [Math.max(this.#nowMs, alert.lastMs + 1), ENDS.deleted];
-        if (isOver) this.#report(rule, watched, { device: key, level: 'gone', atMs, detail });
+        const atMs = Math.max(this.#nowMs, alert.lastMs + 1);
+        if (isOver) this.#report(rule, watched, { device: key, level: 'gone', atMs, reason: 'deleted' });
       }
     };
     end(device, entry);
@@ -364,7 +357,6 @@ export class Watcher {
     for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     this.#checkNewBatteries();
     if (!this.#options.isAlone()) this.#checkRenamed();
-    if (Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep();
   }
 
   #deliver(device: string, { metrics, atMs }: Values, delivery: Delivery): void {
@@ -383,23 +375,6 @@ export class Watcher {
     this.#evaluate(watched, metrics, { atMs, isLate: true });
     // Keeps no values of a device whose shard has moved, since they would be outdated when it returns.
     if (hasMoved) this.#devices.delete(device);
-  }
-
-  /** During an upgrade, reports the metrics that have stopped to a leader that does not look for them itself. */
-  #sweep(): void {
-    const { hasOldLeader, hasOldPeer, directory, limitsOf } = this.#options;
-    this.#sweptMs = this.#nowMs;
-    for (const device of hasOldLeader() && !hasOldPeer() ? this.#devices.keys() : []) {
-      const watched = this.#watched(device);
-      const entry = watched.rules.thresholds.length > 0 ? directory.entryOf(device) : undefined;
-      if (entry === undefined) continue;
-      const limits = limitsOf(entry);
-      const overdue = Object.keys(entry.metrics).filter((name) => limits.isOverdue(name) && !isOptional(entry, name));
-      if (overdue.length > 0) watched.assign(overdue);
-      for (const { name, groups, missingKey, isOnlyGauge } of watched.fields)
-        for (const rule of overdue.includes(name) && !isOnlyGauge ? groups.flatMap(({ rules }) => rules) : [])
-          this.#report(rule, watched, { device: missingKey, level: 'breach', atMs: entry.lastSeenMs ?? 0 });
-    }
   }
 
   /**
@@ -469,7 +444,7 @@ export class Watcher {
       const isFresh = Object.hasOwn(metrics, field.name) && !field.isUnavailable;
       const reads = (rule: Rule): boolean =>
         field.groups.some(({ rules, isRemote }) => !isRemote && rules.includes(rule));
-      if (field.isMissing && !this.#options.hasOldPeer() && !isOptional(this.#entryOf(device), field.name)) {
+      if (field.isMissing && !isOptional(this.#entryOf(device), field.name)) {
         const missing = {
           device: field.missingKey,
           level: 'breach',
@@ -486,8 +461,7 @@ export class Watcher {
       const openOnField = this.#openRules(field.key).filter((rule) => this.#isOwnAlert(rule, field.key));
       const breached = field.groups.flatMap((group) => (group.isRemote || field.isNormal(group) ? [] : group.rules));
       for (const rule of new Set([...breached, ...openOnDevice, ...openOnField])) {
-        const isPerField =
-          (rule.condition as Threshold).isPerField && !openOnDevice.includes(rule) && !this.#options.hasOldPeer();
+        const isPerField = (rule.condition as Threshold).isPerField && !openOnDevice.includes(rule);
         if (isPerField || openOnField.includes(rule)) this.#checkField(rule, watched, field, moment);
         else ofDevice.add(rule);
       }
@@ -505,7 +479,7 @@ export class Watcher {
     const [input] = (rule.condition as Threshold).inputs as [Input];
     if (field.isReadBy(input)) this.#check(rule, watched.device, field.key, () => field.samples(input), moment);
     else if (watched.rules.thresholds.some(({ rules }) => rules.includes(rule)))
-      this.#report(rule, watched, { device: field.key, level: 'gone', detail: ENDS.unwatched, ...moment });
+      this.#report(rule, watched, { device: field.key, level: 'gone', reason: 'unwatched', ...moment });
   }
 
   /** Evaluates a rule again if the other devices' values that it reads have changed. */
@@ -633,14 +607,14 @@ export class Watcher {
   }
 }
 
-/** A breach's facts, unless they are too large, and its text. A leader of release 0.5.0 or older reads only the text. */
+/** A breach's facts, or its truncated text if they are too large for the KV store. */
 function describe(
   { checks }: Threshold,
   causes: Verdict['causes'],
   entryOf: (device?: string) => DeviceEntry | undefined,
 ): Pick<Observation, 'detail' | 'cause'> {
-  const values = causes.map(({ check, samples }) => valuesOf(check, samples, entryOf));
-  const detail = oneLine(valuesText(values, storedWords('')), DETAIL_LENGTH_MAX.causes);
   const cause = { breaches: breachesOf(checks, causes) };
-  return causes.length > 0 && JSON.stringify(cause).length <= DETAIL_LENGTH_MAX.causes ? { detail, cause } : { detail };
+  if (causes.length > 0 && JSON.stringify(cause).length <= DETAIL_LENGTH_MAX.causes) return { cause };
+  const values = causes.map(({ check, samples }) => valuesOf(check, samples, entryOf));
+  return { detail: oneLine(valuesText(values, storedWords('')), DETAIL_LENGTH_MAX.causes) };
 }

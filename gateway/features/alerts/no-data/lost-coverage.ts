@@ -9,7 +9,6 @@ import {
   namesOnly,
   type Observation,
   type Rule,
-  selectionOf,
   selects,
   subjectOf,
 } from '../core/index.ts';
@@ -58,7 +57,7 @@ export function breachesOfMove(
     if (gains.some((gain) => gain.rule.condition.kind === rule.condition.kind && gain.is.includes(field))) return [];
     const noData = {
       cause: 'moved',
-      selection: selectionOf(rule),
+      selection: rule.selection,
       ...(from?.location === to?.location && { isChanged: true as const }),
     } as const;
     return [[rule, { device: missingKey(rule, device, field), level: 'breach', atMs, noData }]];
@@ -100,7 +99,7 @@ export function breachesOfMerge(
     // If the old sensor was itself a replacement, carries over the missing metrics from its open alert.
     const earlier = open.flatMap(({ metrics }) => metrics ?? []);
     const metrics = [...new Set([...earlier.filter((metric) => !fields.present.includes(metric)), ...lost])];
-    const noData = { cause: 'replaced', metrics, selection: selectionOf(rule) } as const;
+    const noData = { cause: 'replaced', metrics, selection: rule.selection } as const;
     return lost.length === 0 ? [] : [[rule, { device: key, level: 'breach', atMs, noData }]];
   });
   return [...lacking, ...breachesOfMove(sources, { device: move.to, before, after, formerName: device }, atMs)];

@@ -14,7 +14,6 @@ import {
   type Alerts,
   BATTERY_LOW,
   conditionFor,
-  ENDS,
   isAboutDevices,
   isBatteryLow,
   isSelected,
@@ -26,7 +25,7 @@ import {
   type Rule,
   readsAttributes,
   type SiteView,
-  selectionOf,
+  selectorText,
   sendsOnChange,
   subjectOf,
   supplies,
@@ -378,16 +377,16 @@ export class NoData {
       coverage: Coverage | undefined;
       recipients: Recipients;
     },
-  ): Pick<Observation, 'level' | 'detail' | 'noData'> | undefined {
+  ): Pick<Observation, 'level' | 'reason' | 'noData'> | undefined {
     if (key === NO_DEVICE) return scan.coverage === 'watching' ? { level: 'clear' } : undefined;
     const [{ device: name, metric }, { noData, ack, lastMs, end }] = [subjectOf(key), alert];
     const away = this.#options.mirror.away.get(name);
     // Keeps a recent alert, since it may come from the first reading of a device that is back in use.
     const isOver = (): boolean => scan.isOff(name) && Math.abs(scan.nowMs - lastMs) > SILENCE_MS.least;
     if (away !== undefined && (noData || end || rule.condition.kind === 'silent' || isOver()))
-      return { level: 'gone', detail: ENDS.away };
+      return { level: 'gone', reason: 'away' };
     const device = noData && scan.deviceOf(name);
-    const dropped = { level: 'gone', detail: ENDS.unwatched } as const;
+    const dropped = { level: 'gone', reason: 'unwatched' } as const;
     if (noData?.cause === 'absent') {
       if (!isNamed(rule, name)) return dropped;
       return this.#isAbsent(rule, name) ? undefined : { level: 'clear' };
@@ -399,7 +398,7 @@ export class NoData {
       const isRemoved = device === undefined && !this.#options.hasLogin(name);
       // The device counts as covered while the rule's selector is unchanged since the alert opened. `#covers` alone is not enough: after a
       // merge of two devices, the selector may not have the resulting name yet.
-      const isCovered = noData.selection === selectionOf(rule) || this.#covers(rule, name);
+      const isCovered = noData.selection === rule.selection || this.#covers(rule, name);
       return ack || isRemoved || !isCovered ? dropped : undefined;
     }
     if (noData === undefined || device === undefined) return undefined;
@@ -409,7 +408,7 @@ export class NoData {
       if (found !== undefined) return { level: 'clear' };
       // After a rule edit or a replacement, the device may have none of the rule's metrics, so moving it back would not help.
       if (this.#read(rule, device.entry, true).length === 0) return dropped;
-      return noData.selection !== selectionOf(rule) || (ack && scan.coverage !== 'none') ? dropped : undefined;
+      return noData.selection !== rule.selection || (ack && scan.coverage !== 'none') ? dropped : undefined;
     }
     if (found === undefined || required(device.entry, found.fields).length === 0) return dropped;
     const [missed, sinceMs] = [found.late.find(({ field }) => field === metric), silentSinceMs(alert)];
@@ -418,7 +417,7 @@ export class NoData {
       // The outages were none if the owner has since allowed gaps that long, or the sensor was set to such an interval.
       const isSet = device.limits.whole.source === 'set';
       const normalMs = isSet ? NEARLY * gap.limitMs : noData.cause === 'offline' ? 0 : 1.5 * gap.intervalMs;
-      if ((alert.flap?.swingMs ?? 0) < normalMs) return { level: 'gone', detail: ENDS.newLimit };
+      if ((alert.flap?.swingMs ?? 0) < normalMs) return { level: 'gone', reason: 'newLimit' };
       // The site's downtime is no part of a steady day.
       if (scan.nowMs - sinceMs - device.ageMs(sinceMs) > SILENCE_MS.continuous) return { level: 'band' };
       const isDue = !isSet && !sendsOnChange(device.entry.input) && scan.nowMs - sinceMs > UNSTEADY_WRITE_MS;
@@ -500,9 +499,9 @@ const isNamed = (rule: Rule, device: string): boolean =>
 const isPattern = (name: string): boolean => name.includes('*');
 
 /** Whether this is a general `battery low` or `silent` rule, for which matching no device yet is not a fault. */
-function isCatchAll({ device, condition }: Rule): boolean {
+function isCatchAll({ selector, condition }: Rule): boolean {
   return (
-    device === '*' &&
+    selectorText(selector) === '*' &&
     (condition.kind === 'threshold' ? condition.inputs.every(isBatteryLow) : condition.kind === 'silent')
   );
 }

@@ -72,7 +72,7 @@ export class Recipients {
         return [
           rule.name,
           ...addresses(rule.secret),
-          ...contacts.flatMap((each) => (each?.staffSecret ? rule.name : addresses(each?.secret))),
+          ...contacts.flatMap((each) => (each?.isLimited ? rule.name : addresses(each?.secret))),
         ];
       } catch {
         // The addresses could not be decrypted. An empty list matches no other rule's, so no notification is suppressed as a duplicate.

@@ -24,12 +24,9 @@ export interface Reporting {
   knownMs: number;
   /** Since this time, the device's readings have arrived with timestamps too old for rules to evaluate. */
   skippedMs?: number;
-  /** Only a leader of release 0.5.0 needs these, to compute a limit. */
-  gapMs: number;
-  evidence: number;
 }
 
-export const NOT_REPORTED: Reporting = { readings: 0, knownMs: 0, gapMs: 0, evidence: 0 };
+export const NOT_REPORTED: Reporting = { readings: 0, knownMs: 0 };
 
 /** The count of one device's readings at this gateway. */
 export interface Tally {

@@ -41,7 +41,7 @@ export class BrokerOutage {
     nowMs: number,
   ): boolean {
     const { machines = {}, reports } = site;
-    const stores = reports.flatMap(({ isStoreUp, storesDown = [''] }) => (isStoreUp ? [] : storesDown));
+    const stores = reports.flatMap(({ storesDown }) => storesDown);
     return stores.every((store) => {
       const machine = machineOf(machines, store);
       const gateway = Object.keys(machines).find((part) => machines[part] === machine && part.startsWith('gateway'));

@@ -2,7 +2,7 @@ import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { duration } from '../../../../core/command/output.ts';
 import { PLAUSIBLE_SINCE_MS, type TimeDoubt } from '../../../../core/time/index.ts';
 import { eventId, type NewEvent } from '../../notifications/index.ts';
-import { type Facts, isSilenced, type Notification, type Report, type Rule, writtenWhen } from '../core/index.ts';
+import { type Facts, isSilenced, type Notification, type Report, type Rule } from '../core/index.ts';
 import { toEachDestination } from '../evaluation/site-notices.ts';
 
 /** How long after its start a gateway waits for the other gateways, and for its clock to be confirmed. */
@@ -40,7 +40,7 @@ export interface Downtime {
 /** The site's outage that ended with this gateway's start. `none` if another gateway ran meanwhile, or started first and reports it. */
 export function downtimeOf(restart: Restart): Downtime | 'wait' | 'none' {
   const { gateway, nowMs, upMs, doubt, isClockConfirmed, peers, unreachable, timeZone } = restart;
-  if (peers.some((peer) => (peer.upMs ?? Number.POSITIVE_INFINITY) > upMs + START_SLACK_MS)) return 'none';
+  if (peers.some((peer) => peer.upMs > upMs + START_SLACK_MS)) return 'none';
   if (unreachable.length > 0 && upMs < WAIT_MS.peers) return 'wait';
   // A gateway without a leader has no mesh time, and uses its system clock.
   const isDoubted = !(
@@ -87,7 +87,7 @@ export function downtimeEvents(
     id: eventId(id, fromMs),
     site,
     rule: name,
-    when: writtenWhen(when),
+    when,
     state: 'resolved',
     isPast: true,
     device: 'site',

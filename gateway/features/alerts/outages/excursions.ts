@@ -22,7 +22,6 @@ import {
   valuesOf,
   whenFor,
   withFacts,
-  writtenWhen,
 } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 import type { Mirror } from '../state/mirror.ts';
@@ -257,7 +256,7 @@ export class Excursions {
     const sinceMs = Math.floor(Math.min(...excursions.map(({ fromMs }) => fromMs)));
     const atMs = Math.floor(Math.max(...excursions.map(({ toMs }) => toMs)));
     const isGroup = devices.length > 1;
-    const when = writtenWhen(rule.when);
+    const { when } = rule;
     const [from, to] = [localTime(worst.fromMs, timeZone()), localTime(worst.toMs, timeZone())];
     const facts: Facts = {
       kind: 'excursion',

@@ -47,7 +47,7 @@ export class Stall {
     if (new Set(reports.flatMap(({ currentShards }) => currentShards)).size < SHARD_COUNT)
       return 'the readings of some devices are not being checked';
     const isStuck = reports.some((each) => each.isStuck) || this.#clock.monotonicMs() - this.#lastMs.report > STUCK_MS;
-    return !isStuck && reports.some(({ isEvaluating = true }) => isEvaluating)
+    return !isStuck && reports.some(({ isEvaluating }) => isEvaluating)
       ? undefined
       : 'the alert rules are not being evaluated';
   }

@@ -55,8 +55,8 @@ export class EventArchive {
       if (refused[0] && refused.length === points.length) throw new Error(refused[0].reason);
       return refused.length === 0;
     };
-    // A gateway of release 0.4.0 drops events from the KV store without archiving them. Rebuilds such events from their points in the
-    // TSDB's `alert` measurement, before those points expire with the raw readings.
+    // Rebuilds the events that left the KV store unarchived from their points in the TSDB's `alert` measurement, before those points
+    // expire with the raw readings.
     const [lost, table] = [{ fromMs: done.atMs, toMs: sinceMs + 1 }, `"${MEASUREMENTS.alert}"`];
     let count = 0;
     for await (const rows of this.#pages('"rule", "device", "state", "active"', [table], lost, signal)) {

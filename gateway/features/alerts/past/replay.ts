@@ -1,31 +1,29 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ALL_TIME, clipped } from '../../../../core/history/index.ts';
 import type { Past, Recorded } from '../../../../core/hub/records.ts';
+import { isAmong, silenceTarget } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { type Attributes, locationKey } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
+import { migratedAuditDetails } from '../../../../migrations/alerts.ts';
 import type { Move } from '../../../edits/index.ts';
 import {
   CLOCK_STEP_MS,
   isAboutDevices,
   movedSelector,
   movedWhen,
-  parseSelector,
   type Rule,
-  type RuleRecord,
   readsAttributes,
-  ruleOf,
   type Selector,
+  selectorOf,
   selectorText,
   settingsOf,
 } from '../core/index.ts';
-import { movedSilence } from '../core/silences.ts';
+import { conditionOf } from '../core/rule.ts';
+import { movedSilence, ownTargets } from '../core/silences.ts';
 import { limitChecks } from '../views/metric-alerts.ts';
 
-/*
- * Rebuilds the earlier rules, silences and locations. Every release has committed each change together with its audit entry, so
- * the log also covers the time before an upgrade, and changes made by an older node.
- */
+/* Rebuilds the earlier rules, silences and locations from the audit log, which has an entry for each change. */
 
 type Texts = Record<'name' | 'when' | 'until' | 'label' | 'device' | 'location' | 'between' | 'reason' | 'by', string>;
 type Names = Record<'from' | 'to' | 'replaced', string>;
@@ -58,7 +56,8 @@ function keysIn(
  * Replays the audit log's `changes` and the device renames and merges in `moves`. The result is checked against `present`, the rules as
  * currently stored. Periods that cannot be replayed are appended to `unknown`.
  */
-export function replay(changes: Change[], moves: Move[], present: Rule[], unknown: Span[]): Past<Version> {
+export function replay(logged: Change[], moves: Move[], present: Rule[], unknown: Span[]): Past<Version> {
+  const changes = logged.map((each) => ({ ...each, details: migratedAuditDetails(each.act, each.details) }));
   const [versions, silences] = [[] as Version[], [] as Past['silences']];
   const [rules, places] = [new Map<string, Version>(), new Map<string, Omit<Recorded<'place'>, 'device'>[]>()];
   let [atMs, by, silenced] = [0, undefined as string | undefined, [] as Past['silences']];
@@ -93,7 +92,7 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
   function setRule(name: string, terms: Terms): void {
     const [known, { when, until, label, selector }] = [rules.get(name), terms];
     if (known && textOf(known) === textOf(terms) && known.label === label && known.until === until) return;
-    const { condition } = ruleOf({ when, until, device: '*' } as RuleRecord);
+    const condition = conditionOf({ when, until });
     const [checks, rank] = [readsAttributes(condition) ? when : limitChecks({ when, condition }), versions.length];
     end(known);
     versions.push({ name, when, until, label, selector, condition, checks, rank, ...begun() });
@@ -105,9 +104,9 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
     for (const [name, rule] of rules) {
       const [when = '', until] = [rule.when, rule.until].map((text) => text && movedWhen(text, from, to));
       if (isAboutDevices(rule.condition))
-        setRule(name, { ...rule, when, until, selector: movedSelector(rule.selector, from, to, isMerge) });
+        setRule(name, { ...rule, when, until, selector: selectorOf(movedSelector(rule.selector, from, to, isMerge)) });
     }
-    // Releases up to 0.5.0 moved no silences in a merge. Their audit entries lack `replaced`.
+    // A merge has moved silences only if its audit entry has `replaced`.
     const isOfMove = ({ act, details }: Change): boolean =>
       act === 'alert.edit' && details.from === from && details.to === to;
     const replaced = changes.find((each) => each.atMs > atMs - CLOCK_STEP_MS && isOfMove(each))?.details.replaced;
@@ -137,33 +136,25 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
         if (locationOf(each) !== location || !isDeepStrictEqual(attributes, attributesOf(each)))
           place(each, location, attributes);
       }
-    } else if (act === 'alert.add') setRule(name, { when: '', ...details, selector: parseSelector(device ?? '*') });
+    } else if (act === 'alert.add') setRule(name, { when: '', ...details, selector: selectorOf(details) });
     else if (known === undefined) unknown.push([ALL_TIME.fromMs, atMs]);
     else if (act === 'alert.edit') {
       const { when, until, label, ...lists } = { ...known, ...known.selector, ...details };
-      if (lists.devices.length === 0) lists.devices = [settingsOf({ when }).device];
+      if (lists.devices.length === 0) lists.devices = settingsOf({ when }).selector.devices;
       const kept = (typeof details.hysteresis === 'number' ? details.until : until) ?? undefined;
-      setRule(name, { when, until: kept, label: label || undefined, selector: parseSelector(selectorText(lists)) });
-      // Releases up to 0.6.0 move no silences with a location. Their audit entries lack `keepsFrom`.
+      setRule(name, { when, until: kept, label: label || undefined, selector: selectorOf(lists) });
+      // A location's rename has moved silences only if its audit entry has `keepsFrom`.
       if (keepsFrom !== undefined) follow(own, { kind: 'location', from, to, keepsFrom });
     } else {
       const isRemoved = act === 'alert.remove';
       if (isRemoved && rules.delete(name)) end(known);
+      const target = silenceTarget(device, location, details.where);
+      const targets = details.devices ? ownTargets(details.devices, details.locations) : [target];
       for (const each of own)
-        if (isRemoved || (each.between === between && devices?.includes(each.device) !== false)) end(each);
+        if (isRemoved || (each.between === between && (devices === undefined || isAmong(targets, each)))) end(each);
       const { days, reason, untilMs: toMs = OPEN } = details;
-      for (const each of act === 'alert.silence' ? (devices ?? ['*']) : [])
-        silence({
-          rule: name,
-          device: each,
-          location,
-          ...(details.where && { where: [...details.where] }),
-          between,
-          days,
-          reason,
-          ...begun(),
-          toMs,
-        });
+      for (const each of act === 'alert.silence' ? targets : [])
+        silence({ rule: name, ...each, between, days, reason, ...begun(), toMs });
     }
   }
 
@@ -174,7 +165,7 @@ export function replay(changes: Change[], moves: Move[], present: Rule[], unknow
       if ('act' in step) for (const details of step.details.each ?? [step.details]) apply({ ...step, details });
       else move(step);
     } catch {
-      // The step cannot be replayed, as with a condition that only a newer release can parse. The rule is unknown until its next change.
+      // The step cannot be replayed, so the rule is unknown until its next change.
       const name = 'act' in step && step.details.name;
       const next = changes.find(
         (each) => each.atMs > atMs && each.details.name === name && (each.details.when || each.act === 'alert.remove'),

@@ -14,9 +14,11 @@ import {
 import {
   ACK_FOR_MS,
   type Audience,
+  isAmong,
   type SilenceTarget,
   silenceTarget,
 } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { Act } from '../../../cluster/audit-log/index.ts';
 import type { Collection } from '../../../collections/index.ts';
@@ -28,11 +30,11 @@ import {
   type Machines,
   type RuleRecord,
   ruleOf,
+  selectorText,
   settingsOf,
-  storedWhen,
   withParts,
-  writtenWhen,
 } from '../core/index.ts';
+import { ownTargets } from '../core/silences.ts';
 import type { Mirror } from '../state/mirror.ts';
 
 const SILENCES_MAX = 100;
@@ -41,9 +43,9 @@ const DESTINATIONS_MAX = 8;
 export type RuleRequest = z.output<typeof alertRuleRequestSchema>;
 export type RuleChange = z.output<typeof alertRuleChangeSchema>;
 
-type Policy = Audience & Pick<RuleRecord, 'label' | 'severity' | 'repeatMs' | 'ackForMs'>;
+type Policy = Audience & Pick<RuleRequest, 'label' | 'severity' | 'repeatMs' | 'ackForMs'>;
 type Draft = Parameters<Parameters<Collection<RuleRecord>['change']>[2]>[1];
-type Silence = { device: string; between?: string };
+type Silence = SilenceTarget & { between?: string };
 
 export interface RuleBookOptions {
   rules: Collection<RuleRecord>;
@@ -66,20 +68,13 @@ export class RuleBook {
   add(request: RuleRequest, by: string): Promise<RuleRecord> {
     const { mirror } = this.#options;
     const { name } = request;
-    const { hasDefaultHysteresis: _, until, ...settings } = settingsOf(request);
+    const { hasDefaultHysteresis: _, selector, ...settings } = settingsOf(request);
     const destinations = describeDestinations(request.destinations);
     return this.#change(
       name,
       {
         act: ALERTS.add.audit,
-        details: plain({
-          ...settings,
-          ...policyOf(request),
-          until: until && writtenWhen(until),
-          when: writtenWhen(settings.when),
-          destinations,
-          by,
-        }),
+        details: plain({ ...settings, ...selector, ...policyOf(request), destinations, by }),
       },
       (known) => {
         if (known !== undefined && !request.replace)
@@ -113,8 +108,8 @@ export class RuleBook {
         throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${DESTINATIONS_MAX} destinations.`);
       // A setting that had the old condition's default gets the new condition's default.
       const defaults = settingsOf({ when: old.when });
-      const isDefault =
-        old.hasDefaultHysteresis ?? (old.hysteresis === defaults.hysteresis && storedWhen(old.when) === old.when);
+      const isSimple = old.condition.kind !== 'threshold' || (old.condition.isSimple && !old.condition.attributes);
+      const isDefault = old.hasDefaultHysteresis ?? (old.hysteresis === defaults.hysteresis && isSimple);
       const {
         when = old.when,
         forMs = old.forMs === defaults.forMs ? null : old.forMs,
@@ -190,12 +185,12 @@ export class RuleBook {
     const details = plain({ ...(recurring || once), devices });
     return this.#change(name, { act: ALERTS.silence.audit, details }, async (known, draft) => {
       const rule = await alongside(existing(name, known), draft);
-      const patterns = devices ?? this.#patternsOf(rule, target);
+      const targets = devices ? ownTargets(devices) : this.#targetsOf(rule, target);
       const added = <T extends Silence>(silence: T, list: T[] = []): T[] => {
-        const others = list.filter((each) => each.between !== between || !patterns.includes(each.device));
-        if (others.length + patterns.length > SILENCES_MAX)
+        const others = list.filter((each) => each.between !== between || !isAmong(targets, each));
+        if (others.length + targets.length > SILENCES_MAX)
           throw new LatticeError('ALERT_RULE_INVALID', `A rule can have at most ${SILENCES_MAX} silences.`);
-        return [...others, ...patterns.map((each) => ({ ...silence, device: each }))];
+        return [...others, ...targets.map((each) => ({ ...silence, ...each }))];
       };
       if (recurring) return { ...rule, recurringSilences: added<RecurringSilence>(recurring, rule.recurringSilences) };
       const inForce = rule.silences.filter((each) => isInForce(each, nowMs));
@@ -203,18 +198,24 @@ export class RuleBook {
     });
   }
 
-  /** With `devices`, ends only the silences that name one of them. */
-  unsilence(name: string, which: AlertUnsilence, by: string, devices?: string[]): Promise<RuleRecord> {
+  /** With `devices`, ends only the silences that name one of them, or one of the whole `locations`. */
+  unsilence(
+    name: string,
+    which: AlertUnsilence,
+    by: string,
+    devices?: string[],
+    locations?: string[],
+  ): Promise<RuleRecord> {
     const target =
       (which.device ?? which.location ?? which.where?.[0]) === undefined
         ? undefined
         : silenceTarget(which.device, which.location, which.where);
-    const details = plain({ ...which, ...target, devices, by });
+    const details = plain({ ...which, ...target, devices, locations, by });
     return this.#change(name, { act: ALERTS.unsilence.audit, details }, (known) => {
       const rule = existing(name, known);
-      const patterns = devices ?? (target && this.#patternsOf(rule, target));
-      const isKept = ({ between, device }: Silence): boolean =>
-        between !== which.between || patterns?.includes(device) === false;
+      const targets = devices ? ownTargets(devices, locations) : target && this.#targetsOf(rule, target);
+      const isKept = (silence: Silence): boolean =>
+        silence.between !== which.between || (targets !== undefined && !isAmong(targets, silence));
       if (which.between !== undefined && (rule.recurringSilences ?? []).every(isKept))
         throw new LatticeError('ALERT_RULE_INVALID', `${name} has no silence at ${which.between} that you can end.`);
       if (which.between === undefined && which.location !== undefined && rule.silences.every(isKept))
@@ -229,13 +230,13 @@ export class RuleBook {
     });
   }
 
-  #patternsOf(rule: RuleRecord, { device, location, where }: SilenceTarget): string[] {
+  #targetsOf(rule: RuleRecord, target: SilenceTarget): SilenceTarget[] {
     const { condition } = ruleOf(rule);
-    if ((location ?? where) !== undefined && !isAboutDevices(condition))
+    if ((target.location ?? target.where) !== undefined && !isAboutDevices(condition))
       throw new LatticeError('ALERT_RULE_INVALID', 'Only a rule about devices can be silenced by location or terms.');
     const isAboutNodes =
       !isAboutDevices(condition) && !isAboutSites(condition.kind) && condition.kind !== 'automation fault';
-    return isAboutNodes ? withParts(device, this.#options.machines) : [device];
+    return isAboutNodes ? ownTargets(withParts(target.device, this.#options.machines)) : [target];
   }
 
   noteTest(name: string, by: string): Promise<RuleRecord> {
@@ -245,19 +246,21 @@ export class RuleBook {
   #record(request: Omit<RuleRequest, 'replace'>, known: RuleRecord | undefined, by: string): RuleRecord {
     const { keys, clock, newId } = this.#options;
     const settings = settingsOf(request, known);
-    const isSame = known?.when === settings.when && known.device === settings.device;
+    const selected = selectorText(settings.selector);
+    const hasSameDevices = known !== undefined && selectorText(known.selector) === selected;
+    const isSame = hasSameDevices && known.when === settings.when;
     const { id, createdAtMs } = isSame ? known : { id: newId(), createdAtMs: Math.floor(clock.wallMs()) };
     return {
       name: request.name,
       id,
       ...settings,
-      selection: known?.device === settings.device ? known.selection : undefined,
+      selection: hasSameDevices ? known.selection : fnv1a(selected),
       destinations: describeDestinations(request.destinations),
       secret: encryptDestinations(request.destinations, keys),
       silences: known?.silences ?? [],
       recurringSilences: known?.recurringSilences,
       ...policyOf(request),
-      ackForMs: request.ackForMs ?? (known === undefined ? ACK_FOR_MS : known.ackForMs),
+      ackForMs: request.ackForMs ?? known?.ackForMs ?? ACK_FOR_MS,
       createdBy: by,
       createdAtMs,
     };

@@ -9,6 +9,7 @@ import {
   conditionFor,
   type FactSource,
   gaugeOf,
+  hasWildcard,
   hysteresisOf,
   hysteresisWarnings,
   type Input,
@@ -17,16 +18,14 @@ import {
   isBatteryLow,
   isInVolts,
   isLithiumIon,
-  isOld,
   isSelected,
-  isUnknownTo030,
   nodeLevels,
   quantityOf,
-  type Report,
   type Rule,
   readsField,
   type SiteView,
   samplesIn,
+  selectorText,
   selects,
   type Threshold,
   verdictOf,
@@ -60,62 +59,45 @@ export function checkRule(rule: Rule, sources: WarningSources): RuleCheck {
 /** Why a rule cannot fire as its author expects. */
 function warningsOf(rule: Rule, sources: WarningSources): string[] {
   const { condition } = rule;
-  const isNewStyle = rule.device.includes(',') || (condition.kind === 'threshold' && !condition.isSimple);
-  const older = (isOlder: (report: Report) => boolean, what: string): string[] => {
-    const names = sources.reports.filter(isOlder).map(({ gateway }) => gateway);
-    return names.length === 0 ? [] : [`Upgrade ${listed(names)}: an older gateway does not evaluate ${what}.`];
-  };
-  const hasPolicy = Boolean(
-    rule.contacts?.length || rule.escalations?.length || rule.repeatMs || rule.recurringSilences?.length,
-  );
-  const hasLocation = [rule.silences, rule.recurringSilences].flat().some((each) => each?.location);
-  const upgrade = [
-    ...older((report) => (isUnknownTo030(condition) ? !report.automations : isNewStyle && isOld(report)), 'this rule'),
-    ...older((report) => condition.kind === 'site alert' && report.isEvaluating === undefined, 'this rule'),
-    ...older((report) => rule.until !== undefined && !report.automations, 'its until'),
-    ...older((report) => hasPolicy && !report.automations, 'its contacts, reminders and recurring silences'),
-    ...older((report) => !!rule.notifiesScopes && !report.hasScopes, 'who is responsible for a device'),
-    ...older((report) => hasLocation && !report.hasScopes, 'the silence of a location'),
-  ];
-  if (rule.notifiesScopes && !sources.hasScopedContact)
-    upgrade.push('Nobody is responsible for a device yet: no user has both a scope and a contact.');
+  const unscoped =
+    rule.notifiesScopes && !sources.hasScopedContact
+      ? ['Nobody is responsible for a device yet: no user has both a scope and a contact.']
+      : [];
   const hysteresis = condition.kind === 'threshold' ? hysteresisWarnings(condition, hysteresisOf(rule)) : [];
-  if (isAboutDevices(condition)) return [...upgrade, ...hysteresis, ...deviceWarnings(rule, sources)];
-  if (condition.kind === 'automation fault') return upgrade;
+  if (isAboutDevices(condition)) return [...unscoped, ...hysteresis, ...deviceWarnings(rule, sources)];
+  if (condition.kind === 'automation fault') return [];
   if (isAboutSites(rule.when)) {
     const limits = [...(sources.sites?.() ?? [])].flatMap(([name, { limitMs }]) =>
       selects(rule.selector, name) ? limitMs : [],
     );
-    if (limits.length === 0) return [...upgrade, 'No connected site matches. See `lattice hub sites`.'];
+    if (limits.length === 0) return [...unscoped, 'No connected site matches. See `lattice hub sites`.'];
     const limitMs = Math.max(...limits);
-    if (rule.forMs >= limitMs || condition.kind === 'site alert') return upgrade;
-    return [...upgrade, `An idle site calls rarely, so this rule fires only after ${duration(limitMs)}.`];
+    if (rule.forMs >= limitMs || condition.kind === 'site alert') return unscoped;
+    return [...unscoped, `An idle site calls rarely, so this rule fires only after ${duration(limitMs)}.`];
   }
   const nodes = [...nodeLevels(rule, sources, 0).keys()];
-  if (nodes.some((node) => selects(rule.selector, node))) return upgrade;
-  return [`No broker or gateway matches ${selectionText({ ...rule, ...rule.selector })}. Names: ${listed(nodes)}.`];
+  if (nodes.some((node) => selects(rule.selector, node))) return [];
+  return [`No broker or gateway matches ${selectionText(rule.selector)}. Names: ${listed(nodes)}.`];
 }
 
 export function deviceWarnings(
-  rule: Pick<Rule, 'name' | 'when' | 'device' | 'selector' | 'condition'>,
+  rule: Pick<Rule, 'name' | 'when' | 'selector' | 'condition'>,
   site: Omit<WarningSources, 'gateways'>,
 ): string[] {
   const { devices, locationOf, detector, reports } = site;
   const { condition, selector } = rule;
   if (condition.kind === 'anomaly' && detector === undefined)
     return ['Anomaly detection is disabled (anomalies.enabled).'];
-  const entries = (rule.device.includes('*') ? [...devices.keys()] : selector.devices)
+  const entries = (hasWildcard(selector) ? [...devices.keys()] : selector.devices)
     .filter((name) => isSelected(selector, name, site))
     .flatMap((name) => devices.get(name) ?? []);
   if (entries.length === 0) {
-    if (rule.device === '*') return ['No device has reported yet.'];
+    if (selectorText(selector) === '*') return ['No device has reported yet.'];
     const known =
       selector.locations.length === 0
         ? ''
         : listed([...new Set([...devices.keys()].flatMap((name) => locationOf(name) ?? []))]);
-    return [
-      `No device that has reported matches ${selectionText({ ...rule, ...selector })}.${known && ` Locations: ${known}.`}`,
-    ];
+    return [`No device that has reported matches ${selectionText(selector)}.${known && ` Locations: ${known}.`}`];
   }
   if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') return [];
   const inputs: Input[] =

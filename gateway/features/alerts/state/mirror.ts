@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import { assign, type MirrorOptions, OutboxMirror } from '../../notifications/index.ts';
-import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf } from '../core/index.ts';
+import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf, selectorOf } from '../core/index.ts';
 import type { AwayRecord, Bucket, InboxEntry, OverflowRecord } from './records.ts';
 
 export interface RuleState {
@@ -64,7 +64,8 @@ export class Mirror extends OutboxMirror<Rule> {
     else if (kind === 'overflow') assign(this.overflows, key, value as OverflowRecord | undefined);
     else if (kind === 'rules') {
       const record = value as RuleRecord | undefined;
-      assign(this.rules, name, record && { ...ruleOf(record), ...this.#site });
+      // Checks the selector here, since a damaged one would fail every evaluation.
+      assign(this.rules, name, record && { ...ruleOf(record), selector: selectorOf(record.selector), ...this.#site });
     } else if (kind === 'inbox') {
       const entries = getOrCreate(this.inbox, name, () => new Map());
       assign(entries, key, value as InboxEntry | undefined);

@@ -1,11 +1,9 @@
-import { withSubject } from '../../../../core/protocol/wording/released-sentences.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { DeviceNames, Move } from '../../../edits/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
 import {
   type Alert,
   type Alerts,
-  ENDS,
   isAboutSites,
   type Names,
   type Observation,
@@ -51,7 +49,7 @@ export function movedAlerts(before: Alerts, names: DeviceNames, nowMs: number): 
   if (names.revision === 0) return [before, []];
   const ended: Observation[] = [];
   const end = (device: string, { atMs }: Move): unknown =>
-    ended.push({ device, level: 'gone', atMs: atMs + 1, detail: ENDS.replaced });
+    ended.push({ device, level: 'gone', atMs: atMs + 1, reason: 'replaced' });
   const alerts = new Map(before);
   const moving = [...before].flatMap(([key, alert]) => {
     const { device } = subjectOf(key);
@@ -114,7 +112,7 @@ export function movedEvents({ events }: Mirror, names: DeviceNames, labels: Name
     const device = devices[sent.devices.indexOf(sent.device)] ?? sent.device;
     if (devices.every((name, at) => name === sent.devices[at])) return { ...event, notification: sent };
     const moved = { ...sent, device, devices };
-    if (!sent.facts) return { ...event, notification: { ...moved, summary: withSubject(sent, device) } };
+    if (sent.facts.kind === 'notice') return { ...event, notification: moved };
     const worst = sent.facts.device && { device: presentName(names, sent.facts.device, sent.atMs) };
     return { ...event, notification: withFacts(moved, { ...sent.facts, ...worst }, labels) };
   });

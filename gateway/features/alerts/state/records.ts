@@ -2,7 +2,7 @@ import { tryParseJson } from '../../../../core/bytes/index.ts';
 import { type AlertNotification, fnv1a } from '../../../../core/protocol/index.ts';
 import type { KeyValue, Operation } from '../../../cluster/coordination/index.ts';
 import { PREFIX, put } from '../../notifications/index.ts';
-import { type Alert, type Alerts, type Observation, storedWhen } from '../core/index.ts';
+import type { Alert, Alerts, Observation } from '../core/index.ts';
 
 /* The keys and values in the KV store. docs/design/alerts.md has the table. */
 
@@ -56,13 +56,12 @@ export function stateWrites(
   for (const [device, alert] of after) if (before.get(device) !== alert) changed.add(bucketOf(device));
   for (const device of before.keys()) if (!after.has(device)) changed.add(bucketOf(device));
   if (changed.size === 0) return [];
-  const when = storedWhen(rule.when);
   const buckets = Map.groupBy(after, ([device]) => bucketOf(device));
   return [...changed].map((bucket) => {
     const key = `${statePrefix(rule.name)}${bucket}`;
     const alerts = buckets.get(bucket);
     if (alerts === undefined) return { op: 'delete', range: { key } };
-    return put(key, { ruleId: rule.id, when, alerts } satisfies Bucket);
+    return put(key, { ruleId: rule.id, when: rule.when, alerts } satisfies Bucket);
   });
 }
 

@@ -56,7 +56,7 @@ export function currentOf(rule: Rule, key: string, mirror: AlertState, names: Na
 
 export function withCurrent(sent: Notification, current: Current | undefined, names: Naming): Notification {
   if (current === undefined) return sent;
-  const [{ values, isLast, when, ...latest }, { label, flap, waitedMs }] = [current, { ...sent.facts }];
+  const [{ values, isLast, when, ...latest }, { label, flap, waitedMs }] = [current, sent.facts];
   return withFacts({ ...sent, ...latest }, { kind: 'values', values, isLast, when, label, flap, waitedMs }, names);
 }
 

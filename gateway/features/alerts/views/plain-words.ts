@@ -1,6 +1,5 @@
 import { oneLine } from '../../../../core/command/output.ts';
-import { type MetricValue, metricLabel, stateWord } from '../../../../core/protocol/index.ts';
-import { plainReason, plainSummary } from '../../../../core/protocol/wording/released-sentences.ts';
+import { metricLabel, stateWord } from '../../../../core/protocol/index.ts';
 import {
   amountIn,
   asWritten,
@@ -12,16 +11,7 @@ import {
   type Wording,
 } from '../../../../core/units/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import {
-  amount,
-  isAboutSites,
-  type Notification,
-  own,
-  sentenceOf,
-  unitOf,
-  type Value,
-  type Words,
-} from '../core/index.ts';
+import { amount, type Notification, own, sentenceOf, unitOf, type Value, type Words } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
 
 export type Naming = Pick<Directory, 'labelOf' | 'entryOf'> & Partial<Pick<Directory, 'factsOf'>>;
@@ -37,26 +27,16 @@ export function plainWords(
   units: UnitSystem,
   list?: string,
 ): { text: string; when: string } {
-  const { facts, summary, device, metric = '', unit = '' } = sent;
   const words = { ...wordsOf(sent, naming, units), list };
-  const when = words.condition('holds');
-  if (facts) return { text: sentenceOf(sent, facts, words) ?? summary, when };
-  if (sent.ack || isAboutSites(sent.when)) return { text: summary, when };
-  if (sent.when === 'automation fault') return { text: plainReason(summary, words.lookup), when };
-  const shown = (value: MetricValue): string => {
-    const of = { metric, label: '', unit, value };
-    return words.state(of) ?? words.amount(of, value);
-  };
-  return { text: plainSummary(sent, words.name(device), shown), when };
+  return { text: sentenceOf(sent, sent.facts, words) ?? sent.summary, when: words.condition('holds') };
 }
 
 function wordsOf(sent: Notification, naming: Naming, units: UnitSystem): Required<Omit<Words, 'list'>> {
-  const when = sent.facts?.when ?? sent.when;
+  const when = sent.facts.when ?? sent.when;
   const condition = (withVerb?: Parameters<typeof conditionText>[2]): string | undefined =>
     conditionText(when, (subject) => sharedWording(subject, sent.devices, naming, units), withVerb);
   const holds = condition() ?? asWritten(when, units);
-  const entryOf = (of: Value): DeviceEntry | undefined =>
-    naming.entryOf(of.device ?? sent.facts?.device ?? sent.device);
+  const entryOf = (of: Value): DeviceEntry | undefined => naming.entryOf(of.device ?? sent.facts.device ?? sent.device);
   const stored = (device: string) => (device === sent.device && sent.label ? sent : naming.labelOf(device));
   const name = (device: string): string => stored(device)?.label || deviceLabel(device, naming);
   return {

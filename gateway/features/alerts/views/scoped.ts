@@ -1,6 +1,6 @@
 import type { Sees } from '../../../../core/auth/index.ts';
 import type { SiteContacts } from '../../../../core/operations/sites.ts';
-import { isIn, isTargeted, patternOf, type SilenceTarget } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { isForAll, isIn, isTargeted, type SilenceTarget } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { type AlertRule, isSameText } from '../../../../core/protocol/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
 import {
@@ -56,8 +56,7 @@ export class Scoped {
   /** Whether a silence is of a whole location that the scope lists, and in which the rule reads no hidden value. */
   owns(name: string, target: SilenceTarget): boolean {
     const [rule, { location }] = [this.#site.mirror.rules.get(name), target];
-    if (!rule || !location || target.where || patternOf(target) !== '*' || !this.#sees.location?.(location))
-      return false;
+    if (!rule || !location || target.where || target.device !== '*' || !this.#sees.location?.(location)) return false;
     const there = this.#devices.filter((device) => isIn(location, this.#site.directory.locationOf(device)));
     return there.every(
       (device) => !isSelected(rule.selector, device, this.#site.directory) || this.reads(rule.condition, device),
@@ -80,7 +79,7 @@ export class Scoped {
     const devices = this.devicesOf(view.name).sort();
     if (devices.length === 0) return [];
     const own = <T extends SilenceTarget>(silence: T): T[] =>
-      silence.device === '*' || this.owns(view.name, silence)
+      isForAll(silence) || this.owns(view.name, silence)
         ? [silence]
         : devices
             .filter((name) => isTargeted(silence, name, this.#site.directory.factsOf(name)))

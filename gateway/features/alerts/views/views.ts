@@ -1,10 +1,4 @@
-import type {
-  ActiveAlert,
-  AlertDeliveries,
-  AlertEvent,
-  AlertNotification,
-  AlertRule,
-} from '../../../../core/protocol/index.ts';
+import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../../../core/protocol/index.ts';
 import { matchesPattern } from '../../../../core/protocol/index.ts';
 import type { UnitSystem } from '../../../../core/units/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
@@ -15,8 +9,10 @@ import {
   isInForce,
   isSilenced,
   keyOf,
+  type Notification,
   notificationOf,
   type Rule,
+  selectorText,
   severityOf,
   subjectOf,
   whenFor,
@@ -37,18 +33,7 @@ export interface HistoryQuery {
 }
 
 export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRule {
-  const {
-    name,
-    when,
-    forMs,
-    device,
-    selector,
-    hysteresis,
-    hasDefaultHysteresis,
-    destinations,
-    createdBy,
-    createdAtMs,
-  } = rule;
+  const { name, when, forMs, selector, hysteresis, hasDefaultHysteresis, destinations, createdBy, createdAtMs } = rule;
   const silences = rule.silences.filter((silence) => isInForce(silence, nowMs));
   return {
     name,
@@ -56,7 +41,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
     label: rule.label,
     until: rule.until,
     forMs,
-    device,
+    device: selectorText(selector),
     ...selector,
     where: selector.where?.slice(),
     hysteresis,
@@ -120,7 +105,7 @@ export function activeText(
   const sent = notificationOf(rule, { state: 'firing', atMs, members, ...flags }, { id: '', site: '', names });
   const shown =
     atMs === active.sinceMs
-      ? { ...sent, facts: sent.facts && { ...sent.facts, durationMs: undefined } }
+      ? { ...sent, facts: { ...sent.facts, durationMs: undefined } }
       : withCurrent(sent, currentOf(rule, key, mirror, names), names);
   return plainWords(shown, names, units).text;
 }
@@ -139,7 +124,7 @@ export function deliveriesOf({ head, queue }: Mirror): AlertDeliveries {
 export function historyOf(
   events: EventRecord[],
   query: HistoryQuery,
-  wordsOf?: (sent: AlertNotification) => Partial<AlertEvent>,
+  wordsOf?: (sent: Notification) => Partial<AlertEvent>,
 ): AlertEvent[] {
   return events
     .filter(({ isReminder, notification: { rule, device, devices, ack, escalatedTo } }) => {

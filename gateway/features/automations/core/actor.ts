@@ -6,7 +6,6 @@ import type {
   Obstacle,
 } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { AutomationEvent } from '../../../../core/protocol/automations/automations.ts';
-import { factText } from '../../../../core/protocol/wording/automation-text.ts';
 import { isLeftOn, NEW_CONTROL, type Situation, step } from './controller.ts';
 import { Relay, type Report } from './relay.ts';
 import {
@@ -91,7 +90,7 @@ export class Actor {
     // run before its `onEnter` actions for the new one, and cannot undo them.
     const unruled = [...outputs.keys(), ...overrides.keys()].filter((key) => !rules.has(key));
     for (const key of new Set([...unruled, ...rules.keys()])) {
-      const before: Output = outputs.get(key) ?? { ...NEW_CONTROL, reason: '', version: 0, history: [] };
+      const before: Output = outputs.get(key) ?? { ...NEW_CONTROL, version: 0, history: [] };
       const [rule, override] = [rules.get(key), overrides.get(key)];
       if (!rule && before.mode === 'idle' && (override?.serial ?? 0) <= before.serial) continue;
       const target = inputs.named(rule?.target ?? override?.target ?? before.target, before.target);
@@ -110,10 +109,10 @@ export class Actor {
         suspension: rule && mayRunUnattended(rule, before) ? undefined : suspension,
       });
       const { isOn, reasonFact: fact, mode } = control;
-      let output: Output = { ...before, ...control, target, reason: fact ? factText(fact) : before.reason };
-      if (isOn !== undefined && fact !== undefined) {
+      let output: Output = { ...before, ...control, target };
+      if (isOn !== undefined) {
         const isPassing = PASSING.includes(fact.kind);
-        const isSame = before.reasonFact ? isDeepStrictEqual(fact, before.reasonFact) : output.reason === before.reason;
+        const isSame = isDeepStrictEqual(fact, before.reasonFact);
         if (isOn !== before.isOn || !(isSame || isPassing))
           output = logged(output, onOff(isOn), fact, wallMs, isPassing ? fresh : undefined);
       }
@@ -165,13 +164,13 @@ export class Actor {
     const output = { ...given, release: timer?.release ?? (relay.isSettled ? undefined : release) };
     // A replaced switch is usually unplugged. Like one that its device no longer has, it cannot confirm its last command.
     if (mode === 'leaving' && this.#table.inputs.isRetired(target)) return withoutFault(output);
-    if (relay.isFaulty && output.fault === undefined) {
+    if (relay.isFaulty && output.faultFact === undefined) {
       const reported = report?.isOffline ? 'offline' : report?.isOn === undefined ? 'nothing' : onOff(report.isOn);
       const { device, output: name } = target;
       const faultFact = { kind: 'notObeying', device, output: name, state: onOff(isOn), reported } as const;
-      return logged({ ...output, fault: factText(faultFact), faultFact }, 'fault', faultFact, wallMs);
+      return logged({ ...output, faultFact }, 'fault', faultFact, wallMs);
     }
-    if (relay.isFaulty === false && output.fault !== undefined)
+    if (relay.isFaulty === false && output.faultFact !== undefined)
       return logged(withoutFault(output), 'recovered', { kind: 'recovered' }, wallMs);
     return output;
   }
@@ -183,11 +182,12 @@ export class Actor {
  */
 export function mayRunUnattended(
   { target, onLeave, maxRunMs, minOffMs, cron, between }: Rule,
-  { mode, fault }: Output,
+  { mode, faultFact }: Output,
 ): boolean {
   const hasLimits = maxRunMs !== undefined || minOffMs > 0 || cron !== undefined || between.length > 0;
   return (
-    onLeave.length === 0 && (target === undefined || (isProtected(target) && mode === 'rule' && !fault && !hasLimits))
+    onLeave.length === 0 &&
+    (target === undefined || (isProtected(target) && mode === 'rule' && !faultFact && !hasLimits))
   );
 }
 
@@ -210,13 +210,12 @@ export function logged(
     automation: rule?.name,
     switch: target && switchName(target),
     event,
-    reason: factText({ ...fact, ...(samples && { readings: samples }) }),
     reasonFact: { ...fact, ...(samples && { readings, more: Math.max(0, samples.length - READINGS_MAX) }) },
   };
   return { ...output, history: [...history.slice(1 - HISTORY_MAX), entry] };
 }
 
-const withoutFault = (output: Output): Output => ({ ...output, fault: undefined, faultFact: undefined });
+const withoutFault = (output: Output): Output => ({ ...output, faultFact: undefined });
 
 /** Drops undefined fields, so that an output compares equal to a copy that has lost them in JSON serialization. */
 function defined(output: Output): object {

@@ -53,7 +53,7 @@ export function thresholdOf(rule: Described): Threshold | undefined {
   if (condition.kind !== 'threshold')
     throw new LatticeError('AUTOMATION_INVALID', "An automation's condition compares metrics, as in temperature > 30.");
   // Applies the default hysteresis to a simple condition such as `air.temperature > 30`, so that the relay does not chatter. The parser
-  // omits it, for compatibility with existing alert rules.
+  // omits it, since an alert rule has none for such a metric.
   for (const check of condition.isSimple ? condition.checks : [])
     check.hysteresis = defaultHysteresis(check.inputs[0]?.metric ?? '', check.operator);
   const threshold = withUntil(condition, rule.until);

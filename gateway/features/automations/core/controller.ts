@@ -36,8 +36,7 @@ export interface Control {
   serial: number;
   isOn?: boolean | undefined;
   changedMs: number;
-  /** Absent if a gateway up to 0.5.0 made the last change. */
-  reasonFact?: AutomationReason | undefined;
+  reasonFact: AutomationReason;
   /** True if the enter actions ran more recently than the exit actions. */
   isEntered: boolean;
   /** The devices for which the condition holds: pending until `forMs` has passed, then firing until it clears. */
@@ -125,7 +124,7 @@ export function step(before: Control, situation: Situation): { control: Control;
     control.mode = 'rule';
     const { isOn, reason } = limited(control, active, demand, nowMs);
     // Losing and regaining control is not the rule's doing, so it is no sign of a loop.
-    const isByRule = suspension === undefined && before.reasonFact?.kind !== 'suspended';
+    const isByRule = suspension === undefined && before.reasonFact.kind !== 'suspended';
     if (isOn !== control.isOn && isByRule)
       control.changesMs = [...control.changesMs.filter(isWithinLoop(nowMs)), nowMs];
     if (suspension && control.isOn && !isOn) control.ranMs = (control.ranMs ?? 0) + nowMs - control.changedMs;

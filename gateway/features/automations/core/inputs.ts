@@ -1,4 +1,3 @@
-import { STALE_MS_DEFAULT } from '../../../../core/protocol/automations/automations.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
@@ -83,7 +82,6 @@ export class Inputs {
     const samples: Samples = { fresh: [], stale: [] };
     const entries = this.#entries.get(now) ?? new Map<string, DeviceEntry | undefined>();
     this.#entries.set(now, entries);
-    const holdsStates = rule.holdsStates ?? rule.staleMs === STALE_MS_DEFAULT;
     for (const [device, metrics] of this.#devices) {
       const inputs = inputsFrom(rule, device, this.#directory);
       if (inputs.length === 0) continue;
@@ -97,7 +95,7 @@ export class Inputs {
         const staleMs = Math.min(...limits.map((ms) => ms ?? rule.staleMs));
         // Fast path: a fresh number above 1 is no on/off state, so it is used without the cost of building the device's directory entry.
         const isFreshNumber = typeof sample.value === 'number' && sample.value > 1 && now.nowMs - sample.atMs < staleMs;
-        const mayHold = holdsStates && !isFreshNumber && limits.every((ms) => ms === undefined);
+        const mayHold = rule.holdsStates && !isFreshNumber && limits.every((ms) => ms === undefined);
         const value = presentValue(sample, staleMs, mayHold ? entry() : undefined, now);
         if (value !== null) samples.fresh.push({ ...sample, value });
         // A deleted device or metric does not count as a stale input.

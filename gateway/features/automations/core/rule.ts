@@ -55,11 +55,8 @@ export interface Rule
   moved?: { from: string; to: string };
   /** The names that its devices had before their latest renames. */
   formerNames?: string[];
-  /**
-   * If set, a state such as a door contact stays valid beyond `staleMs` while its device is online. Absent in rules from 0.3.0, whose
-   * authors may rely on `staleMs` to expire a state.
-   */
-  holdsStates?: true | undefined;
+  /** Whether a state such as a door contact stays valid beyond `staleMs` while its device is online. An edit keeps this. */
+  holdsStates: boolean;
 }
 
 /** A metric's latest live value; null while its sensor is unavailable. `atMs` is monotonic. */

@@ -1,12 +1,13 @@
 import type { AutomationFault } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { AutomationEvent } from '../../../../core/protocol/automations/automations.ts';
+import { factText } from '../../../../core/protocol/wording/automation-text.ts';
 import { type Control, type Override, shifted } from './controller.ts';
 import type { Inputs } from './inputs.ts';
 import { type Message, type Sample, switchKey } from './rule.ts';
 
 /** Beyond this many outputs, idle ones are forgotten, with their history. */
 export const OUTPUTS_MAX = 300;
-/** A snapshot has the facts of at most this many history entries, since it must fit in one frame. Older entries keep their text. */
+/** A snapshot has the facts of at most this many history entries, since it must fit in one frame. Older ones become short notes. */
 const HISTORY_FACTS_MAX = 2_000;
 /** A copied sample looks newer by its time in transit. That must not replace a later one, nor refresh the original. */
 export const COPY_MARGIN_MS = 1_000;
@@ -14,20 +15,15 @@ export const COPY_MARGIN_MS = 1_000;
 export interface Output extends Control {
   /** Grows with every change. The highest wins. */
   version: number;
-  /** `reasonFact` and `faultFact` in words, which gateways up to 0.5.0 need. */
-  reason: string;
-  fault?: string | undefined;
   faultFact?: AutomationFault | undefined;
-  /** The version that the facts describe. A gateway up to 0.5.0 copies them unchanged into its later versions. */
-  factsVersion?: number;
   /** Cancels the device's timer, which may be armed. Sent with the next command that does not arm it. */
   release?: Message[] | undefined;
-  history: AutomationEvent[];
+  history: Omit<AutomationEvent, 'reason'>[];
 }
 
 /** The next version of an output that this gateway has changed. */
 export function revised(output: Output): Output {
-  return { ...output, version: output.version + 1, factsVersion: output.version + 1 };
+  return { ...output, version: output.version + 1 };
 }
 
 /** Applies HISTORY_FACTS_MAX. */
@@ -35,7 +31,9 @@ export function withRecentFacts(outputs: [key: string, output: Output][]): [key:
   const kept = Math.floor(HISTORY_FACTS_MAX / outputs.length);
   return outputs.map(([key, output]) => {
     const history = output.history.map((entry, at, all) =>
-      at < all.length - kept ? { ...entry, reasonFact: undefined } : entry,
+      at < all.length - kept
+        ? { ...entry, reasonFact: { kind: 'note' as const, text: factText(entry.reasonFact) } }
+        : entry,
     );
     return [key, { ...output, history }];
   });
@@ -77,8 +75,7 @@ export class Table {
       this.inputs.note({ ...sample, atMs: sample.atMs + byMs }, outputs === undefined ? 0 : COPY_MARGIN_MS);
     for (const [key, output] of outputs ?? []) {
       if (output.version <= (this.outputs.get(key)?.version ?? 0)) continue;
-      const outdated = output.factsVersion !== output.version && { reasonFact: undefined, faultFact: undefined };
-      this.outputs.set(key, { ...shifted(output, byMs), ...outdated });
+      this.outputs.set(key, shifted(output, byMs));
     }
     for (const override of overrides) {
       const key = switchKey(override.target);

@@ -1,5 +1,4 @@
 import { duration } from '../../../../core/command/output.ts';
-import { isPartlyOver } from '../../../../core/protocol/wording/released-sentences.ts';
 import { SITE_PROBLEM, type Worded } from './message.ts';
 
 const LEVELS = { critical: 'Alarm', warning: 'Warning', info: 'Note' };
@@ -15,7 +14,7 @@ export function titleOf(notification: Worded): string {
   const { rule, device } = notification.words ?? notification;
   const isGroup = notification.device === 'site';
   if (state === 'test') return `Test: ${rule}`;
-  if (facts?.kind === 'silence') return `${facts.by} silenced the alarm “${facts.label}”`;
+  if (facts.kind === 'silence') return `${facts.by} silenced the alarm “${facts.label}”`;
   // A notice about the whole site may be sent to a rule's destinations, but is not about that rule, so the title omits the rule's name.
   if (notification.when === SITE_PROBLEM || (isGroup && devices.length === 0 && count === 1)) {
     if (isPast) return outageTitle(facts);
@@ -31,15 +30,15 @@ export function titleOf(notification: Worded): string {
   if (isMissing && notification.isFlapping && subject) return `${subject} keep${count > 1 ? '' : 's'} dropping out`;
   if (isMissing)
     return `${again}${state === 'firing' ? 'No data' : 'Data again'}${subject && ` from ${subject}`}${rule && ` for the alarm "${rule}"`}`;
-  const tenses = isGroup ? undefined : tensesOf(rule, device, facts?.label);
+  const tenses = isGroup ? undefined : tensesOf(rule, device, facts.label);
   if (isPast) return `During an outage: ${topic(tenses?.past)}`;
   if (state === 'firing')
     return (again || (severity === 'critical' && tenses ? '' : `${LEVELS[severity]}: `)) + topic();
   // This alert has ended, but the rule may still be firing for other devices of the group, or for another sensor of the same device.
-  const isPartly = isGroup && (facts ? facts.remaining : isPartlyOver(notification));
+  const isPartly = isGroup && facts.remaining;
   if (isPartly || (!isGroup && notification.words?.isStillFiring)) return `Partly over: ${topic()}`;
   // Avoids "is no longer ..." if no normal reading ended the alert, as when the sensor was replaced or the reading was deleted.
-  return tenses && facts && !facts.end ? topic(tenses.over) : `Over: ${topic()}`;
+  return tenses && facts.kind !== 'notice' && !facts.end ? topic(tenses.over) : `Over: ${topic()}`;
 }
 
 /** A rule's label in other tenses, if it is one that the console suggests for this device and metric. Any other label is the user's text. */
@@ -53,8 +52,7 @@ function tensesOf(label: string, device: string, metric = ''): { past: string; o
   return undefined;
 }
 
-function outageTitle(facts: Worded['facts']): string {
-  const { durationMs, downtime } = facts ?? {};
+function outageTitle({ durationMs, downtime }: Worded['facts']): string {
   const length = durationMs === undefined ? '' : ` for ${downtime?.isExact ? '' : 'up to '}${duration(durationMs)}`;
   return downtime?.isWholeSite
     ? `Lattice was off${length}, so nothing was watched`

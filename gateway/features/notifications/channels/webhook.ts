@@ -22,7 +22,15 @@ export function sendWebhook(
   // alert that ended because its rule stopped watching the device (`isUnwatched`).
   const state = isPast || isUnwatched ? 'firing' : notification.state;
   const severity = isUnwatched && json.severity !== 'info' ? 'warning' : json.severity;
-  const message = { title: titleOf(notification), text, state, severity, link, json, emergencyId: emergencyIdOf(json) };
+  const message = {
+    title: titleOf(notification),
+    text,
+    state,
+    severity,
+    link,
+    json,
+    emergencyId: emergencyIdOf(notification),
+  };
   const { url = webhook.url, headers, body } = request({ ...message, isRoutine }, new URL(webhook.url));
   return callUrl(url, { headers: { ...headers, 'idempotency-key': id }, body, timeoutMs, hints, statusIn }, signal);
 }

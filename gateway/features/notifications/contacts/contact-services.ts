@@ -8,11 +8,6 @@ import type { AlertDestination } from '../../../../core/protocol/index.ts';
 import { NTFY_SERVER, shownServer } from '../../../../core/webhooks/index.ts';
 
 const PUSHOVER_SERVER = 'https://api.pushover.net';
-/**
- * A default priority and message for a Pushover URL. A gateway on release 0.4.0 posts JSON without the `message` that Pushover requires, so
- * the URL supplies one. Later releases override both parameters.
- */
-const PUSHOVER_FALLBACK = 'priority=1&message=An+alarm+has+started+or+ended.+Open+Lattice.';
 
 export const ntfyServerOf = ({ ntfy }: ContactServices): string => shownServer(ntfy ?? NTFY_SERVER);
 
@@ -51,7 +46,7 @@ export function destinationAt(address: ContactAddress, services: ContactServices
   }
   if (address.service === 'pushover') {
     const { token, server = PUSHOVER_SERVER } = services.pushover ?? missing('Pushover token');
-    const url = `${shownServer(server)}/1/messages.json?token=${token}&user=${address.userKey}&${PUSHOVER_FALLBACK}`;
+    const url = `${shownServer(server)}/1/messages.json?token=${token}&user=${address.userKey}`;
     return { channel: 'webhook', format: 'pushover', url };
   }
   const { host, port, security, username, password = '', from, ca } = services.mail ?? missing('mail server');

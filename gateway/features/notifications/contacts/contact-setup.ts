@@ -39,8 +39,8 @@ interface Options extends ContactsOptions {
 }
 
 /**
- * Saves and tests contacts and the site's notification services (mail, ntfy, Pushover). Each contact stores a copy of its service's server
- * and credentials, since a gateway on release 0.4.0 reads only the contact when it delivers.
+ * Saves and tests contacts and the site's notification services (mail, ntfy, Pushover). Each contact stores its whole destination, since a phone
+ * stays subscribed to its ntfy server, and needs that server's login, after the site has chosen another.
  */
 export class ContactSetup {
   readonly #options: Options;
@@ -80,7 +80,7 @@ export class ContactSetup {
         const address = decryptSecret(PURPOSE, known?.address ?? '', keys) as ContactAddress | undefined;
         // Skips an ntfy contact on a different server, since its phone stays subscribed to the server that it was set up with.
         if (!known || !address || (address.service === 'ntfy' && address.server !== ntfyServerOf(services))) return;
-        draft.set(name, { ...known, ...this.#stored({ address }, services, !!known.staffSecret) });
+        draft.set(name, { ...known, ...this.#stored({ address }, services, !!known.isLimited) });
       });
     return servicesView(this.#decrypted(saved), true);
   }
@@ -100,7 +100,7 @@ export class ContactSetup {
       if (!known && mirror.contacts.size >= CONTACTS_MAX) conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
       const kept = owner || (known && hasLeft(known, people)) ? undefined : known;
       const user = owner ?? kept?.user;
-      const stored = this.#stored(request, services, isStaff || !!request.user || !!kept?.staffSecret);
+      const stored = this.#stored(request, services, isStaff || !!request.user || !!kept?.isLimited);
       const userRemovedMs = owner ? removalOf(owner, people) : kept?.userRemovedMs;
       const next = { name, ...stored, user, userRemovedMs };
       draft.act = { act: ALERTS.addContact.audit, details: { name, label: stored.label, ...(user && { user }), by } };
@@ -137,7 +137,11 @@ export class ContactSetup {
     const atMs = Math.floor(clock.wallMs());
     const about = { site, rule: 'Lattice', when: 'test', device: site, devices: [], count: 0, atMs, sinceMs: atMs };
     const summary = `This is a test. Alarms from ${site} will arrive here.`;
-    const sent = sender.send(to, { ...about, id: `test-${atMs}`, state: 'test', summary }, signal);
+    const sent = sender.send(
+      to,
+      { ...about, id: `test-${atMs}`, state: 'test', summary, facts: { kind: 'notice' } },
+      signal,
+    );
     const reason = await sent.then(() => undefined, messageOf);
     return { results: [{ destination, ok: reason === undefined, reason }] };
   }
@@ -150,13 +154,14 @@ export class ContactSetup {
     this.#tests.push({ username, untilMs: nowMs + TESTS.perMs });
   }
 
-  #stored(reach: Reach, services: ContactServices, isStaff: boolean): Omit<ContactRecord, 'name'> {
+  #stored(reach: Reach, services: ContactServices, isLimited: boolean): Omit<ContactRecord, 'name'> {
     const [{ keys }, { address }, destinations] = [this.#options, reach, [destinationOf(reach, services)]];
     const secret = encryptDestinations(destinations, keys);
     const pinned = address?.service === 'ntfy' ? { server: ntfyServerOf(services), ...address } : address;
     return {
       label: describeDestinations(destinations)[0]?.label ?? '',
-      ...(isStaff ? { secret: '', staffSecret: secret } : { secret }),
+      secret,
+      ...(isLimited && { isLimited }),
       ...(pinned && { service: pinned.service, address: encryptSecret(PURPOSE, pinned, keys) }),
     };
   }

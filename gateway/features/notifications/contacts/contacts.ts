@@ -44,7 +44,7 @@ export class Contacts {
   list(caller?: Caller): AlertContact[] {
     const all = [...this.#mirror.contacts.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     const mine = caller && all.find((each) => this.isOf(each, caller));
-    const shared = all.filter((each) => !each.staffSecret && !hasLeft(each, this.#site.people));
+    const shared = all.filter((each) => !each.isLimited && !hasLeft(each, this.#site.people));
     const offered = mine ?? shared.find(({ name }) => name === this.#site.siteContact?.()) ?? shared[0];
     return all.map((each) => ({
       ...this.viewOf(each),
@@ -55,13 +55,11 @@ export class Contacts {
 
   /**
    * Whether a contact belongs to the caller. A user who is demoted from operator to staff loses a contact made as an operator, since only a
-   * staff contact (one with `staffSecret`) has its notifications filtered by the user's permissions.
+   * staff contact (one with `isLimited`) has its notifications filtered by the user's permissions.
    */
   isOf(contact: ContactRecord, { username, role }: Caller): boolean {
     return (
-      contact.user === username &&
-      (role === 'operator' || !!contact.staffSecret) &&
-      !hasLeft(contact, this.#site.people)
+      contact.user === username && (role === 'operator' || !!contact.isLimited) && !hasLeft(contact, this.#site.people)
     );
   }
 
@@ -72,8 +70,8 @@ export class Contacts {
   destinationOf(name: string): AlertDestination | undefined {
     const contact = this.#mirror.contacts.get(name);
     const account = contact && accountOf(contact, this.#site.people);
-    if (!contact || (contact.staffSecret && (!account || account.scope))) return undefined;
-    return decryptDestinations(contact.staffSecret ?? contact.secret, this.#site.keys)[0];
+    if (!contact || (contact.isLimited && (!account || account.scope))) return undefined;
+    return decryptDestinations(contact.secret, this.#site.keys)[0];
   }
 
   /**
@@ -85,12 +83,12 @@ export class Contacts {
     if (!contact || (caller.role !== 'operator' && !this.isOf(contact, caller)))
       throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
     if (this.viewOf(contact).hasLeft) conflict(`The user of ${name} was removed.`);
-    return decryptDestinations(contact.staffSecret ?? contact.secret, this.#site.keys)[0]!;
+    return decryptDestinations(contact.secret, this.#site.keys)[0]!;
   }
 
   findings() {
     return [...this.#mirror.contacts.values()]
-      .filter((each) => each.staffSecret && hasLeft(each, this.#site.people))
+      .filter((each) => each.isLimited && hasLeft(each, this.#site.people))
       .filter(({ name }) => name === this.#site.siteContact?.() || this.#rulesOf(name).length > 0)
       .map(({ name }) => findingOf('ALERT_CONTACT_UNKNOWN', { aspect: 'contact-user', contact: name }));
   }
@@ -131,7 +129,7 @@ export class Contacts {
     const { targets, notification: sent, unnamed = [] } = event;
     if (!targets.includes('scopes')) return event;
     const [{ source, siteContact }, all, devices] = [this.#site, this.scoped(), [...sent.devices, ...unnamed]];
-    const isComplete = sent.count === devices.length && devices.length > 0 && sent.facts?.kind !== 'unmatched';
+    const isComplete = sent.count === devices.length && devices.length > 0 && sent.facts.kind !== 'unmatched';
     const [uncovered, coveredBy] = [new Set(devices), source.coverage(sent, devices)];
     const names = all.flatMap(({ name, scope }) => {
       const covered = scope && coveredBy(scope);
@@ -180,9 +178,9 @@ export class Contacts {
   }
 
   viewOf(contact: ContactRecord): AlertContact {
-    const { name, label, service, user, staffSecret } = contact;
+    const { name, label, service, user, isLimited } = contact;
     const isGone = hasLeft(contact, this.#site.people);
-    const limits = staffSecret ? { staff: user, hasLeft: isGone } : isGone && { removedUser: user };
+    const limits = isLimited ? { staff: user, hasLeft: isGone } : isGone && { removedUser: user };
     return { name, label, service, rules: this.#rulesOf(name, isScoped(contact, this.#site.people)), ...limits };
   }
 

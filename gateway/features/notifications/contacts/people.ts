@@ -23,7 +23,7 @@ export function accountOf(contact: ContactRecord, people?: People) {
 
 export function isScoped(contact: ContactRecord, people?: People): boolean {
   const account = accountOf(contact, people);
-  return !!contact.staffSecret && !hasLeft(contact, people) && (!account || !!account.scope);
+  return !!contact.isLimited && !hasLeft(contact, people) && (!account || !!account.scope);
 }
 
 /** Throws ACCOUNT_NOT_FOUND, also for the account of a device or a program, which has no scope to limit its contact. */

@@ -248,7 +248,7 @@ export class Dispatcher {
       if (reminder) head.remindersFullAtMs = sender.reminders.fullAtMs(clock.wallMs());
       const targets = event.targets.filter((each) => each !== target || isKept(delivery));
       // Deletes a delivered reminder too, so that reminders do not push firings out of the size-limited history.
-      if (targets.length === 0 && (event.isTransient || event.isJoin || (reminder && !escalatedTo)))
+      if (targets.length === 0 && (event.isTransient || (reminder && !escalatedTo)))
         return { op: 'delete', range: { key } };
       return put(key, { ...event, targets, ...refused, ...(targets.length === 0 && { unnamed: undefined }) });
     };

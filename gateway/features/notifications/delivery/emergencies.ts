@@ -1,6 +1,7 @@
-import type { AlertDestination, AlertNotification } from '../../../../core/protocol/index.ts';
+import type { AlertDestination } from '../../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../../core/time/index.ts';
 import { cancellationOf, DeliveryError } from '../channels/index.ts';
+import type { Notification } from '../facts.ts';
 import type { Source } from '../source.ts';
 import type { Sender } from './relay.ts';
 
@@ -14,7 +15,7 @@ const RINGING_MAX = 1_000;
  * RINGING_MAX are tracked, in memory only. An untracked one repeats until it is acknowledged on the phone or expires.
  */
 export class Emergencies {
-  readonly #ringing = new Set<{ sent: AlertNotification; untilMs: number; cancel: () => Promise<void> }>();
+  readonly #ringing = new Set<{ sent: Notification; untilMs: number; cancel: () => Promise<void> }>();
   readonly #timer: OnDemandTimer;
   readonly #clock: Clock;
   readonly #sender: Sender;
@@ -26,7 +27,7 @@ export class Emergencies {
     stopped.addEventListener('abort', () => this.#timer.cancel());
   }
 
-  note(destination: AlertDestination, sent: AlertNotification): void {
+  note(destination: AlertDestination, sent: Notification): void {
     const isRepeated = destination.channel === 'webhook' && cancellationOf(destination, sent, this.#stopped);
     if (!isRepeated || this.#ringing.size >= RINGING_MAX || this.#stopped.aborted) return;
     const cancel = (): Promise<void> => this.#sender.cancel(destination, sent, this.#stopped);

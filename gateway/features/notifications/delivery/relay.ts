@@ -1,6 +1,5 @@
 import { z } from 'zod';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
-import { httpStatusIn } from '../../../../core/protocol/wording/released-sentences.ts';
 import { defineMethod, Rpc, type RpcOptions } from '../../../cluster/transport/rpc/index.ts';
 import { cancellationOf, DeliveryError, NoResponse, PartialDelivery, sendTo, type Worded } from '../channels/index.ts';
 
@@ -34,7 +33,7 @@ export class Relay {
   readonly #rpc: Rpc;
   readonly #peers: () => string[];
 
-  /** `peers` lists the reachable gateways that run a relay. */
+  /** `peers` lists the reachable gateways. */
   constructor(options: RpcOptions, peers: () => string[]) {
     this.#peers = peers;
     this.#rpc = new Rpc({ ...options, channel: 'notifications' });
@@ -68,8 +67,7 @@ export class Relay {
         if (failure === null) return;
         if (failure?.isPartial) throw new PartialDelivery(failure.reason, true);
         if (failure) {
-          // A gateway up to 0.6.0 has the status only in its reason.
-          const { reason, retryAfterMs, httpStatus = httpStatusIn(reason) } = failure;
+          const { reason, retryAfterMs, httpStatus } = failure;
           if (retryAfterMs) throw new DeliveryError(reason, false, retryAfterMs, httpStatus);
           if (httpStatus === 500) serverError = new DeliveryError(reason, false, 0, httpStatus);
         }

@@ -47,7 +47,7 @@ export class Targets {
   /** What a target may see. Rejects with a DeliveryError. */
   async viewOf(target: Target): Promise<View> {
     const [{ source, people }, contact] = [this.#options, this.#contactOf(target)];
-    if (!contact?.staffSecret) return source.viewOf();
+    if (!contact?.isLimited) return source.viewOf();
     if (hasLeft(contact, people)) throw new DeliveryError('its user was removed', true);
     const account = accountOf(contact, people);
     if (account === undefined) throw new DeliveryError('its user is not known here yet');
@@ -97,7 +97,7 @@ export class Targets {
     try {
       const destination = this.#destinationOf(target, rule);
       if (destination === undefined || isJson(destination)) return undefined;
-      return this.#contactOf(target)?.staffSecret ? target : JSON.stringify(destination);
+      return this.#contactOf(target)?.isLimited ? target : JSON.stringify(destination);
     } catch {
       // `send` reports a destination that cannot be decrypted.
       return undefined;
@@ -121,9 +121,7 @@ export class Targets {
 
   #destinationOf(target: Target, rule: string): AlertDestination | undefined {
     const [{ mirror, keys }, contact] = [this.#options, this.#contactOf(target)];
-    const secret = target.startsWith('to/')
-      ? mirror.rules.get(rule)?.secret
-      : (contact?.staffSecret ?? contact?.secret);
+    const secret = target.startsWith('to/') ? mirror.rules.get(rule)?.secret : contact?.secret;
     return secret === undefined ? undefined : decryptDestinations(secret, keys)[contact ? 0 : indexOf(target)];
   }
 }

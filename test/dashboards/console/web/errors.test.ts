@@ -11,8 +11,6 @@ it.each([
   ['fan--until exists. Add --force to change it.', undefined, 'fan--until exists.'],
   ['No such device; see `lattice device list`.', undefined, 'No such device.'],
   ['The name is taken.', 'Name', 'The name is taken.'],
-  ['name: must be short; keep: must be whole.', 'Name', 'Name must be short.'],
-  ['✖ Too small: expected number to be >=1\n  → at keep', 'Copies', 'Copies must be at least 1.'],
 ])('places and rewords %j, which has no facts', (message, label, text) => {
   const fault = explain(new Error(message), FIELDS);
   expect([fault.field?.label, fault.text]).toEqual([label, text]);

@@ -102,17 +102,6 @@ it('shows a user with a scope their own matching devices, and no terms', async (
   expect(await viewOf('c')).toMatchObject({ rules: [], active: [] });
 });
 
-it('refuses terms and attributes until every node is upgraded', async () => {
-  site.olderGateways = ['gateway-2'];
-  await site.add({ when: 'temperature > 8' });
-  for (const work of [
-    () => site.add({ name: 'other', when: RULE.when }),
-    () => site.add({ name: 'other', when: 'silent', where: RULE.where }),
-    () => site.settle(site.service.silence('rule', { forMs: HOUR, where: RULE.where }, 'ada')),
-  ])
-    await expect(work()).rejects.toThrow('Upgrade or start gateway-2.');
-});
-
 it('has the limit of each time in a monthly record, also at a hub', async () => {
   await site.add({ ...RULE, when: 'temperature > @max + 1' });
   const fromMs = site.clock.wallMs();

@@ -1,5 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { NoData } from '../../../../gateway/features/alerts/no-data/no-data.ts';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { Site } from './site.ts';
 
@@ -280,26 +279,6 @@ it('ends the dropouts of a sensor that was only set to a longer interval', async
   expect(news().at(-1)).toBe('a is reporting within its new limit');
   expect((await site.service.view()).active).toEqual([]);
 });
-
-it.each([false, true])(
-  'tells a 0.5.0 leader of a metric that has stopped (before the upgrade: %s)',
-  async (restarts) => {
-    // That release's leader looks only for silent devices.
-    const scan = vi.spyOn(NoData.prototype, 'scan').mockResolvedValue({ levels: () => [], writes: () => [] });
-    onTestFinished(() => scan.mockRestore());
-    await site.add({ when: 'humidity > 90' });
-    await report('room', HOUR, () => ({ ...cold(), humidity: 50 }));
-    await report('room', HOUR);
-    expect(news()).toEqual([]);
-    if (restarts) await site.kill('gateway-1');
-    const { reports } = site.service.engine;
-    const fresh = reports.fresh.bind(reports);
-    reports.fresh = () => fresh().map((each) => ({ ...each, findsMissingMetrics: undefined }));
-    await report('room', 20 * MINUTE);
-    await report('room', HOUR, () => ({ ...cold(), humidity: 50 }));
-    expect(site.sent).toMatchObject(['firing', 'resolved'].map((state) => ({ state, metric: 'humidity' })));
-  },
-);
 
 it('leaves room for an alarm in an external KV store, after a mass outage', async () => {
   site.hasExternalKv = true;

@@ -24,7 +24,7 @@ it.each([0, 30 * S])('notifies once of a machine whose parts fail and return one
   await site.pass(20 * S);
   await site.kill('gateway-2');
   await site.pass(8 * S);
-  site.report = { brokers: brokers('broker-2'), isStoreUp: false, storesDown: ['store-2'] };
+  site.report = { brokers: brokers('broker-2'), storesDown: ['store-2'] };
   await site.pass(100 * S);
   site.boot('gateway-2');
   await site.pass(8 * S);
@@ -85,7 +85,7 @@ it.each([['store-1'], ['influx http://db']])('still reports %s, which is not on 
   await site.add({ name: 'stores', when: 'store unreachable' });
   await site.pass(20 * S);
   await site.kill('gateway-2');
-  site.report = { brokers: brokers('broker-2'), isStoreUp: false, storesDown: ['store-2', store] };
+  site.report = { brokers: brokers('broker-2'), storesDown: ['store-2', store] };
   await site.pass(60 * S);
   expect(site.sent.map(({ when }) => when).sort()).toEqual(['node down', 'store unreachable']);
 });

@@ -39,6 +39,7 @@ async function history(name = ONE): Promise<string[]> {
 describe('automations', () => {
   const fault = (automation: string) => ({
     code: 'AUTOMATION_FAULT',
+    automationFaults: [{ kind: 'note', text: `${automation} is locked out` }],
     automation,
     reason: `${automation} is locked out`,
   });
@@ -51,8 +52,8 @@ describe('automations', () => {
       await site.pass(25 * S);
     }
     expect(site.summaries).toEqual([
-      'firing: heat is locked out',
-      'firing: fan is locked out',
+      'firing: heat is locked out.',
+      'firing: fan is locked out.',
       'resolved: The automation heat no longer has a fault',
     ]);
   });

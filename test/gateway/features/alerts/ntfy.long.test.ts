@@ -66,7 +66,17 @@ describeWithNtfy('alerts through ntfy', () => {
 
   it("takes a valid priority from the URL, and otherwise from the notification's kind", async () => {
     const ntfy = await startNtfy();
-    const facts = { id: '1', site: 'home', rule: 'a', device: 'b', when: 'silent', summary: 'c', atMs: 0, sinceMs: 0 };
+    const facts = {
+      id: '1',
+      site: 'home',
+      rule: 'a',
+      device: 'b',
+      when: 'silent',
+      summary: 'c',
+      atMs: 0,
+      sinceMs: 0,
+      facts: { kind: 'silent' },
+    };
     for (const [query, kind, priority] of [
       ['', { severity: 'warning' }, 3],
       ['', { isRoutine: true }, 4],

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import { HEAD_KEY, markRollback } from '../../../../gateway/cluster/audit-log/index.ts';
-import { ruleOf } from '../../../../gateway/features/alerts/core/index.ts';
+import { ruleOf, settingsOf } from '../../../../gateway/features/alerts/core/index.ts';
 import { replay } from '../../../../gateway/features/alerts/past/replay.ts';
 import { RuleLog } from '../../../../gateway/features/alerts/past/rule-log.ts';
 
@@ -18,7 +18,11 @@ async function pastOf(entries: [number, number?][], stored: number, log = new Ru
   const range = async ({ from }: { from: string }) => ({
     keyValues: from ? all.slice(Number(from.slice(-8)) - 1) : marks,
   });
-  const rule = ruleOf({ name: 'warm', when: `temperature > ${stored}`, device: '*', createdAtMs: 8 * DAY_MS } as never);
+  const rule = ruleOf({
+    name: 'warm',
+    ...settingsOf({ when: `temperature > ${stored}` }),
+    createdAtMs: 8 * DAY_MS,
+  } as never);
   const { rules, unknown } = await log.past({ range } as never, [rule], [], 100 * DAY_MS);
   return {
     rules: rules.map((each) => `${each.checks[0]?.limit} from ${each.fromMs / DAY_MS}${each.isUnproven ? '?' : ''}`),

@@ -71,20 +71,6 @@ describe('a quantity', () => {
     expect(site.summaries).toEqual(['firing: barn: Probe is -5 °C, below 2 °C']);
   });
 
-  it('has one alert for the device, and no missing metrics, while a 0.2.0 gateway is up', async () => {
-    const { reports } = site.service.engine;
-    const fresh = reports.fresh.bind(reports);
-    reports.fresh = () => fresh().map((each) => (each.gateway === 'gateway-2' ? { ...each, role: undefined } : each));
-    await report({ [A]: 9 });
-    expect((await site.add({ when: FROST })).warnings).toEqual([expect.stringContaining('Upgrade gateway-2')]);
-    for (const values of [{ [A]: -3 }, { [B]: 9 }, { [B]: null }]) await report(values, 30 * S);
-    expect([...site.service.engine.mirror.open.keys()]).toEqual(['barn']);
-    reports.fresh = fresh;
-    await report({ [A]: -3, [B]: 9 });
-    await report({ [A]: 9, [B]: 9 });
-    expect(site.states).toEqual(['firing', 'resolved']);
-  });
-
   it('is suggested to a rule that misses fields', async () => {
     await report({ temperature: 9, dew_point: 1 }, 0, 'hall');
     await report({ [A]: -3, [B]: 9 });

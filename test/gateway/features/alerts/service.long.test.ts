@@ -364,7 +364,7 @@ describe('mesh conditions', () => {
   it.each<[string, Site['report'], string]>([
     ['node down', { brokers: [{ id: 'broker-1', isUp: false }] }, 'broker-1 is down'],
     ['disk filling', { diskPercent: 93 }, 'gateway-1: the disk is 93% full'],
-    ['store unreachable', { isStoreUp: false }, 'A store is unreachable from gateway-1, gateway-2'],
+    ['store unreachable', { storesDown: ['influx'] }, 'A store is unreachable from gateway-1, gateway-2'],
     [
       'readings dropped',
       { losses: [{ node: 'broker-1', cause: 'X', atMs: 1_700_000_020_000 }] },
@@ -461,7 +461,7 @@ it('sets no timer on a lone gateway before its first rule and after its last', a
     return length;
   };
   expect(await timersSet()).toBe(0);
-  site.report = { isStoreUp: false };
+  site.report = { storesDown: ['influx'] };
   await site.add({ name: 'store', when: 'store unreachable', forMs: 0 });
   await site.add({ when: WARM });
   await report(-10);

@@ -64,7 +64,6 @@ export class Site {
     records: new Map<string, { isRemoved: boolean }>(),
   };
   edits: Edit[] = [];
-  olderGateways: string[] = [];
   isBrokerUp = true;
   /** The gateways that cannot reach the broker. */
   readonly withoutBroker = new Set<string>();
@@ -331,7 +330,6 @@ export class Site {
     const labels = new LabelMirror(() => ({ group: coordinator, clock }));
     const options = {
       labels,
-      olderGateways: async () => this.olderGateways,
       descriptions: {
         of: (device) => ({ firmware: this.#firmware.get(device) }),
         onChange: listen((listener) => this.#onDescribed.push(listener)),
@@ -414,7 +412,9 @@ export class Site {
       report: async () => ({
         currentShards: this.#first === gateway || this.isPartitioned ? [...Array(SHARD_COUNT).keys()] : [],
         brokers: [{ id: 'broker-1', isUp: true }],
-        isStoreUp: true,
+        storesDown: [],
+        singleCopy: [],
+        upMs: Number.MAX_SAFE_INTEGER,
         diskPercent: 50,
         isDiskFull: this.fullDisks.has(name),
         losses: [],

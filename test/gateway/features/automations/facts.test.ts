@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { type Automation, automationSchema } from '../../../../core/protocol/automations/automations.ts';
+import type { Automation } from '../../../../core/protocol/automations/automations.ts';
 import { SENTENCES } from '../../../../core/protocol/wording/automation-text.ts';
 import {
   needsResume,
@@ -9,7 +9,6 @@ import {
 } from '../../../../dashboards/console/web/pages/automations/facts.ts';
 import type { Rows } from '../../../../dashboards/console/web/pages/automations/form.ts';
 import { chosenUnits } from '../../../../dashboards/console/web/units.ts';
-import type { Output } from '../../../../gateway/features/automations/core/table.ts';
 import { scopedView } from '../../../../gateway/features/automations/views.ts';
 import { Site } from './site.ts';
 
@@ -129,54 +128,5 @@ test('a history entry keeps a few readings of many', async () => {
   for (let bed = 1; bed <= 9; bed++) site.send(`bed-${bed}`, { temperature: 35 });
   await site.pass(250);
   expect(reasonText(history()[0]!, [])).toMatch(/^temperature@bed-1 is 35, .*bed-4 is 35 and 5 more$/);
-  expect(history()[0]?.reason).toMatch(/^the condition holds \(temperature@bed-1 is 35, .{94}…\)$/);
-});
-
-describe('beside a gateway of 0.5.0', () => {
-  /** Changes the output as that release does: it copies the fields that it does not know. */
-  const changeAsReleased = (change: Partial<Output>) => {
-    const { engine } = site.nodes.get('gateway-1')!;
-    const [[key, output]] = [...engine.table.outputs] as [[string, Output]];
-    const nowMs = engine.nowMs();
-    engine.table.merge({ nowMs, outputs: [[key, { ...output, ...change, version: output.version + 1 }]] }, nowMs);
-  };
-  const lockOut = async () => {
-    site = await Site.start();
-    await site.add({ maxRunMs: 2_000 });
-    await site.hold(35, 4_000);
-  };
-
-  test('its changes void the facts, and a user with a scope sees none of its text', async () => {
-    site = await Site.start();
-    await site.add();
-    await site.hold(35);
-    const reason = 'no fresh reading of temperature@greenhouse: safe state';
-    changeAsReleased({ reason, fault: 'plug:relay does not obey, unlike greenhouse' });
-    expect(fan()).toMatchObject({ reason, reasonFact: undefined });
-    expect(reasonText(fan(), ROWS)).toBe('no fresh reading of Temperature at Tunnel: safe state');
-    expect(problemText(fan(), ROWS)).toBe('Fan 1 does not obey, unlike greenhouse');
-    expect(JSON.stringify(scoped())).not.toContain('greenhouse');
-  });
-
-  test('its lockout can be resumed, and is not logged again after a takeover', async () => {
-    await lockOut();
-    const before = history();
-    changeAsReleased({});
-    expect([fan().reasonFact, needsResume(fan())]).toEqual([undefined, true]);
-    await site.hold(35);
-    expect([fan().reasonFact, history()]).toEqual([{ kind: 'maxRun' }, before]);
-  });
-
-  test('the console offers Resume for a lockout in its response', async () => {
-    await lockOut();
-    const { reasonFact, problemFacts, warningFacts, ...released } = fan();
-    expect(needsResume(released)).toBe(true);
-    expect(problemText(released, ROWS)).toMatch(/then press Resume on the Automations page$/);
-  });
-});
-
-test('a kind from a later release reads as no fact', async () => {
-  site = await Site.start();
-  const later = { ...(await site.add()), reasonFact: { kind: 'new' }, problemFacts: [{ kind: 'new' }] };
-  expect(automationSchema.parse(later)).toMatchObject({ reasonFact: undefined, problemFacts: undefined });
+  expect(history()[0]?.reason).toMatch(/^the condition holds \(temperature@bed-1 is 35, .*bed-4 is 35 and 5 more\)$/);
 });

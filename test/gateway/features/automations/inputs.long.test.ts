@@ -105,11 +105,11 @@ describe('until', () => {
   });
 
   test.each([{ until: 'temperature < 27' }, { when: 'battery low' }])(
-    '%j is hidden from a 0.3.0 gateway',
+    '%j is stored as it was written',
     async (rule) => {
       await start(rule);
       const stored = await site.settle(site.group.get('lattice/automations/v1/rules/fan'));
-      expect(JSON.parse(stored?.value ?? '').when).toBe('"needs a newer Lattice" > 0');
+      expect(JSON.parse(stored?.value ?? '')).toMatchObject({ when: 'temperature > 30', ...rule });
       expect(fan()).toMatchObject({ when: 'temperature > 30', ...rule });
     },
   );
@@ -138,6 +138,7 @@ describe('a dead sensor', () => {
     expect(site.service.problems()).toEqual([
       {
         code: 'AUTOMATION_FAULT',
+        subject: { automation: 'fan' },
         automation: 'fan',
         reason: 'fan has no fresh reading of temperature@room.',
         automationFaults: [
@@ -205,7 +206,7 @@ describe('a contact', () => {
 
   test.each([
     ['its own age limit', { staleMsByInput: { 'contact@door': 10_000 } }],
-    ['the age limit that a rule of 0.3.0 chose', { holdsStates: undefined as never }],
+    ['the age limit of a rule that holds no states', { holdsStates: false }],
   ])('ends at %s', async (_, change) => {
     await startClosed('online');
     await site.settle(

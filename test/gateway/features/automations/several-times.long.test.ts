@@ -3,7 +3,6 @@ import { runsFrom } from '../../../../cli/commands/automation/times.ts';
 import { DAYS } from '../../../../core/protocol/automations/automation-runs.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { MINUTE_MS } from '../../../../core/time/units.ts';
-import { AUTOMATION_RULES, fromStored } from '../../../../gateway/features/automations/collection.ts';
 import { sweep } from '../../../support/tier.ts';
 import { Site } from './site.ts';
 
@@ -95,19 +94,6 @@ describe('during the second run of the day', () => {
     site.stepClock(-420 * MINUTE_MS);
     await site.pass(2 * MINUTE_MS);
     expect(site.toggles).toEqual([true, false]);
-  });
-
-  test('the rule as an older node reads it is off, with a fault', async () => {
-    await running();
-    const [rule] = await site.settle(site.book.rules());
-    const stored = JSON.parse(AUTOMATION_RULES.encode!(rule!));
-    expect(fromStored(stored)).toEqual(rule);
-    site.nodes.get('gateway-1')!.engine.setRules([{ ...stored, moreRuns: undefined }]);
-    await site.pass(1_000);
-    expect([site.isOn, site.service.problems()[0]?.reason]).toEqual([
-      false,
-      expect.stringContaining('a newer Lattice'),
-    ]);
   });
 });
 

@@ -70,7 +70,7 @@ export class Site {
   disk: 'works' | 'full' | 'hangs' = 'works';
   /** During a partition, the gateways on whose sides the sensor and the plug are. */
   partition: { sensor: string; plug: string } | undefined;
-  readonly #disks = new Map<string, string>();
+  readonly disks = new Map<string, string>();
   readonly #author = { name: 'gateway', key: createSigningKey() };
   readonly #table = new SeriesTable();
   readonly #names: string[];
@@ -321,7 +321,7 @@ export class Site {
       save: async (saved) => {
         while (this.disk === 'hangs' && !signal.aborted) await delay(clock, 250);
         if (this.disk === 'full') throw new Error('ENOSPC');
-        if (!signal.aborted) this.#disks.set(name, JSON.stringify(saved));
+        if (!signal.aborted) this.disks.set(name, JSON.stringify(saved));
       },
       onChange: () => node.tap.refresh(),
       onNewRules: (rules) => node.tap.seed(rules),
@@ -357,7 +357,7 @@ export class Site {
       service: new AutomationService({ ...common, engine, tap, book, isDenied, keys }),
     });
     this.nodes.set(name, node);
-    const disk = this.#disks.get(name);
+    const disk = this.disks.get(name);
     engine.start(disk === undefined ? undefined : (JSON.parse(disk) as Saved));
     if (hasQuorum) void book.follow(signal);
   }

@@ -3,6 +3,7 @@ import type { SiteFacts } from '../../../../core/protocol/verdict.ts';
 import { PROBLEMS_PREFIX } from '../../../../gateway/features/notifications/index.ts';
 import { Notifier } from '../../../../gateway/features/problems/index.ts';
 import { CHECK_MS } from '../../../../gateway/features/problems/tracker.ts';
+import { migratedEntries } from '../../../../migrations/kv.ts';
 
 export type Reported = NonNullable<GatewayStatus['problems']>[number];
 /** The findings by the id of the broker or gateway that reports them. */
@@ -63,10 +64,11 @@ export function bench({ labels = {}, reword }: { labels?: Record<string, string>
       await notifier.check();
     return sent.slice(before).map(({ summary }) => summary);
   }
-  /** Stores a record as release 0.5.0 does. */
+  /** Stores a record of release 0.5.0, migrated. */
   function storeReleased(key: string, text: string, more?: object): void {
     const record = { key, text, part: 'gateway-1', state: 'open', sinceMs: 0, atMs: 0, returns: 0, isByRule: false };
-    records.set(`${PROBLEMS_PREFIX}told/${key}/0`, { value: JSON.stringify({ ...record, ...more }) });
+    const stored = { key: `${PROBLEMS_PREFIX}told/${key}/0`, value: JSON.stringify({ ...record, ...more }) };
+    records.set(stored.key, migratedEntries([stored])[0]!);
   }
   return { pass, sent, records, state, storeReleased };
 }

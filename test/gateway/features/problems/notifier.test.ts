@@ -33,18 +33,17 @@ const stale = (name: string): AutomationFault => ({
   more: 0,
 });
 const LOCKED: AutomationFault = { kind: 'lockedOut', automation: 'fan', maxRunMs: 3_600_000 };
-const asReleased = (findings: Reported[]): Reported[] => findings.map(({ code, reason }) => ({ code, reason }));
 
-it.each([
-  ['this release', (findings: Reported[]) => findings, ['Resolved: Notifications do not reach ann.']],
-  ['release 0.5.0', asReleased, []],
-])("announces bob's problem after ann's came twice, from a node of %s", async (_release, as, later) => {
+it("announces bob's problem after ann's came twice", async () => {
   const { pass } = bench();
   for (const _ of [1, 2]) {
-    expect(await pass(10, as(undelivered('ann')))).toEqual([expect.stringContaining('do not reach ann.')]);
+    expect(await pass(10, undelivered('ann'))).toEqual([expect.stringContaining('do not reach ann.')]);
     await pass(10);
   }
-  expect(await pass(DAY, as(undelivered('bob')))).toEqual(['Notifications do not reach bob.', ...later]);
+  expect(await pass(DAY, undelivered('bob'))).toEqual([
+    'Notifications do not reach bob.',
+    'Resolved: Notifications do not reach ann.',
+  ]);
 });
 
 it('announces one problem once, whoever reports it and with whichever figures', async () => {
@@ -158,7 +157,7 @@ it.each([
     'A second copy of shop has called, and was refused.',
   ],
   [{ code: 'FUTURE', reason: 'No amqp://a:b@c', subject: { part: 'gateway-2' } }, 'node-2: No (URL).'],
-  [{ code: 'POLL_FAILED', reason: 'meter1: http://ann:secret@meter/x failed' }, 'meter1: (URL) failed.'],
+  [{ code: 'FUTURE', subject: {}, reason: 'meter1: http://ann:secret@meter/x failed' }, 'meter1: (URL) failed.'],
 ])('words $code for the owner, case %#', async (finding, text) => {
   expect(await bench({ labels: { meter1: 'Barn $& meter' } }).pass(5, [finding])).toEqual([text]);
 });
@@ -232,42 +231,5 @@ describe('after an upgrade from 0.5.0', () => {
     storeReleased('DISK_FILLING/node-1', 'The disk of node-1 will be full in about 20 days.');
     state.fullInDays = 40;
     expect(await pass(120)).toEqual([expect.stringMatching(/^The disk of node-1 will be full/)]);
-  });
-
-  it('follows a problem between an older and a newer node', async () => {
-    const { pass } = bench();
-    const [older, newer] = [{ 'gateway-2': asReleased(undelivered('ann')) }, undelivered('ann')];
-    expect(await pass(10, newer)).toEqual([ANN]);
-    expect(await pass(10, older)).toEqual([ANN]);
-    expect(await pass(10, newer)).toEqual([]);
-    expect(await pass(10)).toEqual([`Resolved: ${ANN}`]);
-  });
-
-  it("announces an older node's second problem of one code, and no end while either lasts", async () => {
-    const { pass } = bench();
-    expect(await pass(10, asReleased(undelivered('ann')))).toEqual([ANN]);
-    expect(await pass(10, asReleased(undelivered('bob', 'ann')))).toEqual([expect.stringContaining('bob')]);
-    expect(await pass(10, asReleased(undelivered('bob')))).toEqual([]);
-  });
-
-  it("announces an older node's problem that replaces another, but not its changing figures", async () => {
-    const { pass } = bench();
-    expect(await pass(10, asReleased([poll('meter-1', 'None in 59 s')]))).toEqual(['meter-1: None in 59 s.']);
-    expect(await pass(10, asReleased([poll('meter-1', 'None in 2 min')]))).toEqual([]);
-    expect(await pass(10, asReleased([poll('meter-2', 'None in 2 min')]))).toEqual(['meter-2: None in 2 min.']);
-  });
-
-  it("tells older nodes' problems apart by a numeric name, and by their node", async () => {
-    const { pass } = bench();
-    const [first, second] = ['101', '102'].map((name) => asReleased([poll(name, 'None in 59 s')]));
-    expect(await pass(10, first)).toEqual(['101: None in 59 s.']);
-    expect(await pass(10, second)).toEqual(['102: None in 59 s.']);
-    expect(await pass(10, { 'gateway-1': second, 'gateway-2': second })).toEqual(['102: None in 59 s.']);
-  });
-
-  it('stores no record that 0.5.0 would accept and announce as resolved', async () => {
-    const { pass, records } = bench();
-    await pass(10, [poll('meter'), ...asReleased(undelivered('ann'))]);
-    expect([...records.values()].map(({ value }) => 'key' in JSON.parse(value))).toEqual([false, false, false]);
   });
 });

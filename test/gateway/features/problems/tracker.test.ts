@@ -5,7 +5,7 @@ const problem = (text: string, more?: Partial<Sighting>): Sighting => ({
   id: `CODE/${text}`,
   text,
   part: 'g1',
-  isIdentified: true,
+  headline: text,
   ...more,
 });
 const METER = problem('meter');

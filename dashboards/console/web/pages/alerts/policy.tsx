@@ -16,7 +16,7 @@ const SEVERITIES = [
 
 /**
  * The rule form's fields for severity, contacts, reminders and escalation. The hook also returns `read`, which builds their part of the
- * request. Unused settings stay undefined in it, since older gateways refuse keys that they do not know.
+ * request.
  */
 export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBeScoped: boolean) {
   const known = useAlerts().data?.contacts ?? [];

@@ -182,9 +182,8 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
         ...(edits.devices === undefined && { devices: undefined }),
         ...(edits.exclude === undefined && { exclude: undefined }),
         where: isAboutDevices && edits.where === undefined ? undefined : (settings.where ?? (rule.where && [])),
-        // Sends null only to clear an existing value, since an older gateway refuses these keys.
-        until: settings.until ?? (rule.until && null),
-        repeatMs: settings.repeatMs ?? (rule.repeatMs && null),
+        until: settings.until ?? null,
+        repeatMs: settings.repeatMs ?? null,
         forMs: settings.forMs ?? null,
         hysteresis: settings.hysteresis ?? null,
         removeDestinations,
@@ -205,10 +204,9 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     device === '*' ? 'any sensor' : (rows.find(({ id }) => id === device)?.name ?? device);
   const sensor = selectionText(
     {
-      device: '*',
       devices: chosen.length > 0 ? chosen : ['*'],
-      exclude: draft?.exclude,
-      locations,
+      exclude: draft?.exclude ?? [],
+      locations: locations ?? [],
       where: draft?.where,
     },
     nameOf,
@@ -377,7 +375,7 @@ function suggested(edits: Partial<Form>, about: About | undefined, rows: readonl
 function formOf(
   rule: AlertRule | undefined,
 ): Record<'name' | 'when' | 'until' | 'for' | 'devices' | 'exclude' | 'where', string> {
-  const { name = '', when = '', device = '*', devices = [device], exclude = [] } = rule ?? {};
+  const { name = '', when = '', devices = ['*'], exclude = [] } = rule ?? {};
   return {
     name: rule?.label ?? name,
     when,

@@ -8,9 +8,11 @@ import type {
 } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import {
   audienceOf,
-  patternOf,
+  isForAll,
   recurrenceText,
+  type SilenceTarget,
   selectionText,
+  targetKey,
   targetText,
 } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { amountIn, asWritten } from '../../../../../core/units/conditions.ts';
@@ -47,7 +49,7 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
   const [isOperator, mayOperate, isScoped] = [useIsOperator(), useMayOperate(), useIsScoped()];
   const [query, setQuery] = useState('');
   const [open, setOpen] = useState<{ dialog: 'Edit' | 'Test' | 'Silence' | 'Remove'; rule: string }>();
-  const named = view.rules.flatMap(({ devices = [], exclude = [], silences }) => [
+  const named = view.rules.flatMap(({ devices, exclude, silences }) => [
     ...devices,
     ...exclude,
     ...silences.map(({ device }) => device),
@@ -63,16 +65,15 @@ export function Rules({ view, onChange }: { view: AlertsView; onChange: () => vo
       {label}
     </button>
   );
-  const mayEnd = ({ device }: { device: string }): boolean => mayOperate && !(isScoped && device === '*');
+  const mayEnd = (target: SilenceTarget): boolean => mayOperate && !(isScoped && isForAll(target));
   const unsilence = (name: string, query: AlertUnsilence) =>
     action.run(() => gateway(ALERTS.unsilence, { params: { name }, query }).then(onChange));
   const recurring = ({ name, recurringSilences = [], timeZone }: AlertRule) =>
     recurringSilences.map((silence) => {
       const { device, location, where, between, reason } = silence;
-      const pattern = patternOf(silence);
-      const which = { between, device: location && pattern === '*' ? undefined : pattern, location, where };
+      const which = { between, device: location && device === '*' ? undefined : device, location, where };
       return (
-        <p key={device + between} class="hint">
+        <p key={targetKey(silence) + between} class="hint">
           Silenced{targetText(silence, nameOf)} {recurrenceText(silence)} ({timeZone}){reason && `: ${reason}`}{' '}
           {mayEnd(silence) && button('End', `${between} of ${name}`, () => unsilence(name, which))}
         </p>
@@ -177,7 +178,7 @@ function Condition(props: { rule: AlertRule; rows: readonly DeviceRow[]; nameOf:
         </p>
       ))}
       {silences.map(({ untilMs, by, reason, ...target }) => (
-        <p key={target.device + untilMs} class="hint">
+        <p key={targetKey(target) + untilMs} class="hint">
           Silenced{targetText(target, nameOf)} until <Time atMs={untilMs} /> by {by}
           {reason && `: ${reason}`}
         </p>

@@ -1,4 +1,3 @@
-import type { AutomationFact } from '../../../../../core/protocol/automations/automation-facts.ts';
 import type { Automation, AutomationEvent, SwitchView } from '../../../../../core/protocol/automations/automations.ts';
 import {
   factText,
@@ -6,7 +5,6 @@ import {
   type Lookup,
   warningText,
 } from '../../../../../core/protocol/wording/automation-text.ts';
-import { isHaltedReason } from '../../../../../core/protocol/wording/released-sentences.ts';
 import type { DeviceList, Problem } from '../../../model/types.ts';
 import { plainText } from '../../errors.ts';
 import { withUnit } from '../../format.ts';
@@ -23,24 +21,16 @@ const lookupIn =
     return row && { name: row.name, label: labelIn(row, metric), text };
   };
 
-const released = (text: string): AutomationFact => ({ kind: 'released', text });
-
-export function reasonText({ reason, reasonFact }: Pick<AutomationEvent, 'reason' | 'reasonFact'>, rows: Rows): string {
-  return factText(reasonFact ?? released(reason), lookupIn(rows));
+export function reasonText({ reasonFact }: Pick<AutomationEvent, 'reasonFact'>, rows: Rows): string {
+  return factText(reasonFact, lookupIn(rows));
 }
 
-export function problemText(
-  { problem, problemFacts }: Pick<SwitchView, 'problem' | 'problemFacts'>,
-  rows: Rows,
-): string | undefined {
-  return problem && faultsText(problemFacts ?? [released(problem)], lookupIn(rows));
+export function problemText({ problemFacts }: Pick<SwitchView, 'problemFacts'>, rows: Rows): string | undefined {
+  return problemFacts && faultsText(problemFacts, lookupIn(rows));
 }
 
-export function warningTexts(
-  { warnings = [], warningFacts }: Partial<Pick<Automation, 'warnings' | 'warningFacts'>>,
-  rows: Rows,
-): string[] {
-  return (warningFacts ?? warnings.map(released)).map((fact) => {
+export function warningTexts({ warningFacts = [] }: Partial<Pick<Automation, 'warningFacts'>>, rows: Rows): string[] {
+  return warningFacts.map((fact) => {
     const text = warningText(fact, lookupIn(rows));
     // Text that arrives ready-made was written for the command line.
     return 'text' in fact ? plainText(text) : text;
@@ -48,9 +38,8 @@ export function warningTexts(
 }
 
 /** Whether the automation waits for a user to resume it. */
-export function needsResume({ isPaused, reason, problem, problemFacts }: Automation): boolean {
-  if (isPaused || problem === undefined) return isPaused;
-  return problemFacts?.some(({ kind }) => kind === 'lockedOut' || kind === 'stopped') ?? isHaltedReason(reason);
+export function needsResume({ isPaused, problemFacts = [] }: Automation): boolean {
+  return isPaused || problemFacts.some(({ kind }) => kind === 'lockedOut' || kind === 'stopped');
 }
 
 /** Shows a site problem. An automation's faults are worded with labels, for which it loads only the devices that they name. */

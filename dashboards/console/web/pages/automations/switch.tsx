@@ -140,7 +140,12 @@ export function Overrides({ overrides, ...props }: OverridesProps) {
   );
 }
 
-function Override({ held, device, outputs, params }: OverridesProps & { held: Omit<SwitchView, 'reason'> }) {
+function Override({
+  held,
+  device,
+  outputs,
+  params,
+}: OverridesProps & { held: Omit<SwitchView, 'reason' | 'reasonFact'> }) {
   const [isAsked, setAsked] = useState(false);
   const [now, until] = [new Date(useNow()), new Date(held.overrideUntilMs ?? 0)];
   const row = useMayOperate() && outputs.data?.find((each) => each.switch === held.switch);

@@ -1,13 +1,6 @@
 import { expect, it } from 'vitest';
 import type { MetricValue } from '../../../../../core/protocol/index.ts';
-import {
-  type Level,
-  parseThreshold,
-  samplesIn,
-  storedWhen,
-  verdictOf,
-  writtenWhen,
-} from '../../../../../gateway/features/alerts/core/index.ts';
+import { type Level, parseThreshold, samplesIn, verdictOf } from '../../../../../gateway/features/alerts/core/index.ts';
 
 function level(when: string, metrics: Record<string, MetricValue>, notes: object = {}): Level | undefined {
   return verdictOf(parseThreshold(when), undefined, (input) => samplesIn({ ...notes, metrics }, input)).level;
@@ -79,14 +72,6 @@ it.each([
 it.each(['battery low', 'any battery < 20'])('%s ignores the -1 of a device on USB power', (when) => {
   expect(level(when, { battery: -1 })).toBeUndefined();
 });
-
-it.each(['battery low', 'battery low@x or t > 1', 'automation fault'])(
-  'stores %s in a form that 0.3.0 does not unwrap',
-  (when) => {
-    expect(storedWhen(when)).toBe(`"${when}" == "needs Lattice 0.4"`);
-    expect(writtenWhen(storedWhen(when))).toBe(when);
-  },
-);
 
 it.each<[string, string?]>([['battery_capacity_kwh'], ['battery_ah'], ['battery_range_km'], ['battery_level', 'kWh']])(
   'takes %s, in another unit, for no charge',

@@ -1,13 +1,11 @@
 import { expect, it } from 'vitest';
-import { matchesPattern } from '../../../../../core/protocol/index.ts';
 import {
   alertVerdictOf,
   conditionFor,
   movedLocations,
   movedSelector,
-  parseSelector,
   ruleOf,
-  selectorText,
+  selectorOf,
   selects,
   settingsOf,
   type Threshold,
@@ -57,20 +55,8 @@ it.each(['temperature > @max@other', 'temperature > @location', '@max > @min', '
   (when) => expect(() => ruleWith(when)).toThrow(expect.objectContaining({ code: 'ALERT_RULE_INVALID' })),
 );
 
-it('stores nothing that release 0.6.0 would misread', () => {
-  const { when, until, device } = settingsOf({
-    when: 't > @max',
-    until: 't < @min',
-    devices: ['*', 'a'],
-    where: ['k=*'],
-  });
-  expect([when, until]).toEqual(['"t > @max" == "needs Lattice 0.7"', '"t < @min" == "needs Lattice 0.7"']);
-  expect(device.split(',').filter((pattern) => matchesPattern(pattern, 'a'))).toEqual([]);
-  expect(parseSelector(device)).toEqual({ devices: ['*', 'a'], exclude: [], locations: [], where: ['k=*'] });
-});
-
 it('follows renames in terms, and drops no device in a merge', () => {
-  const of = (...where: string[]) => parseSelector(selectorText({ where }));
+  const of = (...where: string[]) => selectorOf({ where });
   const change = { kind: 'location', from: 'North', to: 'Hill', by: 'ada' } as const;
   expect(movedLocations(of('location=NORTH'), { ...change, keepsFrom: true }).where).toEqual([
     'location=NORTH',
@@ -94,13 +80,13 @@ it.each([
   ['name!=test-* name=b', 'a', false],
   ['name!=test-*', 'test-0', false],
 ])('%s covers %s after a rename to test-1 as before', (terms, from, isCovered) => {
-  const before = parseSelector(selectorText({ where: terms.split(' ') }));
+  const before = selectorOf({ where: terms.split(' ') });
   for (const isMerge of [false, true]) {
-    const after = parseSelector(selectorText(movedSelector(before, from, 'test-1', isMerge)));
+    const after = selectorOf(movedSelector(before, from, 'test-1', isMerge));
     // A merge leaves its target covered.
     const isKept = isMerge && selects(before, 'test-1');
     expect([selects(before, from), selects(after, 'test-1')]).toEqual([isCovered, isCovered || isKept]);
     for (const other of ['b', 'test-2', 'x-1']) expect(selects(after, other), other).toBe(selects(before, other));
-    expect(selectorText(movedSelector(after, from, 'test-1', isMerge))).toBe(selectorText(after));
+    expect(selectorOf(movedSelector(after, from, 'test-1', isMerge))).toEqual(after);
   }
 });

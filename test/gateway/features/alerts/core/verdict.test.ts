@@ -4,16 +4,15 @@ import {
   movedSelector,
   movedWhen,
   parseCondition,
-  parseSelector,
   quantityOf,
   samplesIn,
+  selectorOf,
   selectorText,
   selects,
-  settingsOf,
   type Threshold,
   verdictOf,
-  writtenWhen,
 } from '../../../../../gateway/features/alerts/core/index.ts';
+import { selectorOfText } from '../../../../../migrations/alerts.ts';
 
 describe('quantityOf', () => {
   it.each([
@@ -90,17 +89,6 @@ it.each([
   expect(() => parseCondition(when)).toThrow(problem);
 });
 
-it('stores a formula in the syntax of 0.2.0, as a comparison of a metric that no device has', () => {
-  const when = 'any temperature < 2 and mode == "eco"';
-  const stored = settingsOf({ when }).when;
-  expect(stored).toMatch(/^"[^"]*" == "[^"]*"$/);
-  expect(writtenWhen(stored)).toBe(when);
-  expect(settingsOf({ when: 'temperature < 2', device: 'a*' })).toMatchObject({
-    when: 'temperature < 2',
-    device: 'a*',
-  });
-});
-
 it('reads a name that looks like a formula as one, unless a device reports it', () => {
   const clarified = ['abs(t) > 1', 't@x > 1', 'P(W) > 1', 'a-b > 1', 'a+b > 1'].map((when) =>
     clarifiedWhen(when, (name) => name === 'a+b'),
@@ -111,7 +99,7 @@ it('reads a name that looks like a formula as one, unless a device reports it', 
 
 describe('a selector', () => {
   it('needs a pattern, a location and no exclusion', () => {
-    const selector = parseSelector(selectorText({ devices: ['a*', 'b'], exclude: ['a9'], locations: ['Küche, *'] }));
+    const selector = selectorOf({ devices: ['a*', 'b'], exclude: ['a9'], locations: ['Küche, *'] });
     expect(['a1', 'a9', 'b', 'c'].filter((name) => selects(selector, name, { location: 'KÜCHE, *' }))).toEqual([
       'a1',
       'b',
@@ -127,8 +115,8 @@ describe('a selector', () => {
     ['*,!n*', '*,new,!n*'],
     ['*,!old', '*,!old,!new'],
   ])('%s follows a rename as %s', (before, after) => {
-    const moved = movedSelector(parseSelector(before), 'old', 'new');
-    expect(selectorText(moved)).toBe(after);
-    expect(selects(moved, 'new')).toBe(selects(parseSelector(before), 'old'));
+    const moved = movedSelector(selectorOfText(before), 'old', 'new');
+    expect(selectorText(selectorOf(moved))).toBe(after);
+    expect(selects(moved, 'new')).toBe(selects(selectorOfText(before), 'old'));
   });
 });

@@ -88,8 +88,6 @@ it.each([
 it.each([
   [{ failure: 'no such monitor', httpStatus: 404 }, 1],
   [{ failure: 'HTTP 404 is not what it returned', httpStatus: 500 }, 0],
-  // Release 0.5.0 sends only the text.
-  [{ failure: 'HTTP 404; the service does not know this URL, or its monitor is paused' }, 1],
   [{ failure: 'no response within 404 s' }, 0],
 ])("judges a peer's failure by its status: %j", (state, findings) => {
   peers = [{ gateway: 'gateway-1', heartbeat: { calls: 0, failures: 1, ...state } } as Report];

@@ -9,11 +9,25 @@ it("has a peer's latest report, whichever of its fields changed", () => {
   reports.listen();
   const random = seededRandom(1);
   const choices = Object.entries({
-    isStoreUp: [true, false],
-    upMs: [undefined, 0, 1_000.25, 86_400_000],
+    isDiskFull: [true, false],
+    upMs: [0, 1_000.25, 86_400_000],
     lagging: [[], [',"upMs":5'], [',"upMs":6']],
   });
-  const report = { gateway: 'b', currentShards: [1], brokers: [], isStoreUp: true, upMs: 1, losses: [], lagging: [] };
+  const report = {
+    gateway: 'b',
+    currentShards: [1],
+    brokers: [],
+    storesDown: [],
+    singleCopy: [],
+    role: 'leader',
+    isDiskFull: false,
+    isEvaluating: true,
+    isStuck: false,
+    automations: { faults: [] },
+    upMs: 1,
+    losses: [],
+    lagging: [],
+  };
   for (let round = 0; round < 300; round++) {
     const [field, values] = choices[random.below(choices.length)]!;
     Object.assign(report, { [field]: values[random.below(values.length)] });

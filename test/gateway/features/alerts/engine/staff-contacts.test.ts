@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { newNtfyTopic } from '../../../../../core/webhooks/index.ts';
-import { destinationAt } from '../../../../../gateway/features/notifications/contacts/contact-services.ts';
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 import { Site } from '../site.ts';
 
@@ -113,9 +112,4 @@ it("does not offer a removed operator's phone for new rules", async () => {
   expect(
     site.service.contacts.list({ username: 'ada', role: 'operator' }).filter(({ isDefault }) => isDefault),
   ).toMatchObject([{ name: 'bea' }]);
-});
-
-it('stores a message for Pushover, which release 0.4.0 would not send', () => {
-  const destination = destinationAt({ service: 'pushover', userKey: 'u' }, { pushover: { token: 't' } });
-  expect(destination).toMatchObject({ url: expect.stringContaining('&message=An+alarm') });
 });

@@ -25,7 +25,6 @@ describe('downtimeOf', () => {
     ['a clean stop', {}, 'The site was down for 45 min, from 2026-06-01 04:00:00 to 2026-06-01 04:45:00'],
     ['a crash', { isExact: false }, 'down for up to 45 min'],
     ['a peer that kept running', { peers: peer({ upMs: 60 * MINUTE }) }, /^none$/],
-    ['a peer of 0.2.0', { peers: peer({}) }, /^none$/],
     [
       'a peer that restarted later',
       { upMs: 9_000, peers: peer({ upMs: 1_000, lastRanMs: START_MS + 3_000 }) },
@@ -70,7 +69,7 @@ describe('downtimeEvents', () => {
   };
   const silenced = {
     ...rule('muted', 'node down', 'c'),
-    silences: [{ device: '*', untilMs: START_MS + 1, by: 'ada' }],
+    silences: [{ device: '*', sinceMs: 0, untilMs: START_MS + 1, by: 'ada' }],
   };
   const thaw = { ...rule('thaw', 'temperature > 0', 'a', 'b'), escalations: [{ afterMs: 6 * MINUTE, contact: 'o' }] };
   const rules = [thaw, rule('nodes', 'node down', 'a'), silenced];

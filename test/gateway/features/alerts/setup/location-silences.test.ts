@@ -3,7 +3,6 @@ import type { Sees } from '../../../../../core/auth/index.ts';
 import { ALL_TIME } from '../../../../../core/history/index.ts';
 import { RECORDS } from '../../../../../core/hub/records.ts';
 import type { AlertSilenceRequest } from '../../../../../core/protocol/index.ts';
-import { matchesPattern as matches } from '../../../../../core/protocol/index.ts';
 import { isSilenced } from '../../../../../gateway/features/alerts/core/index.ts';
 import { silenceNotice } from '../../../../../gateway/features/alerts/evaluation/silence-notice.ts';
 import { Mirror } from '../../../../../gateway/features/alerts/state/mirror.ts';
@@ -65,13 +64,9 @@ it.each(KINDS)('replaces and ends the silence of one location, ignoring case: %o
   expect(silenced()).toEqual([]);
 });
 
-it('matches no device for code that reads only the pattern, and warns of such a gateway', async () => {
-  site.report = { hasScopes: undefined };
-  await site.pass(2_000);
-  const { silences, warnings } = await silence({ forMs: HOUR, location: 'North' });
-  expect(silences).toMatchObject([{ device: '*,@north', location: 'North' }]);
-  expect(['n1', 'north', 'site', '*'].filter((name) => matches(silences[0]!.device, name))).toEqual([]);
-  expect(warnings).toEqual([expect.stringContaining('the silence of a location')]);
+it('stores the pattern and the location apart', async () => {
+  await silence({ forMs: HOUR, location: 'North' });
+  expect(rule().silences).toMatchObject([{ device: '*', location: 'North' }]);
 });
 
 it('silences nothing while the locations are not loaded', async () => {
@@ -116,7 +111,7 @@ it('keeps its location when its device is renamed', async () => {
   await silence({ forMs: HOUR, device: 'n1', location: 'North' });
   expect(silenced()).toEqual(['n1']);
   await site.moveDevice('n1', 'n9');
-  expect(rule().silences).toMatchObject([{ device: 'n9,@north', location: 'North' }]);
+  expect(rule().silences).toMatchObject([{ device: 'n9', location: 'North' }]);
 });
 
 it('lets a user silence and unsilence a whole location of their scope, and shows no other', async () => {

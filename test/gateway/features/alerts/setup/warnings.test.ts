@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { DeviceEntry } from '../../../../../gateway/devices/registry/index.ts';
-import { parseCondition, parseSelector, type Rule } from '../../../../../gateway/features/alerts/core/index.ts';
+import { parseCondition, type Rule, selectorOf } from '../../../../../gateway/features/alerts/core/index.ts';
 import { checkRule } from '../../../../../gateway/features/alerts/setup/warnings.ts';
 
 const hall = { device: 'hall', metrics: { temperature: 4 } } as unknown as DeviceEntry;
@@ -16,6 +16,11 @@ test.each([
   ['humidity > 80 or temperature > 8', 'hall', false],
   ['(temperature@hall > 8)', 'cellar', false],
 ])('says whether "%s" on %s has nothing to watch', (when, device, expected) => {
-  const rule = { name: 'a', when, device, condition: parseCondition(when), selector: parseSelector(device) } as Rule;
+  const rule = {
+    name: 'a',
+    when,
+    condition: parseCondition(when),
+    selector: selectorOf({ devices: [device] }),
+  } as Rule;
   expect(checkRule(rule, sources).isUnmatched ?? false).toBe(expected);
 });

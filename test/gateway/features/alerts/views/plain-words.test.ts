@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { alertRuleChangeSchema } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import type { AlertNotification, MetricValue } from '../../../../../core/protocol/index.ts';
-import { plainWords } from '../../../../../gateway/features/alerts/views/plain-words.ts';
+import type { MetricValue } from '../../../../../core/protocol/index.ts';
 import { Site } from '../site.ts';
 
 let site: Site;
@@ -67,12 +66,13 @@ it("uses each device's own label and polarity", async () => {
   expect(await texts()).toEqual(['barn (5 °C): Contact is closed; Contact of Back door is open']);
 });
 
-it('stores a text beside the facts, without which a leader of 0.5.0 would send "undefined"', async () => {
+it('stores a breach as facts, without a text', async () => {
   await site.add({ when: 'leak == true and temperature < 5' });
   await report({ leak: true, temperature: 1 });
   const { mirror } = site.service.engine;
   const alerts = [...mirror.rules.values()].flatMap((rule) => [...mirror.alertsOf(rule).values()]);
-  expect(alerts).toMatchObject([{ phase: 'firing', detail: 'condition met' }]);
+  expect(alerts).toMatchObject([{ phase: 'firing', cause: { breaches: expect.any(Array) } }]);
+  expect(alerts[0]).not.toHaveProperty('detail');
   expect(await texts()).toEqual(['barn (5 °C): Leak is wet; Temperature is 33.8 °F, below 41 °F']);
 });
 
@@ -126,27 +126,3 @@ it.each(['Temperature is 9 °C, above 8 °C', 'a: Contact is false; 2 still firi
     ]);
   },
 );
-
-it.each([
-  ['p1: Temperature is 10 °C, above 5 °C', 'temperature', '°C', 'Fan 1: Temperature is 50 °F, above 41 °F'],
-  ['p1: Temperature is back at -5.5 °C. x', 'temperature', '°C', 'Fan 1: Temperature is back at 22.1 °F. x'],
-  ['p1: Contact is false', 'contact', undefined, 'Fan 1: Contact is open'],
-  ['p1: A is 10 °C; B is 3 (a > 5 and b > 2)', undefined, undefined, 'Fan 1: A is 10 °C; B is 3 (a > 5 and b > 2)'],
-])('rewords %j, as an older release stored it', async (summary, metric, unit, expected) => {
-  await site.label('p1', { label: 'Fan 1' });
-  await site.add({ when: 'battery low' });
-  await report({ temperature: 1, contact: true }, 'p1');
-  const sent = { when: 'x > 1', device: 'p1', devices: ['p1'], summary, metric, unit } as AlertNotification;
-  expect(plainWords(sent, site.service.engine.directory, 'us').text).toBe(expected);
-});
-
-it("words an older release's automation fault without names or commands", async () => {
-  await site.label('p1', { label: 'Fan 1' });
-  await site.add({ when: 'automation fault' });
-  await report({ relay: true }, 'p1');
-  const summary = 'p1:relay does not obey; no fresh reading of power@p1, then run `lattice automation resume a`.';
-  const sent = { when: 'automation fault', devices: ['a'], summary } as AlertNotification;
-  expect(plainWords(sent, site.service.engine.directory, 'us').text).toBe(
-    'Fan 1 does not obey; no fresh reading of Power at Fan 1, then press Resume on the Automations page.',
-  );
-});

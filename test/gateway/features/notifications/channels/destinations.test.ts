@@ -21,7 +21,7 @@ import { certificateFolder, ownCertificate } from '../../../../support/certifica
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 
 const { signal } = new AbortController();
-const NOTIFICATION: AlertNotification = {
+const PAYLOAD: AlertNotification = {
   id: 'abc-7',
   site: 'home',
   rule: 'mode',
@@ -34,6 +34,7 @@ const NOTIFICATION: AlertNotification = {
   sinceMs: 1_700_000_000_000,
   summary: 'freezer: mode is <!channel> & *é*',
 };
+const NOTIFICATION = { ...PAYLOAD, facts: { kind: 'values' } } as const;
 
 describe('a webhook', () => {
   let webhook: WebhookReceiver;
@@ -51,14 +52,14 @@ describe('a webhook', () => {
       await sendTo({ channel: 'webhook', url: webhook.url, format }, { ...NOTIFICATION, words }, signal);
     const title = `=?UTF-8?B?${Buffer.from('Alarm: Zu warm ☀ (Kühlraum)').toString('base64')}?=`;
     expect(webhook.requests).toMatchObject([
-      { body: JSON.stringify(NOTIFICATION) },
+      { body: JSON.stringify(PAYLOAD) },
       { headers: { title }, body: words.text },
     ]);
   });
 
   it("gets JSON with the idempotency key, and the URL's login as Basic authentication", async () => {
     await send({ url: webhook.url.replace('//', '//ada:p%40ss@') });
-    expect(webhook.notifications).toEqual([NOTIFICATION]);
+    expect(webhook.notifications).toEqual([PAYLOAD]);
     expect(webhook.requests[0]?.headers).toMatchObject({
       'idempotency-key': 'abc-7',
       authorization: `Basic ${btoa('ada:p@ss')}`,
@@ -120,7 +121,7 @@ describe('a webhook', () => {
 
   it('gives Teams an Adaptive Card, beside the JSON fields that other flows read', async () => {
     const { type, attachments, path, ...fields } = await sent({ format: 'teams' });
-    expect([type, fields]).toEqual(['message', NOTIFICATION]);
+    expect([type, fields]).toEqual(['message', PAYLOAD]);
     const runs = ['Alarm: mode (freezer)', NOTIFICATION.summary].map((text) => ({ type: 'TextRun', text }));
     expect(attachments).toMatchObject([
       {

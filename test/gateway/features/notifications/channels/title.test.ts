@@ -37,7 +37,7 @@ it.each([
   ['Over: Frost (12 alerts)', { ...GROUP, ...OVER }],
   ['Over: Frost (12 alerts)', { ...GROUP, ...OVER, summary: '12 devices recovered: a; 2 still firing' }],
   ['Partly over: Frost (12 alerts)', { ...GROUP, ...OVER, facts: { kind: 'group over', remaining: 2 } }],
-  ['Partly over: Frost (12 alerts)', { ...GROUP, ...OVER, facts: undefined, summary: 'a; 2 still firing' }],
+  ['Partly over: Frost (12 alerts)', { ...GROUP, ...OVER, facts: { kind: 'notice', remaining: 2 } }],
   ['No data from 12 devices for the alarm "Frost"', { ...GROUP, isMissing: true }],
   ['No data for the alarm "Frost"', { ...GROUP, count: 1, isMissing: true }],
   ['Lattice at home needs attention', NOTICE],

@@ -24,16 +24,13 @@ it('keeps the setting through an edit, and logs it', async () => {
   expect(logged).toEqual(['true', 'false', 'true']);
 });
 
-it('warns while nobody is responsible, or a gateway would ignore it', async () => {
+it('warns while nobody is responsible', async () => {
   await shops.report(4, ['fridge']);
   await shops.phoneOf('all');
   const { warnings } = await shops.site.add({ when: WARM, notifiesScopes: true });
   expect(warnings).toEqual([expect.stringContaining('no user has both a scope and a contact')]);
   await shops.phoneOf('xia', 'North');
   expect((await edit({})).warnings).toEqual([]);
-  shops.site.report = { hasScopes: undefined };
-  await shops.site.pass(2_000);
-  expect((await edit({})).warnings).toEqual([expect.stringContaining('Upgrade gateway-1')]);
 });
 
 it('follows a changed scope', async () => {

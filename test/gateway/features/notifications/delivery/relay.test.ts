@@ -14,7 +14,8 @@ import { Relay } from '../../../../../gateway/features/notifications/delivery/re
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 
 const EVENT = { id: 'e1', site: 'home', rule: 'warm', when: 'v > 1', state: 'firing', summary: 'Warm' } as const;
-const NOTIFICATION = { ...EVENT, atMs: 0, sinceMs: 0, device: 'probe', devices: ['probe'], count: 1 };
+const PAYLOAD = { ...EVENT, atMs: 0, sinceMs: 0, device: 'probe', devices: ['probe'], count: 1 };
+const NOTIFICATION = { ...PAYLOAD, facts: { kind: 'values' } } as const;
 const { signal } = new AbortController();
 
 /** Returns the first of three gateways' relays. `asked` collects the others as it turns to them. With `reply`, they only send that. */
@@ -65,7 +66,7 @@ it.for([
   };
   const sent = relayOfThree().send({ channel: 'webhook', url: webhook.url }, { ...NOTIFICATION, isRoutine }, signal);
   await (error ? expect(sent).rejects.toMatchObject(error) : sent);
-  expect(webhook.notifications).toEqual(responses.map(() => NOTIFICATION));
+  expect(webhook.notifications).toEqual(responses.map(() => PAYLOAD));
 });
 
 it.for([
@@ -78,11 +79,11 @@ it.for([
   expect([...asked]).toEqual(['b', 'c']);
 });
 
-it("finds the HTTP status in a 0.6.0 gateway's reply", async () => {
+it('passes on the HTTP status that another gateway got', async () => {
   const webhook = await WebhookReceiver.start();
   onTestFinished(() => webhook.stop());
   webhook.respond = (response) => void response.destroy();
-  const reply = { reason: 'HTTP 500', isPartial: false, mayHaveArrived: true, retryAfterMs: 7_000 };
+  const reply = { reason: 'HTTP 500', isPartial: false, mayHaveArrived: true, retryAfterMs: 7_000, httpStatus: 500 };
   const sent = relayOfThree(new Set(), reply).send({ channel: 'webhook', url: webhook.url }, NOTIFICATION, signal);
   await expect(sent).rejects.toMatchObject({ message: 'HTTP 500', httpStatus: 500, retryAfterMs: 7_000 });
 });
