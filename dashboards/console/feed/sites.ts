@@ -3,6 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { SITES, type SiteAlert } from '../../../core/operations/sites.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
 import { DeviceTable } from '../model/devices.ts';
+import type { GatewayClient } from './gateways.ts';
 import { type TileSources, Tiles, type UnitChangeOf } from './tiles.ts';
 
 /** Pages and wall tablets that poll share one read of a site for this long. */
@@ -15,7 +16,7 @@ export interface ConnectedSite {
   unitChangeOf: UnitChangeOf;
 }
 
-type Sources = Pick<TileSources, 'site' | 'store' | 'gateways' | 'clock'>;
+type Sources = Pick<TileSources, 'site' | 'store' | 'clock'> & { gateways: Pick<GatewayClient, 'read' | 'open'> };
 
 /** Loads the sites that report to this hub, on demand. Each site's device table is filled from a gateway's API, not from MQTT. */
 export class SiteFeed {
