@@ -178,8 +178,7 @@ export class ShardParts {
       ...this.service.status(),
       owned: shardAccounts(dedupIndex, this.service.roles.with('owner'), delivery),
       own: ownAccount(dedupIndex, tally, intake.counters),
-      standByLog: { bytes: 0, records: 0, dropped: 0 },
-      takeovers: { shards: this.service.takenOver, ...feed.takeovers, healed: 0 },
+      takeovers: { shards: this.service.takenOver, ...feed.takeovers },
       watermarksRefused: this.watermarks.refused,
     };
   }

@@ -62,13 +62,11 @@ export const shardsStatusSchema = z.object({
   standsBy: z.array(z.int()),
   next: z.array(z.int()),
   withoutStandBy: count,
-  /** Always zero; kept for compatibility. */
-  standByLog: z.object({ bytes: count, records: count, dropped: count }),
   /**
    * Since startup: the shards taken over from failed owners, the uncommitted messages in shards taken over, and the time from the
-   * last takeover's shard map to the first fetch. `healed` is always zero.
+   * last takeover's shard map to the first fetch.
    */
-  takeovers: z.object({ shards: count, readings: count, lastMs: count, healed: count }),
+  takeovers: z.object({ shards: count, readings: count, lastMs: count }),
   /** Invalid progress reports from other gateways. */
   watermarksRefused: count,
 });

@@ -14,8 +14,7 @@ function sharding(epoch: number, owned: [number, Partial<ReadingAccount>][], own
     withoutStandBy: 0,
     watermarksRefused: 0,
     owned: owned.map(([shard, fields]) => ({ shard, devices: 2, account: account(fields) })),
-    standByLog: { bytes: 0, records: 0, dropped: 0 },
-    takeovers: { shards: 0, readings: 0, lastMs: 0, healed: 0 },
+    takeovers: { shards: 0, readings: 0, lastMs: 0 },
   };
   return { account: account({}), sharding: status };
 }

@@ -119,8 +119,7 @@ describe('unresponsive gateways', () => {
     next: [],
     withoutStandBy: 0,
     watermarksRefused: 0,
-    standByLog: { bytes: 0, records: 0, dropped: 0 },
-    takeovers: { shards: 0, readings: 0, lastMs: 0, healed: 0 },
+    takeovers: { shards: 0, readings: 0, lastMs: 0 },
   };
   const gatewaysDown = [{ id: 'g2', reason: 'gone' }];
   const text = (unownedShards: number, moves = true): string =>
