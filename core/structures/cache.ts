@@ -19,6 +19,19 @@ export class Cache<K, V> extends Map<K, V> {
     if (++this.#skipped % (SKIPPED_FACTOR * this.#sizeMax) === 0) this.clear();
     return this;
   }
+
+  // Map's own methods would insert without calling `set`, and so ignore the limit.
+  override getOrInsertComputed(key: K, create: (key: K) => V): V {
+    const known = this.get(key);
+    if (known !== undefined || this.has(key)) return known as V;
+    const value = create(key);
+    this.set(key, value);
+    return value;
+  }
+
+  override getOrInsert(key: K, value: V): V {
+    return this.getOrInsertComputed(key, () => value);
+  }
 }
 
 const INTERNED_CHARS_MAX = 2_048;

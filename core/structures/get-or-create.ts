@@ -1,3 +1,4 @@
+/** `Map.prototype.getOrInsertComputed`, for code in the console's bundle, since not every browser has that. */
 export function getOrCreate<K, V>(
   map: { get(key: K): V | undefined; set(key: K, value: V): unknown },
   key: NoInfer<K>,

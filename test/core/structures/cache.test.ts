@@ -5,6 +5,12 @@ import { Cache, interned } from '../../../core/structures/index.ts';
 interface Entry extends ByteEntry<Entry> {}
 const [cache, table] = [new Cache<string, true>(1_000), new ByteTable<Entry>(1_000)];
 
+it("keeps a cache within its limit when Map's own methods insert", () => {
+  const small = new Cache<number, number>(2);
+  expect([1, 2, 3].map((key) => small.getOrInsertComputed(key, () => -key))).toEqual([-1, -2, -3]);
+  expect([small.getOrInsert(1, 0), small.getOrInsert(4, 0), small.size]).toEqual([-1, 0, 2]);
+});
+
 it.each([
   { name: 'Cache', find: (key: string) => cache.get(key), add: (key: string) => cache.set(key, true) },
   {
