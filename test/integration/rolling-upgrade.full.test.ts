@@ -35,15 +35,14 @@ const json = async (node: TestMesh, line: string, ...more: string[]) =>
 
 describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${SITE_RELEASE}`, () => {
   let folder: string;
-  const entryOf = (release: string): string => join(folder, release, 'dist/lattice.js');
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'lattice-release-'));
     for (const release of [SITE_RELEASE, SHIM_RELEASE]) {
       mkdirSync(join(folder, release));
       checkOut(RELEASES[release]!, join(folder, release));
-      // One build costs less than loading the source in each node and command.
-      execFileSync(process.execPath, [join(folder, release, 'scripts/build.ts')]);
     }
+    // One build costs less than loading the source in each node and command.
+    execFileSync(process.execPath, [join(folder, SITE_RELEASE, 'scripts/build.ts')]);
   }, 600_000);
   afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -60,7 +59,7 @@ describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${
       onTestFinished(async () => void (await Promise.all([...nodes.map((node) => node.destroy()), webhook.stop()])));
       while (nodes.length < size) {
         const args = nodes[0] ? ['--join', (await json(nodes[0], 'token create')).token] : ['--ack', ack];
-        nodes.push(await prepareNode(entryOf(SITE_RELEASE)));
+        nodes.push(await prepareNode(join(folder, SITE_RELEASE, 'dist/lattice.js')));
         await nodes.at(-1)!.up(...args);
       }
       const [first, last] = [nodes[0]!, nodes.at(-1)!];
@@ -68,7 +67,7 @@ describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${
       const rule = ['--when', 'temperature - setpoint > 3', '--webhook', webhook.url];
       await json(first, 'alert add thaw --device freezer-*', ...rule);
       const expectControl = await addAutomation(first);
-      const shim = await startShim(entryOf(SHIM_RELEASE), nodes);
+      const shim = await startShim(join(folder, SHIM_RELEASE, 'lattice.ts'), nodes);
       const fleets = [new CountingDevices(last, 'plain'), new CountingDevices(last, 'numbered', { isNumbered: true })];
       const stops = fleets.map((fleet) => fleet.flow(100, 2));
       onTestFinished(async () => void (await Promise.all(fleets.map((fleet) => fleet.close()))));
