@@ -1,3 +1,5 @@
+import { gatewayRequest } from '../../core/gateway-client/index.ts';
+import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -27,7 +29,7 @@ const hasCommit = (release: string): boolean =>
 interface Printed {
   token: string;
   password: string;
-  nodes: { raft: string; mismatch?: string }[];
+  nodes: { raft: string; online: boolean }[];
 }
 
 const json = async (node: TestMesh, line: string, ...more: string[]) =>
@@ -97,6 +99,7 @@ describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${
           const reading: [string, string] = [`mesh/v1/home/${device}/state`, '{"temperature":3,"setpoint":-18}'];
           await eventually(() => publishAs(member, { passwords: { [username]: password } }, username, [reading]));
           await eventually(() => expect(firing(webhook)).toContain(device), SETTLE_MS);
+          await expectApart(member, side.length);
           if (side === upgraded) await expectControl(member, member);
         }
         await shim.expectReport(nodes);
@@ -138,6 +141,21 @@ function untilNamed(node: TestMesh, upgraded: number, size: number): Promise<voi
   return patiently(async () => {
     const { code, stdout } = await lattice('status', '--data', node.dataDir);
     expect([code, stdout.match(/(?<=Upgrade )node-\d/g)], stdout).toEqual([1, names]);
+  }, SETTLE_MS);
+}
+
+/** Checks that a node has links, gateway connections, stores and roster exchanges only with the `size` nodes of its own version. */
+function expectApart(node: TestMesh, size: number): Promise<void> {
+  const { gateways, username, password } = node.endpoints;
+  return patiently(async () => {
+    const response = await gatewayRequest(`${gateways[0]!.http}/status`, { account: { username, password } });
+    const { delivery, stores, state } = (await response.json()) as GatewayStatus;
+    expect({
+      journals: delivery?.origins.filter((origin) => origin.state === 'up').length,
+      stores: stores?.filter(({ isUp }) => isUp).length,
+      gateways: state && state.peers.length + 1,
+      nodes: (await json(node, 'node list')).nodes.filter(({ online }) => online).length,
+    }).toEqual({ journals: size, stores: size, gateways: size, nodes: size });
   }, SETTLE_MS);
 }
 

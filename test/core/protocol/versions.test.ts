@@ -1,3 +1,4 @@
+import { verdictOf } from '../../../core/protocol/verdict.ts';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -85,4 +86,9 @@ it('names the older peers, and this node once if peers are later', () => {
     { node: 'node-2' },
     { node: 'node-1' },
   ]);
+});
+
+it('fails the verdict for a gateway that is too old, even if no node reports it', () => {
+  const problems = verdictOf({ brokers: [], gateways: [], gatewaysDown: [{ id: 'attic', isTooOld: true }] });
+  expect(problems.flatMap(({ line }) => line ?? [])).toEqual([expect.stringContaining('Upgrade attic.')]);
 });

@@ -20,7 +20,7 @@ it('shows a time that an operator set, which is no fault', () => {
   expect(clockRows(clocks)[0]?.pinned).toContain("An operator set mesh time, 3 h ahead of g1's system clock");
 });
 
-it('accepts a few seconds, and any offset of a gateway that cannot say who set its time', () => {
+it('accepts a few seconds', () => {
   expect(clockFaults(clocksOf({ aheadOfWallMs: 4_000 }))).toEqual([]);
   expect(clockFaults([{ id: 'g1', time: clockStatus({ aheadOfWallMs: 10_800_000 }) }])).toEqual([]);
 });
