@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { callGateways } from '../../core/gateway-client/index.ts';
-import { SITES } from '../../core/operations/sites.ts';
+import type { Output } from '../../core/gateway-client/index.ts';
+import type { SITES } from '../../core/operations/sites.ts';
 import { ENTRY, ROOT } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { checkOut } from './check-out.ts';
@@ -39,7 +39,7 @@ describe.runIf(spawnSync('git', ['cat-file', '-e', COMMIT], { cwd: ROOT }).statu
           call<{ token: string }>(hub, 'POST', '/hub/invitations', { name: 'shop' }),
         );
         await patiently(() => call(site, 'POST', '/hub/uplink', { token }));
-        const atHub = () => callGateways(hub.endpoints, SITES.get, { params: { name: 'shop' } });
+        const atHub = () => call<Output<typeof SITES.get, 'response'>>(hub, 'GET', '/hub/sites/shop');
         const sent: number[] = [];
         async function expectDelivery(v: number): Promise<void> {
           const { client } = await connectTo(site, {

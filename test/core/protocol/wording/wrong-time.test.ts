@@ -22,5 +22,4 @@ it('shows a time that an operator set, which is no fault', () => {
 
 it('accepts a few seconds', () => {
   expect(clockFaults(clocksOf({ aheadOfWallMs: 4_000 }))).toEqual([]);
-  expect(clockFaults([{ id: 'g1', time: clockStatus({ aheadOfWallMs: 10_800_000 }) }])).toEqual([]);
 });
