@@ -1,13 +1,14 @@
-import { gatewayRequest } from '../../core/gateway-client/index.ts';
-import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { queryStore } from '../../cli/clients/store-query.ts';
+import { gatewayRequest } from '../../core/gateway-client/index.ts';
+import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { VERSION } from '../../core/version.ts';
 import { checkOut } from '../compatibility/check-out.ts';
 import { RELEASES } from '../compatibility/releases.ts';
@@ -70,8 +71,17 @@ describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${
       await json(first, 'alert add thaw --device freezer-*', ...rule);
       const expectControl = await addAutomation(first);
       const shim = await startShim(join(folder, SHIM_RELEASE, 'lattice.ts'), nodes);
-      const fleets = [new CountingDevices(last, 'plain'), new CountingDevices(last, 'numbered', { isNumbered: true })];
-      const stops = fleets.map((fleet) => fleet.flow(100, 2));
+      // As in a partition, a lone node of three cannot get a second copy, so it sends devices to the others.
+      const refusesDevices = (node: TestMesh): boolean =>
+        ack === 'replicated' && size === 3 && nodes.filter(({ entry }) => entry === node.entry).length === 1;
+      const site = {
+        get endpoints() {
+          const other = nodes.find((node) => !refusesDevices(node))!;
+          return { ...last.endpoints, brokers: nodes.map((node) => (refusesDevices(node) ? other : node).broker(0)) };
+        },
+      };
+      const fleets = [new CountingDevices(site, 'plain'), new CountingDevices(site, 'numbered', { isNumbered: true })];
+      const stops = fleets.flatMap((fleet) => nodes.map((_, broker) => keepPublishing(fleet, broker)));
       onTestFinished(async () => void (await Promise.all(fleets.map((fleet) => fleet.close()))));
 
       const refused = await lattice('kv', 'put', 'a', 'b', '--data', first.dataDir);
@@ -87,8 +97,7 @@ describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${
         for (const side of [upgraded, old]) {
           const member = side.at(-1)!;
           const { username, password } = member.endpoints;
-          // As in a partition, a lone node of three cannot get a second copy, so it sends devices to the others.
-          if (ack === 'replicated' && size === 3 && side.length === 1) {
+          if (refusesDevices(member)) {
             const connect = () => connectTo(member, { username: 'pi', password: shim.password });
             await eventually(() =>
               expect(connect().then(({ client }) => client.end())).rejects.toMatchObject({ code: 3 }),
@@ -121,6 +130,20 @@ describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${
     900_000,
   );
 });
+
+/** Publishes until the returned function is called. Like a device, it waits for its acknowledgements, so that retries do not pile up. */
+function keepPublishing(fleet: CountingDevices, broker: number): () => Promise<void> {
+  let isRunning = true;
+  const ended = (async () => {
+    // A failure shows in `fleet.sent` as a missing acknowledgement.
+    while (isRunning) await Promise.all([fleet.publish(2, broker).catch(() => {}), sleep(100)]);
+  })();
+  onTestFinished(() => void (isRunning = false));
+  return () => {
+    isRunning = false;
+    return ended;
+  };
+}
 
 const firing = ({ requests, states }: WebhookReceiver): string =>
   requests.flatMap(({ body }, at) => (states[at] === 'firing' ? body : [])).join();

@@ -1,4 +1,3 @@
-import { verdictOf } from '../../../core/protocol/verdict.ts';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,6 +6,7 @@ import { Handshake } from '../../../broker/federation/wire/index.ts';
 import { Authenticator, derivedPassword, loginPassword } from '../../../core/auth/index.ts';
 import { callGateways, operation } from '../../../core/gateway-client/index.ts';
 import { PROTOCOL_HEADER, PROTOCOL_VERSION } from '../../../core/protocol/index.ts';
+import { verdictOf } from '../../../core/protocol/verdict.ts';
 import { HttpClient } from '../../../core/store-client/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { hello, onHello } from '../../../gateway/cluster/transport/wire/index.ts';
