@@ -60,10 +60,10 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** The reason why `fetch` failed, taken from the error's cause, since its own message is just "fetch failed". */
+/** Why a request failed. The message of `fetch` is just "fetch failed", and that of a host with several addresses is empty. */
 export function fetchFaultOf(error: unknown): string {
-  const cause = error instanceof Error ? error.cause : undefined;
-  return cause === undefined ? messageOf(error) : messageOf(cause) || (errnoOf(cause) ?? messageOf(error));
+  const cause = (error instanceof Error ? error.cause : undefined) ?? error;
+  return messageOf(cause) || (errnoOf(cause) ?? messageOf(error));
 }
 
 /** `where`: a file or record. `unknown`: the unsupported feature, such as "version 2". */

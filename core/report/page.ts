@@ -1,9 +1,9 @@
 import { escapeHtml } from '../bytes/index.ts';
 import type { TimeRange } from '../history/index.ts';
 import { metricOf } from '../protocol/index.ts';
-import { utcOffsetMs } from '../protocol/payload/timestamps.ts';
 import { minus, type Span } from '../time/spans.ts';
 import { HOUR_MS } from '../time/units.ts';
+import { utcOffsetMs } from '../time/zones.ts';
 import { minuteAt, monthName } from './calendar.ts';
 import { chartOf } from './chart.ts';
 import { meterFindings, meterTable } from './meter.ts';

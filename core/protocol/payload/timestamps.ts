@@ -2,8 +2,6 @@ import { DAY_MS, MINUTE_MS } from '../../time/units.ts';
 import { utcOffsetMs } from '../../time/zones.ts';
 import { isObject } from './values.ts';
 
-export { utcOffsetMs };
-
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock
 const { UTC } = Date;
 
