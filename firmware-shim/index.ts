@@ -1,3 +1,3 @@
-export { type ShimConfig, shimConfigSchema } from './config.ts';
-export { type RunShimOptions, runShim } from './main.ts';
+export { shimConfigSchema } from './config.ts';
+export { runShim } from './main.ts';
 export { type Shim, startShim } from './shim.ts';

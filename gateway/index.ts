@@ -1,2 +1,2 @@
-export { type GatewayConfig, gatewayConfigSchema } from './config.ts';
+export { gatewayConfigSchema } from './config.ts';
 export { runGateway } from './main.ts';

@@ -225,7 +225,6 @@ async function startNodeGateway(
   log: Logger,
   services: Partial<GatewayDeps>,
 ): Promise<Part> {
-  // Import the modules directly, because gateway/index.ts would also load the store's code.
   const { gatewayConfigSchema } = await import('../gateway/config.ts');
   const { startGateway } = await import('../gateway/gateway.ts');
   const { forceSoleVoter } = await import('../gateway/cluster/consensus/index.ts');

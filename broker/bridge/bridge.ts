@@ -4,12 +4,13 @@ import type { BridgeState } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
 import { backoffMs, type Clock, delay, waitAtMost } from '../../core/time/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
+import { BRIDGE_SESSION_PREFIX } from '../persistence/state/index.ts';
 import { BridgeConnection } from './connection.ts';
 import { UnacceptableVersion } from './faults.ts';
 import { Inbox } from './inbox.ts';
 import { EchoMemory, type LoopBreaker } from './loop-guard.ts';
 import { Outbox } from './outbox.ts';
-import { BRIDGE_SESSION_PREFIX, BridgeCounters, type BridgePort } from './port.ts';
+import { BridgeCounters, type BridgePort } from './port.ts';
 import { Routes } from './routes.ts';
 import { type BridgeSecrets, readSecrets } from './secrets.ts';
 

@@ -1,2 +1,3 @@
+export { BRIDGE_SESSION_PREFIX } from '../persistence/state/index.ts';
 export { Bridges } from './bridges.ts';
-export { BRIDGE_SESSION_PREFIX, type BridgePort } from './port.ts';
+export type { BridgePort } from './port.ts';

@@ -23,8 +23,6 @@ export interface BridgePort {
   acknowledged(clientId: string, id: DeliveryId): void;
 }
 
-export { BRIDGE_SESSION_PREFIX } from '../persistence/state/index.ts';
-
 /** Totals since process start. */
 export class BridgeCounters {
   sent = 0;

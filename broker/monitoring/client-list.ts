@@ -9,7 +9,7 @@ import {
 import { clip } from '../../core/trace/index.ts';
 import { type AccessPolicy, permissionsOf } from '../mqtt/auth/index.ts';
 import type { Connection } from '../mqtt/server/index.ts';
-import { clientIdOf } from '../session-migration/index.ts';
+import { clientIdOf } from '../persistence/state/index.ts';
 
 const FILTERS_LISTED_MAX = 3;
 const INTERNAL_ROLES = ['gateway', 'console', 'store'];

@@ -6,7 +6,7 @@ import { type Clock, OnDemandTimer } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { Cluster, FederationPort } from '../federation/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
-import { accountOf, clientIdOf } from '../session-migration/index.ts';
+import { accountOf, clientIdOf } from '../persistence/state/index.ts';
 import { Notes, userSessionKeys } from './notes.ts';
 
 export interface LostSessionsOptions {

@@ -3,6 +3,7 @@ import { messageOf } from '../../core/errors/index.ts';
 import { isForked, type Lineage, lineageSchema } from '../../core/protocol/index.ts';
 import { delay, HLC_COUNTS, OnDemandTimer } from '../../core/time/index.ts';
 import {
+  accountOf,
   type BatchMessage,
   BrokerState,
   encodeMoved,
@@ -14,7 +15,7 @@ import {
   type Will,
 } from '../persistence/state/index.ts';
 import type { Copy } from '../replication/index.ts';
-import { accountOf, isUserKey, PAGE_BYTES } from '../session-migration/index.ts';
+import { isUserKey, PAGE_BYTES } from '../session-migration/index.ts';
 import type { ClaimLog, Departure } from './claim-log.ts';
 import { type Handover, type Handovers, handoverName } from './handovers.ts';
 import { Notes, userSessionKeys } from './notes.ts';

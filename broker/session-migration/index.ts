@@ -1,4 +1,3 @@
-export { accountOf, clientIdOf, sessionKey } from '../persistence/state/index.ts';
 export { type ClaimRequest, Claims } from './claims.ts';
 export { Evacuation, type Offer } from './evacuation.ts';
 export { MissedCleanStarts } from './missed-clean-starts.ts';

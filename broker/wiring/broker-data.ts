@@ -13,8 +13,7 @@ import type { FederationOptions, LinkFederation } from '../federation/index.ts';
 import { DrainMark } from '../load-balancing/index.ts';
 import { followRetainedAccounts, type RetainedAccounts, restrictStoredSessions } from '../mqtt/auth/index.ts';
 import { BrokerStore, checkCheckpointFormat, openIncarnation, readIncarnation } from '../persistence/journal/index.ts';
-import { unknownRecordFormat } from '../persistence/state/index.ts';
-import { clientIdOf, sessionKey } from '../session-migration/index.ts';
+import { clientIdOf, sessionKey, unknownRecordFormat } from '../persistence/state/index.ts';
 import { AccountCopy } from './account-copy.ts';
 import type { Replicate } from './replication.ts';
 

@@ -5,8 +5,9 @@ import type { Balancer } from '../load-balancing/index.ts';
 import { identityOf } from '../mqtt/auth/index.ts';
 import type { Ingress, MqttServer, OfflineSessions, Roaming } from '../mqtt/server/index.ts';
 import type { Session } from '../persistence/state/index.ts';
+import { accountOf, clientIdOf } from '../persistence/state/index.ts';
 import { type LostSessions, userSessionKeys } from '../session-failover/index.ts';
-import { accountOf, clientIdOf, Evacuation, type Offer } from '../session-migration/index.ts';
+import { Evacuation, type Offer } from '../session-migration/index.ts';
 import type { BrokerContext } from './part.ts';
 
 interface Parts extends BrokerContext {

@@ -41,8 +41,6 @@ import { ownNameIn, renamedDevices } from './device-names.ts';
 import { connectionLost, connectToBroker } from './mqtt.ts';
 import { siteKeysOf } from './site-keys.ts';
 
-export { assertName, isReservedName } from '../../core/accounts/index.ts';
-
 const NAMES_IN_URL_MAX = 100;
 
 export interface AccountOptions {

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { createSigningKey, loadOrCreateSigningKey } from '../../core/auth/index.ts';
 import { io } from '../../core/command/io.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
@@ -13,9 +14,7 @@ import {
   type Act,
   type AuditLogOptions,
   auditedTransaction,
-  createSigningKey,
   enrolAuthor,
-  loadOrCreateSigningKey,
   revokeAuditAuthor,
 } from '../../gateway/cluster/audit-log/index.ts';
 import { transactionAnswerSchema } from '../../gateway/cluster/coordination/drivers/http/index.ts';

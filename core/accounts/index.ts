@@ -1,4 +1,3 @@
-export { isReservedName } from '../auth/index.ts';
 export { AccountCacheWriter, cachesOfMesh, markAccountsPending } from './cache.ts';
 export { ACCOUNTS_FILE, type CachedMessages, readAccountCache } from './cache-files.ts';
 export { certificateExpiryMs, EXPIRY_WARNING_MS } from './certificates.ts';

@@ -23,12 +23,11 @@ export {
   ROLES,
   type Role,
 } from './accounts.ts';
-export { Authenticator, type AuthenticatorOptions, type Login, type LoginResult } from './authenticator.ts';
+export { Authenticator, type Login, type LoginResult } from './authenticator.ts';
 export { basicAuthHeader, parseBasicAuth } from './basic-auth.ts';
 export { BoundedSemaphore } from './bounded-semaphore.ts';
 export {
   accountKeysOf,
-  type Credentials,
   consoleCredentials,
   hasKeys,
   KEYS_REQUIRED,
@@ -47,7 +46,7 @@ export {
   mergeGrants,
   NO_GRANTS,
 } from './grants.ts';
-export { isLockedOut, issuedPassword, issueOf } from './issued-passwords.ts';
+export { issuedPassword, issueOf } from './issued-passwords.ts';
 export { type Authority, type Issuer, issuerOf, issuerSchema, isVoid, tokenIdOf } from './issuer.ts';
 export { LoginThrottle } from './login-throttle.ts';
 export { parseMosquittoHash } from './mosquitto-hash.ts';
@@ -60,7 +59,7 @@ export {
   validPassword,
   verifyPassword,
 } from './passwords.ts';
-export { hasVersion, loginPassword, withVersion } from './process-login.ts';
+export { loginPassword, withVersion } from './process-login.ts';
 export { isReleasePassword, releasePassword } from './release-passwords.ts';
 export { mergeRecords, tookEffect } from './revocations.ts';
 export {

@@ -1,7 +1,14 @@
 import { z } from 'zod';
-import { fnv1a, MEASUREMENTS, type Point, rawFieldOf, rollupField, textField } from '../protocol/index.ts';
+import {
+  fnv1a,
+  MEASUREMENTS,
+  matchesPattern,
+  type Point,
+  rawFieldOf,
+  rollupField,
+  textField,
+} from '../protocol/index.ts';
 import { erasureSchema, HEADER_FIELDS, isWholeReading, selectsField, selectsValue } from './erasure.ts';
-import { matchesPattern } from './selection.ts';
 
 /*
  * The effect of deletions, renames and merges on one reading. Every writer of readings uses these functions, so an edit applies to

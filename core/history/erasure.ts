@@ -1,6 +1,5 @@
 import { z } from 'zod';
-import { isRawField, rawFieldOf, textField } from '../protocol/index.ts';
-import { matchesPattern } from './selection.ts';
+import { isRawField, matchesPattern, rawFieldOf, textField } from '../protocol/index.ts';
 
 /** The site's leader posts here to delete a part of one device's history from one embedded store. */
 export const ERASE_PATH = '/store/erase';

@@ -7,6 +7,7 @@ import {
   isMeshName,
   isRawField,
   isSameText,
+  matchesPattern,
   metricOf,
   type NumberKind,
   unitInName,
@@ -21,7 +22,7 @@ import { exportMeans, limitTotals } from './means/index.ts';
 import { KW_PER_UNIT } from './meters.ts';
 import { nearNames } from './near-names.ts';
 import { type Periods, periodsOf, QUARTER_MS, widened } from './periods.ts';
-import { clipped, matchesPattern, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
+import { clipped, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
 import type { Source, SurveySource } from './source.ts';
 import { type FieldRange, hasExpired } from './summaries.ts';
 

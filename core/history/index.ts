@@ -1,3 +1,4 @@
+export { matchesPattern } from '../protocol/index.ts';
 export type { Summary } from './aggregate.ts';
 export { type Days, encodeSteps, joinDays } from './consumption/day-steps.ts';
 export { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
@@ -9,7 +10,6 @@ export {
   isSilentFrom,
   lastCountedMs,
   REACH_DAYS,
-  RULES_VERSION,
   reachOf,
   rulesVersionOf,
 } from './consumption/stored.ts';
@@ -18,7 +18,6 @@ export {
   type MetricName,
   namesIn,
   type Price,
-  type PriceKey,
   priceId,
   pricesOf,
   priceText,
@@ -96,15 +95,7 @@ export { metricsQlSource } from './metricsql-source.ts';
 export { MOVE_PATH, type MoveStep, type MoveStepRequest, moveStepRequestSchema, moveStepSchema } from './move.ts';
 export { nearNames } from './near-names.ts';
 export { type Periods, periodsOf, QUARTER_MS, widened } from './periods.ts';
-export {
-  ALL_TIME,
-  clipped,
-  matchesPattern,
-  type Selection,
-  type TimeRange,
-  timeMsOf,
-  timeRangeOf,
-} from './selection.ts';
+export { ALL_TIME, clipped, type TimeRange, timeMsOf, timeRangeOf } from './selection.ts';
 export type { Source, SurveySource } from './source.ts';
 export { daysOf, type FieldRange, hasExpired, historyStartMs, summariesOf } from './summaries.ts';
 export { BYTE_ORDER_MARK, columnsOf, csvEncoder, type Encoder, localTime, ndjsonEncoder } from './text-formats.ts';

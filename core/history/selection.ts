@@ -2,8 +2,6 @@ import { LatticeError, type Part, phrase } from '../errors/index.ts';
 import { parseTimestamp } from '../protocol/index.ts';
 import { parseDuration } from '../time/duration.ts';
 
-export { matchesPattern } from '../protocol/index.ts';
-
 /** What a user typed to select stored readings. */
 export interface Selection {
   /** Names or patterns; none means all. */

@@ -32,8 +32,8 @@ export {
   trustEndpoints,
   webSocketUrls,
 } from './endpoints.ts';
-export { EndpointsFile, type EndpointsFileOptions } from './endpoints-file.ts';
-export { runsEmbeddedStore, type SiteEngines, siteEngines } from './engines.ts';
+export { EndpointsFile } from './endpoints-file.ts';
+export { runsEmbeddedStore, siteEngines } from './engines.ts';
 export {
   assertKeyNotReplaced,
   keyStateOf,
@@ -61,7 +61,6 @@ export {
   type WantedCounts,
 } from './saved-counts.ts';
 export {
-  ENGINES_FILE,
   etcdPrefixOf,
   readEngines,
   type SavedEngines,

@@ -14,8 +14,7 @@ export {
   type Point,
   TABLES,
   type Table,
-  type Value,
   WIDTHS,
 } from './point.ts';
 export { SHIPPED_MAPS } from './shipped-maps.ts';
-export { busKey, type Endpoint, type ModbusTarget, parseModbusUrl } from './url.ts';
+export { busKey, type ModbusTarget, parseModbusUrl } from './url.ts';

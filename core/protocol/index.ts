@@ -2,7 +2,6 @@ export {
   type ActiveAlert,
   ALERT_CONDITIONS,
   ALERT_HISTORY_MAX,
-  ALERT_RULES_MAX,
   ALERT_TOPIC_PREFIX,
   type AlertDeliveries,
   type AlertDestination,
@@ -10,18 +9,13 @@ export {
   type AlertNotification,
   type AlertRule,
   type AlertRuleRequest,
-  type AlertSilence,
   type AlertSilenceRequest,
   type AlertsStatus,
   type AlertsView,
   type AlertTestResult,
-  alertEventSchema,
   alertNameSchema,
   alertRuleRequestSchema,
-  alertRuleSchema,
   alertSilenceRequestSchema,
-  alertsViewSchema,
-  alertTestResultSchema,
 } from './alerts/alert-rules.ts';
 export { type Alert, alertSchema } from './alerts/anomaly.ts';
 export {
@@ -33,7 +27,7 @@ export {
   SIMULATED_BOOT,
   SIMULATOR,
 } from './device-meta.ts';
-export { DEAD_LETTER_PAYLOAD_BYTES_MAX, type DeadLetter, deadLetter, deadLetterSchema } from './devices/dead-letter.ts';
+export { type DeadLetter, deadLetter, deadLetterSchema } from './devices/dead-letter.ts';
 export { type CountedIssue, countedIssueSchema, type Decoded, decodedSchema } from './devices/decoded.ts';
 export { type DeviceAccess, deviceAccessSchema } from './devices/device-access.ts';
 export {
@@ -45,7 +39,6 @@ export {
 export {
   ATTRIBUTES_MAX,
   attributeKeySchema,
-  attributesSchema,
   type DeviceLabel,
   type DeviceLabels,
   type DeviceSettings,
@@ -165,7 +158,6 @@ export {
 export {
   type BrokerFindings,
   brokerFindingsSchema,
-  type DeviceLogin,
   type DeviceRejections,
   deviceRejectionsSchema,
   INSPECT_TOPICS_MAX,
@@ -226,10 +218,9 @@ export {
   type Observation,
   PAYLOAD_LIMITS,
   type PayloadRules,
-  type Sample,
 } from './payload/types.ts';
 export { type Converter, convertBetween, converterOf, convertUnit, isConvertible, isUnit } from './payload/units.ts';
-export { parseQuantity, parseValue } from './payload/values.ts';
+export { parseValue } from './payload/values.ts';
 export { fromStation, isStationUpload, stationReading } from './payload/weather.ts';
 export {
   isDerived,
@@ -278,7 +269,6 @@ export {
   type Json,
   mergePatch,
   parseShadowRequest,
-  SHADOW_BYTES_MAX,
   type ShadowConflict,
   type ShadowDocument,
   type ShadowKind,
@@ -301,7 +291,6 @@ export {
   type ShardWeight,
   shardMapSchema,
   shardsViewSchema,
-  shardWeightSchema,
 } from './shards/shard-map.ts';
 export { SHARD_WEIGHT_MAX } from './shards/shard-weight.ts';
 export {
@@ -313,12 +302,7 @@ export {
   shardsOwnedBy,
   shardTopic,
 } from './shards/shards.ts';
-export {
-  type ClockMemberStatus,
-  type ClockStatus,
-  clockMemberStatusSchema,
-  clockStatusSchema,
-} from './status/clock-status.ts';
+export { type ClockMemberStatus, type ClockStatus, clockStatusSchema } from './status/clock-status.ts';
 export { type ConsensusStatus, consensusStatusSchema } from './status/consensus-status.ts';
 export {
   type DeliveryCounts,
@@ -341,13 +325,11 @@ export {
   type ReadingAccount,
   type ShardAccount,
   type ShardsStatus,
-  shardsStatusSchema,
   sumAccounts,
 } from './status/gateway-status.ts';
 export {
   type BridgeState,
   type BrokerHealth,
-  bridgeStateSchema,
   brokerHealthSchema,
   type GatewayHealth,
   gatewayHealthSchema,
@@ -363,8 +345,8 @@ export {
 export { cachedHealth } from './status/health-cache.ts';
 export { HealthRetention } from './status/health-retention.ts';
 export { type JobRecord, type JobsView, jobRecordSchema, jobsViewSchema } from './status/jobs.ts';
-export { type MembershipStatus, memberStateSchema, membershipStatusSchema } from './status/membership-status.ts';
-export { type StateStatus, stateStatusSchema } from './status/state-status.ts';
+export { type MembershipStatus, memberStateSchema } from './status/membership-status.ts';
+export type { StateStatus } from './status/state-status.ts';
 export { type TimeReferenceStatus, timeReferenceSchema } from './status/time-reference.ts';
 export { type TimeTarget, timeTargetSchema } from './status/time-target.ts';
 export { storedValues } from './stored-values.ts';
@@ -385,7 +367,7 @@ export {
   type TopicKind,
 } from './topics.ts';
 export { isUnitSymbol, unitInName } from './unit-names.ts';
-export { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn, versionMismatch } from './versions.ts';
+export { PROTOCOL_HEADER, PROTOCOL_VERSION, versionMismatch } from './versions.ts';
 export {
   type ClockFault,
   type ClockRow,

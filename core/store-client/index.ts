@@ -1,15 +1,6 @@
-export { type StoreCount, storeCountSchema, storeProbesSchema } from './answers.ts';
+export type { StoreCount } from './answers.ts';
 export { LOST_HOURS_PATH, lostHoursSchema, readStoreDamage, type SettledLosses, storeDamageSchema } from './damage.ts';
-export {
-  agreedDays,
-  DAYS_PATH,
-  type DaySummary,
-  type Days,
-  type DaysQuery,
-  equalSpans,
-  readDays,
-  type StoreDays,
-} from './days.ts';
+export { agreedDays, DAYS_PATH, type DaySummary, type Days, equalSpans, readDays, type StoreDays } from './days.ts';
 export { withDeadline } from './deadline.ts';
 export { DRIVERS, type Driver, driverAt, type OutputDescriptor, outputOf, type StoreTask } from './descriptors.ts';
 export {

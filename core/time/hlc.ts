@@ -89,11 +89,6 @@ export class Hlc {
   }
 }
 
-/** Two nodes can issue equal timestamps; callers break the tie by node name. */
-export function compareHlc(one: number, other: number): number {
-  return one - other;
-}
-
 export function encodeHlc(stampMs: number): Buffer {
   const bytes = Buffer.allocUnsafe(HLC_BYTES);
   const ms = Math.floor(stampMs);

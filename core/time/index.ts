@@ -11,17 +11,8 @@ export {
   waitAtMost,
 } from './clock.ts';
 export { parseDuration } from './duration.ts';
-export {
-  compareHlc,
-  decodeHlc,
-  encodeHlc,
-  HLC_AHEAD_MS_MAX,
-  HLC_BYTES,
-  HLC_COUNTS,
-  Hlc,
-  type HlcOptions,
-} from './hlc.ts';
-export { HlcClock, type HlcClockOptions, type HlcPutBack, type HlcRefusal } from './hlc-clock.ts';
+export { decodeHlc, encodeHlc, HLC_AHEAD_MS_MAX, HLC_BYTES, HLC_COUNTS, Hlc } from './hlc.ts';
+export { HlcClock, type HlcPutBack, type HlcRefusal } from './hlc-clock.ts';
 export { OnDemandTimer } from './on-demand-timer.ts';
 export { bucketStart, inBuckets, minus, newest, type Span, union, without } from './spans.ts';
 export { systemClock } from './system.ts';
@@ -32,7 +23,6 @@ export {
   STEP_CAUSES,
   type StepCause,
   StepLog,
-  TIME_DOUBTS,
   type TimeDoubt,
   type TimeTrust,
 } from './trust.ts';

@@ -1,4 +1,3 @@
-export { brokerUrlFor } from '../net/tls-urls.ts';
 export { TlsAcceptor, tcpSocketOf } from './acceptor.ts';
 export { fingerprintOf, generateKeys, generateRsaKey, issueCertificate } from './certificates.ts';
 export { type TlsConfig, type TlsSettings, tlsSchema, tlsSettingsSchema } from './config.ts';

@@ -1,7 +1,6 @@
 export { encryptSegments, plainSegments } from './encrypt.ts';
 export { checkLogFormat } from './format.ts';
 export { diskError, type LogFile, type LogFs } from './fs.ts';
-export type { GroupCounters } from './group-commit.ts';
 export { type LogDeps, openLog, type SegmentedLog } from './log.ts';
 export { nodeLogFs } from './node-fs.ts';
 export { runBytes } from './run.ts';

@@ -1,3 +1,2 @@
 export { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from './dashboards.ts';
 export { generatedFiles } from './files.ts';
-export type { CheckOptions } from './templates.ts';

@@ -1,4 +1,4 @@
-export { DIALECT_NAMES, DIALECTS, type Dialect, type DialectName } from './dialects.ts';
-export { type Board, boardOf, bytesOf, type Firmware, type Send } from './firmware.ts';
+export { DIALECT_NAMES, DIALECTS, type Dialect } from './dialects.ts';
+export { boardOf, type Firmware, type Send } from './firmware.ts';
 export { imitatedFirmware } from './imitation.ts';
 export { withRelay } from './relay.ts';

@@ -1,10 +1,2 @@
 export { loadDefinition } from '../../core/device/apps/index.ts';
-export {
-  declaredBy,
-  type ImitatedMessage,
-  type Model,
-  type ModelDevice,
-  type ModelHost,
-  modelOf,
-  startModel,
-} from './model.ts';
+export { declaredBy, type ImitatedMessage, type ModelDevice, type ModelHost, modelOf, startModel } from './model.ts';

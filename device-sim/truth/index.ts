@@ -1,2 +1,2 @@
-export { type ScoreOptions, scoreFiles } from './score-files.ts';
+export { scoreFiles } from './score-files.ts';
 export { type Truth, truthOfClocks, truthOfFault } from './truth.ts';

@@ -6,8 +6,9 @@ import {
   storeEndpointOf,
 } from '../../core/local-mesh/index.ts';
 import { hostPort } from '../../core/net/index.ts';
+import { brokerUrlFor } from '../../core/net/tls-urls.ts';
 import type { StoreConfig } from '../../core/store-client/index.ts';
-import { brokerUrlFor, readCas, type TlsConfig } from '../../core/tls/index.ts';
+import { readCas, type TlsConfig } from '../../core/tls/index.ts';
 import type { AdminConfig } from './config.ts';
 
 /** The part of a gateway's configuration that any reader may learn, apart from the store's credentials. */

@@ -5,15 +5,7 @@ export { describeSite } from './describe.ts';
 export { issueDeviceCertificate } from './device-certificates.ts';
 export { readDeviceFile } from './device-file.ts';
 export { grantsOfRow, kindGrants, kindOfAccount } from './device-kinds.ts';
-export {
-  changeLabel,
-  LABELS,
-  LABELS_PREFIX,
-  labelIn,
-  readLabels,
-  type WritesOfMove,
-  withChange,
-} from './device-labels.ts';
+export { changeLabel, LABELS, LABELS_PREFIX, readLabels, type WritesOfMove, withChange } from './device-labels.ts';
 export { brokerAddresses, deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
 export { httpSettings } from './http-settings.ts';

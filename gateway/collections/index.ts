@@ -1,5 +1,5 @@
-export { Collection, type Draft } from './collection.ts';
-export { Collections, type Use } from './collections.ts';
+export { Collection } from './collection.ts';
+export { Collections } from './collections.ts';
 export type { CollectionDeps, Declaration, NameChange, Ref } from './declaration.ts';
 export { recordIn } from './declaration.ts';
 export { followName, movedScope, scopeRefs } from './names.ts';

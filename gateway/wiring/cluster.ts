@@ -1,10 +1,11 @@
 import { join } from 'node:path';
 import type { Registry } from 'prom-client';
+import { loadOrCreateSigningKey } from '../../core/auth/index.ts';
 import { fillHlcMetrics } from '../../core/net/http/index.ts';
 import { type Clock, PLAUSIBLE_SINCE_MS, StepLog, type TimeDoubt } from '../../core/time/index.ts';
 import type { TimeService } from '../api/index.ts';
 import { ClockService, type TimeTopics } from '../clock-sync/index.ts';
-import { type AuditAuthor, loadOrCreateSigningKey, selfEnrolling } from '../cluster/audit-log/index.ts';
+import { type AuditAuthor, selfEnrolling } from '../cluster/audit-log/index.ts';
 import { type Consensus, openConsensus } from '../cluster/bootstrap/index.ts';
 import { type Membership, openMembership } from '../cluster/membership/index.ts';
 import { Collections, type Declaration, engineOptions } from '../collections/index.ts';

@@ -18,7 +18,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 import { parseShardFilter } from '../../persistence/state/index.ts';
-import { isOfflineFilter } from '../shared-subscriptions/index.ts';
+import { isOfflineFilter } from '../../topic-filters/index.ts';
 import { type AccessList, type Acl, buildAcl, isAdmin, isReserved, MESH_FILTERS } from './acl.ts';
 import { separatedTopic } from './bridged-topics.ts';
 import { ScopedTopics } from './scoped-topics.ts';

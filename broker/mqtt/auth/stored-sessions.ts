@@ -1,6 +1,11 @@
 import type { AccountDirectory, Identity } from '../../../core/auth/index.ts';
-import { BRIDGE_SESSION_PREFIX, type BrokerState, type Session } from '../../persistence/state/index.ts';
-import { accountOf, clientIdOf } from '../../session-migration/index.ts';
+import {
+  accountOf,
+  BRIDGE_SESSION_PREFIX,
+  type BrokerState,
+  clientIdOf,
+  type Session,
+} from '../../persistence/state/index.ts';
 import { ANONYMOUS, isReserved } from './acl.ts';
 import { type AccessPolicy, Permissions } from './permissions.ts';
 

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { clientIdOf } from '../../session-migration/index.ts';
+import { clientIdOf } from '../../persistence/state/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { AedesClient, AedesInternals, PassingPublish } from './aedes-types.ts';
 import type { Connections } from './connection.ts';

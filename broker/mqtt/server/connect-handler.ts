@@ -6,7 +6,7 @@ import type { Counters } from '../../counters.ts';
 import { staysWhileDraining } from '../../load-balancing/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { BrokerRecord, Session } from '../../persistence/state/index.ts';
-import { clientIdOf, sessionKey } from '../../session-migration/index.ts';
+import { clientIdOf, sessionKey } from '../../persistence/state/index.ts';
 import { ClientAuthenticator, connackCodeOf, looksLikeBridge, Permissions, topicFault } from '../auth/index.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';

@@ -18,6 +18,8 @@ import type { Counters } from '../../counters.ts';
 import type { FeedRecorder, FeedRelay, InputRules, IntakeShare, ReplayWindow } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
+  accountOf,
+  clientIdOf,
   encodeRecord,
   fingerprintOf,
   isRetransmission,
@@ -32,7 +34,6 @@ import {
   type Will,
 } from '../../persistence/state/index.ts';
 import { appended, type MessageProperties, receivedAt } from '../../properties/index.ts';
-import { accountOf, clientIdOf } from '../../session-migration/index.ts';
 import { topicFault } from '../auth/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import { skippedBytes } from '../validation/index.ts';

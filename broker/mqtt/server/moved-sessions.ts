@@ -4,6 +4,7 @@ import type { MovedDelivery, SessionImage } from '../../persistence/state/index.
 import {
   type BrokerRecord,
   type BrokerState,
+  clientIdOf,
   type Delivery,
   encodeMoved,
   identityOf,
@@ -16,7 +17,7 @@ import {
   standbyFor,
 } from '../../persistence/state/index.ts';
 import type { MessageProperties, WithReceiveTime } from '../../properties/index.ts';
-import { clientIdOf, type ExportedSession, type MoveStore } from '../../session-migration/index.ts';
+import type { ExportedSession, MoveStore } from '../../session-migration/index.ts';
 import { looksLikeBridge } from '../auth/index.ts';
 import type { OfflineSessions } from './offline-sessions.ts';
 

@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Message } from '../../persistence/state/index.ts';
-import { clientIdOf } from '../../session-migration/index.ts';
+import { clientIdOf } from '../../persistence/state/index.ts';
 import type { Connections } from './connection.ts';
 
 type ClientRef = { id: string };

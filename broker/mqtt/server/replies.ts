@@ -1,7 +1,7 @@
 import { generate } from 'mqtt-packet';
 import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
-import { clientIdOf } from '../../session-migration/index.ts';
+import { clientIdOf } from '../../persistence/state/index.ts';
 import { encodeReply, REASON, type Reply } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
 

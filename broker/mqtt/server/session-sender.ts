@@ -4,6 +4,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Timer } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
+  clientIdOf,
   createDelivery,
   type Delivery,
   deliveryIdOf,
@@ -15,7 +16,6 @@ import {
   shareIdOf,
 } from '../../persistence/state/index.ts';
 import { isExpired } from '../../properties/index.ts';
-import { clientIdOf } from '../../session-migration/index.ts';
 import { type Outgoing, PublishEncoder, type PublishEncoderOptions } from './publish-encoder.ts';
 
 export interface SessionSenderOptions extends PublishEncoderOptions {

@@ -10,13 +10,14 @@ import type { Counters } from '../../counters.ts';
 import type { FeedRecorder } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
+  accountOf,
   type BrokerRecord,
+  clientIdOf,
   type Session,
   type StoredSubscription,
   volatileMessage,
   wantsRetained,
 } from '../../persistence/state/index.ts';
-import { accountOf, clientIdOf } from '../../session-migration/index.ts';
 import { isAdmin, topicFault } from '../auth/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { Connection } from './connection.ts';

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../core/time/index.ts';
 import type { FairIntake } from '../../feed/index.ts';
-import { clientIdOf } from '../../session-migration/index.ts';
+import { clientIdOf } from '../../persistence/state/index.ts';
 import type { Connection } from './connection.ts';
 
 const PINGRESP = Uint8Array.of(0xd0, 0);

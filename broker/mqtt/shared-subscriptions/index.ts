@@ -1,3 +1,2 @@
-export { isOfflineFilter, toOfflineFilter } from '../../topic-filters/index.ts';
 export { AdvertisedShares } from './advertised.ts';
 export { type Except, ShareRouter } from './share-router.ts';

@@ -1,4 +1,4 @@
-import { certificateExpiryMs, EXPIRY_WARNING_MS } from '../../../core/accounts/index.ts';
+import { assertName, certificateExpiryMs, EXPIRY_WARNING_MS } from '../../../core/accounts/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { ago, oneLine, table } from '../../../core/command/output.ts';
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
@@ -16,7 +16,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { createReader, importedDevices, outputOf, type Series } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { AccountAdmin, type AccountOptions, assertName } from '../../clients/account-admin.ts';
+import { AccountAdmin, type AccountOptions } from '../../clients/account-admin.ts';
 import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.ts';
 import { externalTarget } from '../../clients/external-store.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';

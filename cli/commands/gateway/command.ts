@@ -20,7 +20,7 @@ Examples:
     .details('\nExample:\n  $ lattice gateway run --config .lattice/config/gateway-1.yaml')
     .run(async ({ config }) => {
       const piInstaller = async () => (await import('../../../firmware-shim/flash/pi-installer.ts')).piInstaller;
-      return (await import('../../../gateway/main.ts')).runGateway(config, piInstaller);
+      return (await import('../../../gateway/index.ts')).runGateway(config, piInstaller);
     });
   siteOptions(gateway.command('list'))
     .description('list cluster members and the leader')

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { stringify } from 'yaml';
-import { type Grants, NO_GRANTS } from '../../../core/auth/index.ts';
+import { type Grants, isReservedName, NO_GRANTS } from '../../../core/auth/index.ts';
 import { decodeText } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { AccountAdmin, type AccountOptions, isReservedName, validGrants } from '../../clients/account-admin.ts';
+import { AccountAdmin, type AccountOptions, validGrants } from '../../clients/account-admin.ts';
 import { grantLines } from '../device/acl.ts';
 import { deviceNames } from '../device/list.ts';
 import type { Audited } from '../device/lock-out.ts';

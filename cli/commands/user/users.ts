@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { assertName } from '../../../core/accounts/index.ts';
 import {
   type Account,
   type Grants,
@@ -13,13 +14,7 @@ import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { apiUrls, type Endpoints, webSocketUrls } from '../../../core/local-mesh/index.ts';
 import { brokerAddresses } from '../../../gateway/admin/device-settings.ts';
-import {
-  AccountAdmin,
-  type AccountOptions,
-  assertName,
-  confirmRemoval,
-  validGrants,
-} from '../../clients/account-admin.ts';
+import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
 import { savePasswordAhead, updateSavedPasswords } from '../../clients/saved-passwords.ts';
 import { type AclOptions, auditedGrants, changeAcl, grantLines } from '../device/acl.ts';
 import { isDevice } from '../device/list.ts';

@@ -1,6 +1,6 @@
-export { FollowedClock, type FollowedClockOptions } from './followed-clock.ts';
+export { FollowedClock } from './followed-clock.ts';
 export { logNote } from './log-note.ts';
-export { MqttTime, type MqttTimeOptions } from './mqtt-time.ts';
+export { MqttTime } from './mqtt-time.ts';
 export { SystemClockWatch, type SystemClockWatchOptions } from './system-clock-watch.ts';
 export { formatTimeServer, type TimeServer, timeServerSchema } from './time-server.ts';
-export { UdpTime, type UdpTimeOptions } from './udp-time.ts';
+export { UdpTime } from './udp-time.ts';

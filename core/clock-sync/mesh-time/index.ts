@@ -16,11 +16,10 @@ export {
   TIME_PACKET_BYTES,
   type TimeAnswer,
   TimeFollower,
-  type TimePacketFault,
   type TimeQuestion,
   timePacketKey,
 } from './follow/index.ts';
-export { type Line, momentOf, PPM, reanchored, shownAt } from './line.ts';
+export { type Line, PPM, reanchored, shownAt } from './line.ts';
 export { type Estimate, type Exchange, LineTracker, TRACKER_DEFAULTS, type TrackerOptions } from './line-tracker.ts';
 export {
   type MeshTime,
@@ -28,7 +27,6 @@ export {
   SLEW_DEFAULTS,
   SlewedClock,
   type SlewOptions,
-  type Stretch,
   stretchAt,
   type TimeKind,
 } from './slewed-clock.ts';

@@ -12,11 +12,6 @@ export function shownAt({ atMs, shownMs, rate }: Line, monotonicMs: number): num
   return shownMs + (monotonicMs - atMs) * rate;
 }
 
-/** The inverse of shownAt. */
-export function momentOf({ atMs, shownMs, rate }: Line, whenShownMs: number): number {
-  return atMs + (whenShownMs - shownMs) / rate;
-}
-
 export function reanchored(line: Line, atMs: number): Line {
   return { atMs, shownMs: shownAt(line, atMs), rate: line.rate };
 }

@@ -1,8 +1,8 @@
-export { builtInMethods, type Machine } from './built-in.ts';
+export { builtInMethods } from './built-in.ts';
 export { callDevice } from './call-device.ts';
 export { CallLog } from './call-log.ts';
-export { CallServer, type CallServerOptions } from './call-server.ts';
-export { CALLER_HEARS, DeviceCaller, type DeviceCallerOptions } from './caller.ts';
+export { CallServer } from './call-server.ts';
+export { DeviceCaller } from './caller.ts';
 export { type LogLine, type LogPage, logText, notice } from './log-line.ts';
 export { LOG_LINES, type RecentLines } from './logs-method.ts';
 export { type Method, method } from './method.ts';

@@ -1,4 +1,3 @@
-export { BACKOFF, type BackoffBounds, backoffMs } from '../../time/index.ts';
 export { brokerClient } from './broker-client.ts';
 export { connectError, isTurnedAway } from './connect-error.ts';
 export { ConnectGate } from './connect-gate.ts';
@@ -12,4 +11,4 @@ export {
 export { DeviceLogin, type SavedLogin, savedLoginSchema } from './device-login.ts';
 export { KnownNodes } from './known-nodes.ts';
 export { type ConnectionEnd, Roaming, type RoamingOptions } from './roaming.ts';
-export { type Refusal, SHADOW_HEARD, ShadowClient, type ShadowClientOptions } from './shadow-client.ts';
+export { type Refusal, SHADOW_HEARD, ShadowClient } from './shadow-client.ts';

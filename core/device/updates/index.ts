@@ -1,19 +1,16 @@
-export { type FetchReleaseOptions, fetchRelease } from './fetch-release.ts';
-export { GATE_LIMITS, type GateLimits, HealthGate } from './health-gate.ts';
+export { GATE_LIMITS, HealthGate } from './health-gate.ts';
 export {
   NEW_DEVICE,
   rolledBack,
   runningVersion,
   type Slot,
   stepUpdate,
-  type UpdateEffect,
   type UpdateEvent,
   type UpdateState,
-  type Wanted,
 } from './machine.ts';
 export { afterFailure, type RunRecord, recordFor } from './run-record.ts';
 export type { ReleaseStore, SlotWriter } from './store.ts';
-export { APP_PREFIX, APP_TRACK, FIRMWARE_TRACK, type Track, trackOf } from './tracks.ts';
+export { APP_PREFIX, APP_TRACK, FIRMWARE_TRACK, trackOf } from './tracks.ts';
 export { Updater, type UpdaterOptions } from './updater.ts';
 export {
   encodeWanted,
@@ -22,5 +19,4 @@ export {
   UPDATE_SETTING,
   type UpdateReport,
   updateReportSchema,
-  type WantedRelease,
 } from './wanted-release.ts';

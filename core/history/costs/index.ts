@@ -4,7 +4,6 @@ export {
   type MetricName,
   namesIn,
   type Price,
-  type PriceKey,
   priceId,
   pricesOf,
   priceText,

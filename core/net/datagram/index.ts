@@ -1,2 +1,2 @@
-export { type PeerAddress, PeerAddresses, type PeerAddressesOptions } from './peer-addresses.ts';
+export { type PeerAddress, PeerAddresses } from './peer-addresses.ts';
 export { ReplayWindow } from './replay-window.ts';

@@ -1,7 +1,7 @@
 export { limitBodyNesting } from './body-nesting.ts';
 export { isForwarded, isLocalRequest } from './forwarded.ts';
-export { addCounter, addGauge, fillHlcMetrics, type MetricsPage, metricsNamed, metricsPage } from './metrics-page.ts';
+export { addCounter, addGauge, fillHlcMetrics, metricsNamed, metricsPage } from './metrics-page.ts';
 export { announceProtocol } from './protocol.ts';
 export { limitBodies, quotasOf } from './quotas.ts';
 export { letReadersIn } from './readers.ts';
-export { clientAddressOf, isTrustedProxy, PROXIES_ACCOUNT } from './trusted-proxies.ts';
+export { isTrustedProxy, PROXIES_ACCOUNT } from './trusted-proxies.ts';

@@ -1,5 +1,5 @@
 export { BrokerConnector, type BrokerConnectorOptions, type FailoverConnection } from './connector.ts';
-export { acknowledgeWhenDurable, type DurableAckOptions } from './durable-acks.ts';
+export { acknowledgeWhenDurable } from './durable-acks.ts';
 export {
   type AcceptInProcess,
   type BrokerChannel,
@@ -11,4 +11,4 @@ export {
   routeOverChannel,
 } from './in-process.ts';
 export { coarseKeepalive } from './keepalive-timer.ts';
-export { type PublishReaderOptions, readPublishes } from './publish-reader.ts';
+export { readPublishes } from './publish-reader.ts';

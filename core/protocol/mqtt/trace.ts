@@ -78,7 +78,6 @@ const loginSchema = z.object({
   isOpen: z.boolean(),
   isHttp: z.literal(true).optional().describe('The account has an upload URL, and needs no open connection.'),
 });
-export type DeviceLogin = z.infer<typeof loginSchema>;
 const accountStateSchema = z.enum(['registered', 'removed', 'none']);
 
 export const traceRequestSchema = z.strictObject({

@@ -1,6 +1,5 @@
 export {
   parseShadowRequest,
-  SHADOW_BYTES_MAX,
   type ShadowConflict,
   type ShadowDocument,
   type ShadowRequest,

@@ -1,4 +1,3 @@
-export { createSigningKey, loadOrCreateSigningKey } from '../../../core/auth/index.ts';
 export {
   type AuditLogOptions,
   addAuditAuthor,

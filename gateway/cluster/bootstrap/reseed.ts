@@ -7,7 +7,7 @@ import { syncDirectory } from '../../../core/files/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { migratedEntries } from '../../../migrations/kv.ts';
 import { replayStorage } from '../consensus/index.ts';
-import { GroupMachine } from '../coordination/drivers/raft/index.ts';
+import { GroupMachine } from '../coordination/drivers/log/index.ts';
 import type { Coordinator, KeyValue } from '../coordination/index.ts';
 import { encodeRequest } from '../coordination/state/index.ts';
 import { readSeed, writeSeed } from './seed.ts';

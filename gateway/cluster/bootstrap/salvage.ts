@@ -3,7 +3,7 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
 import { lossMark } from '../audit-log/index.ts';
 import { salvageSoleMember } from '../consensus/index.ts';
-import { GroupMachine } from '../coordination/drivers/raft/index.ts';
+import { GroupMachine } from '../coordination/drivers/log/index.ts';
 import { seedState } from './seed.ts';
 import type { ConsensusOptions } from './types.ts';
 

@@ -8,7 +8,6 @@ export {
 export {
   claimFence,
   Election,
-  Fence,
   type FollowDeps,
   type Followed,
   type FollowHandlers,
@@ -22,7 +21,6 @@ export {
   type RecipeDeps,
   retrying,
   Session,
-  type TokenStore,
 } from './recipes/index.ts';
 export type {
   CallOptions,

@@ -1,4 +1,3 @@
-export { liveValue } from '../../series/index.ts';
 export { DecodedPublisher } from './decoded-publisher.ts';
 export { DeviceRegistry, type RegistryListener } from './device-registry.ts';
 export { Discovery } from './discovery.ts';

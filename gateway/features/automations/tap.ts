@@ -2,7 +2,7 @@ import { SILENCE_MS } from '../../../core/liveness/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, DAY_MS, type Span } from '../../../core/time/index.ts';
-import { type DeviceEntry, type LiveDevice, liveValue } from '../../devices/registry/index.ts';
+import type { DeviceEntry, LiveDevice } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import {
   CACHED_DEVICES_MAX,
@@ -13,7 +13,7 @@ import {
   type Subscription,
   type Values,
 } from '../../latest/index.ts';
-import { FLAGS, rawValue, type Shape } from '../../series/index.ts';
+import { FLAGS, liveValue, rawValue, type Shape } from '../../series/index.ts';
 import { own, ProbeHealth, type ProbeOptions, readsField } from '../alerts/core/index.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';

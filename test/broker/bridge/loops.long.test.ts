@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { BridgeState } from '../../../broker/index.ts';
+import type { BridgeState } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/free-port.ts';
 import { describeWithPeers } from '../../support/peers.ts';

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type BrokerRecord, encodeRecord } from '../../../broker/persistence/state/index.ts';
-import { clientIdOf, sessionKey } from '../../../broker/session-migration/index.ts';
+import { type BrokerRecord, clientIdOf, encodeRecord, sessionKey } from '../../../broker/persistence/state/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { openLog } from '../../../core/wal/index.ts';
 import { eventually } from '../../support/eventually.ts';

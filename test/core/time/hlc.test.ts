@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { codeOf } from '../../../core/errors/index.ts';
-import { compareHlc, decodeHlc, encodeHlc, HLC_BYTES, HLC_COUNTS, Hlc } from '../../../core/time/index.ts';
+import { decodeHlc, encodeHlc, HLC_BYTES, HLC_COUNTS, Hlc } from '../../../core/time/index.ts';
 import { cases } from '../../support/tier.ts';
 
 const START_MS = 1_700_000_000_000;
@@ -123,7 +123,7 @@ describe('a hybrid logical clock', () => {
       }
       for (const one of events) {
         for (const other of events) {
-          if (happenedBefore(one, other)) expect(compareHlc(one.stampMs, other.stampMs)).toBeLessThan(0);
+          if (happenedBefore(one, other)) expect(one.stampMs).toBeLessThan(other.stampMs);
         }
       }
     });
@@ -230,7 +230,7 @@ describe('an encoded timestamp', () => {
   it('compares as the timestamp does', async () => {
     await fc.assert(
       fc.property(stamp, stamp, (one, other) => {
-        expect(Buffer.compare(encodeHlc(one), encodeHlc(other))).toBe(Math.sign(compareHlc(one, other)));
+        expect(Buffer.compare(encodeHlc(one), encodeHlc(other))).toBe(Math.sign(one - other));
       }),
     );
   });

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { brokerUrlFor, tlsSchema } from '../../../core/tls/index.ts';
+import { brokerUrlFor } from '../../../core/net/tls-urls.ts';
+import { tlsSchema } from '../../../core/tls/index.ts';
 
 it.each([
   [undefined, 'mqtt://192.0.2.1:1883', 'mqtt://192.0.2.1:1883'],

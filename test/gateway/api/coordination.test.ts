@@ -1,12 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { basicAuthHeader } from '../../../core/auth/index.ts';
+import { basicAuthHeader, createSigningKey } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import {
-  auditedTransaction,
-  beginAuditLog,
-  createSigningKey,
-  HEAD_KEY,
-} from '../../../gateway/cluster/audit-log/index.ts';
+import { auditedTransaction, beginAuditLog, HEAD_KEY } from '../../../gateway/cluster/audit-log/index.ts';
 import { HttpSite, OPERATOR, READER } from '../cluster/coordination/http-cluster.ts';
 
 let site: HttpSite;

@@ -1,11 +1,10 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { basicAuthHeader } from '../../../core/auth/index.ts';
+import { basicAuthHeader, createSigningKey } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import {
   type AuditAuthor,
   auditedTransaction,
   auditLogLines,
-  createSigningKey,
   enrolAuthor,
 } from '../../../gateway/cluster/audit-log/index.ts';
 import { HttpSite, OPERATOR, SITE_KEY } from '../cluster/coordination/http-cluster.ts';

@@ -19,7 +19,7 @@ import {
   type GroupMachine,
   type RangeQuery,
   requestKey,
-} from '../../../gateway/cluster/coordination/drivers/raft/index.ts';
+} from '../../../gateway/cluster/coordination/drivers/log/index.ts';
 import { encodeRequest } from '../../../gateway/cluster/coordination/state/index.ts';
 import type { Boot, DiskContents, Machine, ProcessEvent, Program } from '../world/index.ts';
 import { LEADER_CLIENT } from './lease-watch.ts';

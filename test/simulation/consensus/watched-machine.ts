@@ -1,5 +1,5 @@
 import type { Applied } from '../../../gateway/cluster/consensus/replica/index.ts';
-import { GroupMachine } from '../../../gateway/cluster/coordination/drivers/raft/index.ts';
+import { GroupMachine } from '../../../gateway/cluster/coordination/drivers/log/index.ts';
 
 /** The production state machine, with a hook on apply. */
 export class WatchedMachine extends GroupMachine {

@@ -20,6 +20,5 @@ export {
   draftAnswerPacket,
   encodeQuestionPacket,
   TIME_PACKET_BYTES,
-  type TimePacketFault,
   timePacketKey,
 } from './packet.ts';

@@ -1,4 +1,3 @@
-export { labelIn } from '../units.ts';
 export { CodeBlock, CopyButton, CopyFields } from './copy.tsx';
 export { useDeviceChoices, useDeviceRows } from './device-rows.tsx';
 export { Dialog, FormDialog } from './dialog.tsx';

@@ -1,5 +1,4 @@
 export { Election, type Leader } from './election.ts';
-export { Fence, type TokenStore } from './fence.ts';
 export { claimFence, fencedTransaction, isHolder } from './fenced.ts';
 export { type FollowDeps, type Followed, type FollowHandlers, follow } from './follow.ts';
 export { type HeldLock, Lock, lockPrefix } from './lock.ts';

@@ -12,7 +12,7 @@ export interface HeldLock {
   release(): Promise<void>;
 }
 
-/** A first-come, first-served distributed lock. Mutual exclusion is guaranteed only where the fencing token is checked: see Fence. */
+/** A first-come, first-served distributed lock. Mutual exclusion is guaranteed only where the fencing token is checked, as by fencedTransaction. */
 export class Lock {
   readonly #session: Session;
   readonly #prefix: string;

@@ -1,5 +1,4 @@
 export {
-  isClimate,
   isHeldState,
   isInVolts,
   isOptional,
@@ -22,7 +21,7 @@ export {
   clarifiedWhen,
   parseCondition,
 } from './condition.ts';
-export { isErrorValue, type Measured, measuredBy } from './error-values.ts';
+export { isErrorValue, measuredBy } from './error-values.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export { ALERTS_PER_RULE_MAX, type Alert, type Alerts, detect, type Observation } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';

@@ -1,9 +1,10 @@
 import { isSameText, type MetricValue } from '../../../../core/protocol/index.ts';
-import { type DeviceEntry, liveValue } from '../../../devices/registry/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { STATED } from '../../../devices/registry/quantity.ts';
 import {
   type BatteryScale,
   Column,
+  liveValue,
   mayBeBattery,
   nextScale,
   type ReadingBatch,

@@ -1,8 +1,8 @@
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { isProbe, type MetricValue } from '../../../../core/protocol/index.ts';
 import { getOrCreate } from '../../../../core/structures/index.ts';
-import { type DeviceEntry, liveValue } from '../../../devices/registry/index.ts';
-import { correctedMsOf, FLAGS, type ReadingBatch, type Shape } from '../../../series/index.ts';
+import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { correctedMsOf, FLAGS, liveValue, type ReadingBatch, type Shape } from '../../../series/index.ts';
 import { eventId, type NewEvent, targetsOf } from '../../notifications/index.ts';
 import {
   type Alert,

@@ -1,7 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ShareRouter, toOfflineFilter } from '../../../../broker/mqtt/shared-subscriptions/index.ts';
+import { ShareRouter } from '../../../../broker/mqtt/shared-subscriptions/index.ts';
 import { ShareGroups } from '../../../../broker/persistence/state/index.ts';
+import { toOfflineFilter } from '../../../../broker/topic-filters/index.ts';
 import { filterMatches, parseShareFilter } from '../../../../core/protocol/index.ts';
 
 const FILTER = '$share/g/a/+';

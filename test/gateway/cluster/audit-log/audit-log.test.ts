@@ -2,6 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { createSigningKey } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
@@ -15,7 +16,6 @@ import {
   auditLogLines,
   beginAuditLog,
   checkedAppend,
-  createSigningKey,
   revokeAuditAuthor,
   type Trust,
   verifyAuditLog,

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
+import { createSigningKey } from '../../../../core/auth/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import {
   addAuditAuthor,
   auditedTransaction,
-  createSigningKey,
   enrolAuthor,
   replaceAuditRoot,
   revokeAuditAuthor,

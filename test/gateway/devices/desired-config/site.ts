@@ -1,10 +1,10 @@
+import { createSigningKey } from '../../../../core/auth/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import {
   type AuditEntry,
   auditLogLines,
   beginAuditLog,
-  createSigningKey,
   verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';

@@ -1,12 +1,8 @@
 import { pino } from 'pino';
 import { afterEach, describe, expect, it } from 'vitest';
+import { createSigningKey } from '../../../../core/auth/index.ts';
 import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
-import {
-  auditedTransaction,
-  beginAuditLog,
-  createSigningKey,
-  type Verdict,
-} from '../../../../gateway/cluster/audit-log/index.ts';
+import { auditedTransaction, beginAuditLog, type Verdict } from '../../../../gateway/cluster/audit-log/index.ts';
 import { auditVerifyJob, type Job, storeUsageJob } from '../../../../gateway/jobs/scheduler/index.ts';
 import { asFencedStore, createStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
 import { ask, PASSWORD, startEmbedded, USERNAME } from '../../../store/servers.ts';

@@ -1,4 +1,4 @@
-import { GroupMachine } from '../../../../gateway/cluster/coordination/drivers/raft/index.ts';
+import { GroupMachine } from '../../../../gateway/cluster/coordination/drivers/log/index.ts';
 import { AppliedRequests } from '../../../../gateway/cluster/coordination/state/applied-requests.ts';
 import { type CommandResult, Lessor } from '../../../../gateway/cluster/coordination/state/index.ts';
 import { LeaseTable } from '../../../../gateway/cluster/coordination/state/leases.ts';

@@ -4,9 +4,8 @@ import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../.
 import { CELSIUS } from '../../../../../core/units/display.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
-import { labelIn } from '../../components/index.ts';
 import { statesIn } from '../../components/pickers.tsx';
-import { display, unitIn } from '../../units.ts';
+import { display, labelIn, unitIn } from '../../units.ts';
 
 export function useRuleLabel(): (name: string) => string {
   const rules = useAlerts().data?.rules;

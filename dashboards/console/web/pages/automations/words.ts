@@ -3,8 +3,7 @@ import type { Automation } from '../../../../../core/protocol/automations/automa
 import { triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
 import { outputText, stateWord } from '../../../../../core/protocol/wording/words.ts';
 import { amountIn, asWritten, RELATIONS } from '../../../../../core/units/conditions.ts';
-import { labelIn } from '../../components/index.ts';
-import { unitSystem } from '../../units.ts';
+import { labelIn, unitSystem } from '../../units.ts';
 import * as alerts from '../alerts/wording.ts';
 import { type Form, formOf, isStateTest, offTest, type Rows, sensorOf } from './form.ts';
 

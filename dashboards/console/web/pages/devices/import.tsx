@@ -4,9 +4,10 @@ import { saveUnits, type UnitChange } from '../../../../../core/data-files/units
 import { IMPORT, type ImportResult } from '../../../../../core/operations/adding.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { gateway } from '../../api.ts';
-import { Field, labelIn, SelectField, Table, TextField, useDeviceRows } from '../../components/index.ts';
+import { Field, SelectField, Table, TextField, useDeviceRows } from '../../components/index.ts';
 import { count, dateAndTime, withUnit } from '../../format.ts';
 import { FieldError } from '../../input.ts';
+import { labelIn } from '../../units.ts';
 import { linesOf, nameFor, PreviewForm } from './preview-form.tsx';
 
 type Series = ImportResult['series'][number];

@@ -4,11 +4,12 @@ import { localTime } from '../../../../../core/history/text-formats.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
 import { DAY_MS } from '../../../../../core/time/units.ts';
 import { Problems } from '../../chart/index.ts';
-import { Card, Empty, labelIn, Page, Segmented, useDeviceChoices } from '../../components/index.ts';
+import { Card, Empty, Page, Segmented, useDeviceChoices } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { nowMs } from '../../live.ts';
 import { setParams, useUrl } from '../../router.ts';
 import { useIsOperator } from '../../session.ts';
+import { labelIn } from '../../units.ts';
 import { isOnlyMeter, Roles } from './roles.tsx';
 import { SectionCard } from './section.tsx';
 

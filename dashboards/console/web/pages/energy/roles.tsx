@@ -18,8 +18,8 @@ import { displayUnit } from '../../../../../core/units/display.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
-import { Card, Empty, FormDialog, labelIn, Picker, Table, TextField } from '../../components/index.ts';
-import { unitIn } from '../../units.ts';
+import { Card, Empty, FormDialog, Picker, Table, TextField } from '../../components/index.ts';
+import { labelIn, unitIn } from '../../units.ts';
 
 const LABELS = {
   grid: 'From the grid',

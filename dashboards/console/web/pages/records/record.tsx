@@ -7,13 +7,13 @@ import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway, queryString } from '../../api.ts';
 import { withBase } from '../../base.ts';
-import { FormDialog, labelIn, Picker, Segmented, SelectField, TextField } from '../../components/index.ts';
+import { FormDialog, Picker, Segmented, SelectField, TextField } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { FieldError, numberOf, optional } from '../../input.ts';
 import { nowMs } from '../../live.ts';
 import { useSession } from '../../session.ts';
 import { useSite } from '../../site.ts';
-import { display, unitIn, unitSystem } from '../../units.ts';
+import { display, labelIn, unitIn, unitSystem } from '../../units.ts';
 import { ReportMails } from './report-mails.tsx';
 
 const MONTHS = 60;

@@ -1,9 +1,10 @@
 import { REPORTS, type ReportMail } from '../../../../../core/operations/reports.ts';
 import { addMonths, monthName } from '../../../../../core/report/calendar.ts';
 import { gateway } from '../../api.ts';
-import { Card, ErrorMessage, labelIn, useDeviceRows } from '../../components/index.ts';
+import { Card, ErrorMessage, useDeviceRows } from '../../components/index.ts';
 import { plainText } from '../../errors.ts';
 import { useAction } from '../../hooks.ts';
+import { labelIn } from '../../units.ts';
 
 type Props = { mails: ReportMail[] | undefined; onChange: () => void };
 

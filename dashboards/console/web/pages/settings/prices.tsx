@@ -3,9 +3,10 @@ import { type Price, priceId, priceText } from '../../../../../core/history/cost
 import { PRICES } from '../../../../../core/operations/prices.ts';
 import { metricLabel } from '../../../../../core/protocol/wording/words.ts';
 import { gateway } from '../../api.ts';
-import { Card, ErrorMessage, FormDialog, labelIn, Table, useDeviceChoices } from '../../components/index.ts';
+import { Card, ErrorMessage, FormDialog, Table, useDeviceChoices } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { useIsOperator } from '../../session.ts';
+import { labelIn } from '../../units.ts';
 import { PriceForm } from './price-form.tsx';
 
 export function Prices() {

@@ -1,2 +1,1 @@
-export { GroupMachine, type RangeQuery, requestKey } from '../log/index.ts';
 export { RaftCoordinator } from './raft-coordinator.ts';

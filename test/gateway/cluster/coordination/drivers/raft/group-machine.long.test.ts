@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { GroupMachine } from '../../../../../../gateway/cluster/coordination/drivers/raft/index.ts';
+import { GroupMachine } from '../../../../../../gateway/cluster/coordination/drivers/log/index.ts';
 import {
   type Command,
   type CommandResult,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { codeOf, LatticeError } from '../../../../../core/errors/index.ts';
-import { Fence, type TokenStore } from '../../../../../gateway/cluster/coordination/index.ts';
+import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { Fence, type TokenStore } from './fence.ts';
 
 class Disk implements TokenStore {
   token = 0;
