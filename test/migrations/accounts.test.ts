@@ -56,23 +56,28 @@ describe.each(releases('shop.tar.gz'))('the accounts of %s', (release) => {
       { role: 'reader' },
       { scope: { locations: [], devices: ['weather-*'] } },
     ];
-    // With a clock that is behind, the revocation looks older than the record that it replaces.
-    for (const updatedMs of [old.updatedMs + 1_000, old.updatedMs - 1])
-      for (const change of changes) {
-        const record = changedRecord('grower', old, { role: 'staff', isRemoved: false, ...change, updatedMs });
-        const topic = accountTopic(site, 'grower');
-        const revocation: [string, Buffer][] = [[topic, encodeAccount(siteKey, topic, record)]];
-        const { role, scope, passwordHash, isRemoved } = record;
-        for (const directory of [
-          hear(hear(new AccountDirectory([]), revocation)),
-          hear(hear(new AccountDirectory([])), revocation),
+    const topic = accountTopic(site, 'grower');
+    const messageOf = (record: AccountRecord): [string, Buffer][] => [[topic, encodeAccount(siteKey, topic, record)]];
+    // The offline node may also have changed the account after the revocation, without having seen it.
+    const edited = messageOf({ ...old, acl: { ...NO_GRANTS, publish: ['a'] }, updatedMs: old.updatedMs + 2_000 });
+    for (const change of changes) {
+      const updatedMs = old.updatedMs + 1_000;
+      const record = changedRecord('grower', old, { role: 'staff', isRemoved: false, ...change, updatedMs });
+      const { role, scope, passwordHash, isRemoved } = record;
+      // Undefined stands for the recorded messages.
+      for (const returning of [undefined, edited])
+        for (const order of [
+          [messageOf(record), returning],
+          [returning, messageOf(record)],
         ]) {
+          const directory = new AccountDirectory([]);
+          for (const messages of order) hear(directory, messages);
           const user = directory.users.get('grower');
           expect(user && [user.role, user.scope, user.passwordHash]).toEqual(
             isRemoved ? undefined : [role, scope, passwordHash],
           );
         }
-      }
+    }
   });
 });
 
