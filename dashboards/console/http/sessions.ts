@@ -7,6 +7,7 @@ import {
   LOGIN_LINK_USER,
   type SessionEntry,
 } from '../../../core/auth/index.ts';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { SessionLists } from '../feed/session-lists.ts';
 import { cookieIn, setCookie } from './cookies.ts';
@@ -14,14 +15,14 @@ import { cookieIn, setCookie } from './cookies.ts';
 const SHORT_MS = 12 * 3_600_000;
 const lifetimeMs = (isLong: boolean): number => (isLong ? 180 * 86_400_000 : SHORT_MS);
 
-/** A session cookie's contents. The defaults fill in the fields that the cookies of release 0.3.0 lack. */
+/** A session cookie's contents. */
 const cookieSchema = z.object({
   username: z.string(),
   expiresMs: z.number(),
-  credential: z.string().optional(),
-  isLong: z.boolean().default(false),
-  order: z.number().default(0),
-  browser: z.string().default('Browser'),
+  credential: z.string(),
+  isLong: z.boolean(),
+  order: z.number(),
+  browser: z.string(),
 });
 
 export type Session = { username: string; mac: string; entry: SessionEntry };
@@ -106,8 +107,9 @@ export class Sessions {
     return [false, true].flatMap((isSecure) => {
       const [body, mac] = cookieIn(cookieHeader, this.cookieName, isSecure).split('.', 2);
       if (body === undefined || mac === undefined || !equalSecrets(mac, this.#sign(body))) return [];
-      const json = Buffer.from(body, 'base64url').toString('utf8');
-      const { username, expiresMs, credential, ...rest } = cookieSchema.parse(JSON.parse(json));
+      const fields = tryParseJson(Buffer.from(body, 'base64url'), cookieSchema);
+      if (fields === undefined) return [];
+      const { username, expiresMs, credential, ...rest } = fields;
       if (credential !== this.#credentialOf(username)) return [];
       const [id, openedMs] = [this.#sign(`id ${mac}`).slice(0, 16), expiresMs - lifetimeMs(rest.isLong)];
       return { username, mac, entry: { ...rest, id, openedMs, credential: credential.slice(0, 8), isEnded: false } };

@@ -71,7 +71,7 @@ it('ends the oldest session at the limit, and those opened while the clock was a
   expect(await userOf(node, await node.open('ada'))).toBe('ada');
 });
 
-it('accepts a cookie of 0.3.0 until its logout', async () => {
+it('takes a signed cookie that lacks fields for no session', async () => {
   const { clock, start } = testSite();
   const node = await start();
   const sign = (text: string) =>
@@ -81,9 +81,7 @@ it('accepts a cookie of 0.3.0 until its logout', async () => {
   const fields = { username: 'ada', expiresMs: clock.wallMs() + 1_000.5, credential: sign('credential ') };
   const body = Buffer.from(JSON.stringify(fields)).toString('base64url');
   const cookie = `${node.cookieName}=${body}.${sign(body)}`;
-  expect(await userOf(node, cookie)).toBe('ada');
-  await node.close(cookie);
-  expect(await userOf(await start(), cookie)).toBeUndefined();
+  expect(await userOf(node, cookie)).toBeUndefined();
 });
 
 it('keeps a logout without gateways across a restart, passes it on later, and survives damage', async () => {
