@@ -15,11 +15,3 @@ export function migrateSiteItem<Item>(kind: string, item: Item): Item {
     });
   return item;
 }
-
-/** One of a site's records. 0.7.0 put `?` before each pattern of a selector that has attribute terms. */
-export function migrateSiteRecord<Item>(kind: string, item: Item): Item {
-  if (kind !== 'rule') return item;
-  return editObject(item, (rule) => {
-    if (typeof rule.selector === 'string') rule.selector = rule.selector.replace(/(?<=^|,)\?/g, '');
-  });
-}

@@ -50,7 +50,7 @@ export interface Declaration<T = unknown> {
   prefix: string;
   /** A key that every change writes. A transaction that has read all records is retried if this key has changed meanwhile. */
   head?: string;
-  /** A record that fails this schema counts as damaged. Fields that the schema does not know are kept. */
+  /** A record that fails this schema counts as damaged. A change drops the fields that the schema omits. */
   schema: z.ZodType<T>;
   /** Converts a record to its KV value; `decode` does the reverse. Default: JSON. */
   encode?(record: T, keys?: SiteKeyRing): string;
@@ -92,17 +92,9 @@ export interface Declaration<T = unknown> {
 }
 
 /** Undefined if the value is missing or damaged. */
-export function recordIn<T>(
-  { schema, decode, grantsAccess }: Declaration<T>,
-  value = '',
-  keys?: SiteKeyRing,
-): T | undefined {
+export function recordIn<T>({ schema, decode }: Declaration<T>, value = '', keys?: SiteKeyRing): T | undefined {
   try {
-    const stored: unknown = decode ? decode(value, keys) : JSON.parse(value);
-    const { data, error } = schema.safeParse(stored);
-    if (error === undefined) return withUnknownFields(data, stored) as T;
-    // Unknown fields are tolerated, except in a record that grants access, where one may be a newer release's restriction.
-    return !grantsAccess && error.issues.every(({ code }) => code === 'unrecognized_keys') ? (stored as T) : undefined;
+    return schema.parse(decode ? decode(value, keys) : JSON.parse(value));
   } catch {
     return undefined;
   }
@@ -110,9 +102,3 @@ export function recordIn<T>(
 
 export const storedValue = <T>({ encode }: Declaration<T>, record: T, keys?: SiteKeyRing): string =>
   encode ? encode(record, keys) : JSON.stringify(record);
-
-function withUnknownFields(parsed: unknown, stored: unknown): unknown {
-  if (parsed === stored || !(parsed instanceof Object && stored instanceof Object)) return parsed;
-  const known = Object.entries(parsed).map(([key, value]) => [key, withUnknownFields(value, Reflect.get(stored, key))]);
-  return Array.isArray(parsed) ? known.map(([, value]) => value) : { ...stored, ...Object.fromEntries(known) };
-}

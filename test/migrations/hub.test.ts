@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { receivedSilence, sentSilence } from '../../core/hub/records.ts';
-import { migrateSiteRecord } from '../../migrations/hub.ts';
 import { ABOUT, TestHub } from '../gateway/features/hub/directory-fixture.ts';
 
 const DIFFERS = 'The site and its hub have different readings in 2 hours.';
@@ -14,13 +13,6 @@ it('finds the facts in the sentences that a site of 0.5.0 left at its hub', () =
   hub.restart();
   expect(['old', 'new'].map((site) => hub.directory.differencesOf(site))).toEqual([[DIFFERS], []]);
   expect(hub.describe('old').site.headline).toBe(text);
-});
-
-it("removes the markers from a selector of 0.7.0, and leaves today's and damaged rules alone", () => {
-  const rule = migrateSiteRecord('rule', { selector: '?fridge-*,?room,!fridge-9,=kind%3Dcold' });
-  expect(rule).toEqual({ selector: 'fridge-*,room,!fridge-9,=kind%3Dcold' });
-  for (const same of [rule, { selector: { devices: ['*'] } }, {}, null])
-    expect(migrateSiteRecord('rule', same)).toBe(same);
 });
 
 it('sends and reads a silence as 0.7.0 does', () => {

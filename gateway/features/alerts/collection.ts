@@ -55,7 +55,7 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
 export const AWAY: Declaration<AwayRecord> = {
   name: 'device that is put away',
   prefix: awayKey(''),
-  schema: z.object({ sinceMs: z.number() }),
+  schema: z.object({ sinceMs: z.number(), offMs: z.number().exactOptional() }),
   auditsUnchanged: true,
   isKeyedByDevice: true,
   moveAct: ALERTS.away.audit,

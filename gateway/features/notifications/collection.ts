@@ -5,7 +5,8 @@ import { type ContactRecord, contactKey, SERVICES_KEY } from './records.ts';
 export const CONTACTS: Declaration<ContactRecord> = {
   name: 'contact',
   prefix: contactKey(''),
-  schema: z.object({ name: z.string(), label: z.string(), secret: z.string() }),
+  // Loose, since it checks only the fields that every contact has.
+  schema: z.looseObject({ name: z.string(), label: z.string(), secret: z.string() }),
 };
 
 export const CONTACT_SERVICES: Declaration<{ secret: string }> = {

@@ -22,38 +22,40 @@ const THINGS: Declaration<{ parts: { device: string }[] }> = {
   restored: () => ({ parts: [] }),
 };
 const STRICT = { schema: z.strictObject({ parts: z.strictObject({ device: z.string() }).array() }) };
-const NEWER = '{"since":1,"parts":[{"colour":"red","device":"old"}]}';
+const VALID = '{"parts":[{"device":"old"}]}';
+const UNKNOWN = '{"since":1,"parts":[{"colour":"red","device":"old"}]}';
 
 async function open(more: Partial<typeof THINGS> = {}) {
   const clock = new VirtualClock();
   const group = new MemoryCoordinator(new MemoryStore(clock));
   const deps = { group, clock, author: { name: 'gateway', key: createSigningKey() } };
   await beginAuditLog(deps);
-  await group.put('things/a', NEWER);
+  await group.put('things/a', VALID);
   const { revision } = await group.put('things/b', '{"old');
   const values = async () => (await group.range({ prefix: 'things/' })).keyValues.map(({ value }) => value);
   return { group, revision, values, records: new Collection({ ...THINGS, ...more }, deps) };
 }
 
-it.each([{}, STRICT])('keeps unknown fields and damaged records, and writes the head once (%#)', async (more) => {
+it.each([{}, STRICT])('keeps damaged records, and writes the head once (%#)', async (more) => {
   const things = await open(more);
   await Promise.all([moveDevice(things, 'old', 'new'), moveDevice(things, 'old', 'new')]);
-  expect(await things.values()).toEqual([NEWER.replace('old', 'new'), '{"old']);
+  expect(await things.values()).toEqual([VALID.replace('old', 'new'), '{"old']);
   expect((await things.records.read()).damaged).toEqual(['b']);
   expect((await things.group.get('head'))?.version).toBe(1);
 });
 
 it('neither reads nor restores a grant that it does not fully understand', async () => {
-  const { records } = await open({ ...STRICT, grantsAccess: true });
+  const { group, records } = await open({ ...STRICT, grantsAccess: true });
+  await group.put('things/a', UNKNOWN);
   expect(await records.get('a')).toBeUndefined();
-  expect(restoredEntry([records.declaration], { key: 'things/a', value: NEWER }, 'restore')).toEqual([]);
+  expect(restoredEntry([records.declaration], { key: 'things/a', value: UNKNOWN }, 'restore')).toEqual([]);
 });
 
 it('resets only the records from before a rollback', async () => {
   const { group, revision, values } = await open();
-  await group.put('things/c', NEWER);
+  await group.put('things/c', VALID);
   await engineOptions([THINGS]).onRollback(group, revision);
-  expect(await values()).toEqual(['{"parts":[]}', '{"old', NEWER]);
+  expect(await values()).toEqual(['{"parts":[]}', '{"old', VALID]);
 });
 
 it('lists both names of a location in a scope only while it has room', () => {

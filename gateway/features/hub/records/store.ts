@@ -11,7 +11,6 @@ import {
 import { digestOf, hashOf, STATE_LIMITS } from '../../../../core/hub/state.ts';
 import { ALERT_HISTORY_MAX } from '../../../../core/protocol/index.ts';
 import { minus, type Span, union } from '../../../../core/time/index.ts';
-import { migrateSiteRecord } from '../../../../migrations/hub.ts';
 import type { SharedState, StateValue } from '../../../cluster/crdt/index.ts';
 import type { Branch } from '../receiver.ts';
 
@@ -78,7 +77,7 @@ export class RecordStore {
     arrivedMsMax = Number.POSITIVE_INFINITY,
   ): Recorded<K>[] {
     return [...this.#read(`${id}/${doc}`, `=${kind}/`)].flatMap(([, [ms, json]]) =>
-      json && ms <= arrivedMsMax ? migrateSiteRecord(kind, JSON.parse(json)) : [],
+      json && ms <= arrivedMsMax ? JSON.parse(json) : [],
     );
   }
 
