@@ -1,5 +1,5 @@
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
-import { errnoOf } from '../../../../core/errors/index.ts';
+import { errnoOf, messageOf } from '../../../../core/errors/index.ts';
 import { httpStream } from '../../../../core/net/http/request.ts';
 import { retryAfterMsOf } from '../../../../core/store-client/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
@@ -56,7 +56,9 @@ export async function callUrl(target: string | URL, call: HttpCall, signal: Abor
     response.destroy();
   } catch (error) {
     if (timeout.aborted) throw new NoResponse(`no response within ${timeoutMs / 1_000} s`);
-    const code = errnoOf(error) ?? 'no code';
+    // A handshake that fails during a write has the code EPROTO, and its reason only in the message.
+    const isPlain = /wrong version number|packet length too long/.test(messageOf(error));
+    const code = isPlain ? 'ERR_SSL_WRONG_VERSION_NUMBER' : (errnoOf(error) ?? 'no code');
     const fault = connectionFault(code, 'name its CA in NODE_EXTRA_CA_CERTS on each node') ?? 'connection failed';
     throw new NoResponse(`${fault} (${code})`, code);
   }

@@ -46,6 +46,12 @@ it('sends nothing in the clear when HTTPS is required', async () => {
   expect(sockets).toEqual([]);
 });
 
+it("names a webhook's port that does not speak TLS", async () => {
+  const { url } = await answering('HTTP/1.1 400 Bad Request\r\n\r\n');
+  const call = callUrl(url.replace('http', 'https'), { body: 'warm' }, new AbortController().signal);
+  await expect(call).rejects.toThrow('does not start with TLS');
+});
+
 it('opens a new connection for each notification and each poll', async () => {
   const { url, sockets } = await serve(createHttpServer((_request, response) => response.end('{"temperature":21}')));
   for (let round = 0; round < 2; round++) {
