@@ -1,5 +1,4 @@
 import { type MetricValue, metricOf } from '../core/protocol/index.ts';
-import { getOrCreate } from '../core/structures/index.ts';
 import { type Clock, delay, waitAtMost } from '../core/time/index.ts';
 import { toMetricUnit } from './drivers/catalog.ts';
 import { readDisk } from './drivers/disk.ts';
@@ -181,7 +180,7 @@ export class Sensors {
   /** Counts a failed sample. */
   #keepsFailing(key: string): boolean {
     const nowMs = this.#options.clock.monotonicMs();
-    const failing = getOrCreate(this.#failing, key, () => ({ samples: 0, sinceMs: nowMs }));
+    const failing = this.#failing.getOrInsertComputed(key, () => ({ samples: 0, sinceMs: nowMs }));
     failing.isUnavailable = keepsFailing(++failing.samples, nowMs - failing.sinceMs);
     return failing.isUnavailable;
   }

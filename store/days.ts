@@ -1,6 +1,5 @@
 import { MEASUREMENTS } from '../core/protocol/index.ts';
 import { type DaySummary, Placement, partOf, type StoreDays } from '../core/store-client/index.ts';
-import { getOrCreate } from '../core/structures/index.ts';
 import type { Clock } from '../core/time/index.ts';
 import type { StoreProcessConfig } from './config.ts';
 import type { DaysRequest, Engine } from './engine/index.ts';
@@ -35,7 +34,7 @@ export function daysReader(engine: Engine, { database, group }: StoreProcessConf
 function sumBySite(summaries: DaySummary[]): DaySummary[] {
   const sums = new Map<string, DaySummary>();
   for (const one of summaries) {
-    const sum = getOrCreate(sums, one.site, () => ({ ...one, rows: 0, points: 0, numbered: 0, hash: 0 }));
+    const sum = sums.getOrInsertComputed(one.site, () => ({ ...one, rows: 0, points: 0, numbered: 0, hash: 0 }));
     sum.rows += one.rows;
     sum.points += one.points;
     sum.numbered += one.numbered;

@@ -12,7 +12,6 @@ import {
 } from '../../core/protocol/index.ts';
 import type { ClientList, ClientsQuery } from '../../core/protocol/mqtt/clients.ts';
 import type { Random } from '../../core/random/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { ClockEras } from '../clock-eras/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
@@ -237,7 +236,7 @@ export class FeedOrigin {
   async #commit(site: string, cursors: readonly FeedCursor[], mayDefer = false): Promise<FeedResult> {
     const { clock, commitDelayMs } = this.#options;
     this.#store.state.feed.commit(site, cursors);
-    const unsaved = getOrCreate(this.#unsaved, site, () => new Set<number>());
+    const unsaved = this.#unsaved.getOrInsertComputed(site, () => new Set<number>());
     for (const { shard } of cursors) unsaved.add(shard);
     if (this.#save === undefined || (this.#save.isDeferred && !mayDefer)) {
       const { sinceMs = clock.monotonicMs(), done = Promise.withResolvers<void>(), timer: replaced } = this.#save ?? {};

@@ -10,7 +10,6 @@ import {
   urlTokenId,
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 
 /** Checks a URL's token by logging in with the password that it derives from, so that revocation and throttling are MQTT's. */
 export class TokenLogins {
@@ -33,7 +32,7 @@ export class TokenLogins {
       this.#version = version;
       this.#devices.clear();
       for (const name of directory.namesIn('uploaders'))
-        getOrCreate(this.#devices, urlTokenId(name), () => []).push(name);
+        this.#devices.getOrInsertComputed(urlTokenId(name), () => []).push(name);
     }
     const devices = this.#devices.get(token.slice(0, URL_TOKEN_ID_LENGTH)) ?? [];
     for (const device of devices) {

@@ -5,7 +5,6 @@ import { tryParseJson } from '../../core/bytes/index.ts';
 import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import { HTTP_KINDS, isHttpKind, parseInfluxTopic, type Upload } from '../../core/inputs/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { Counters } from '../counters.ts';
@@ -60,7 +59,7 @@ export class Uploads {
     observer.loggedIn(device, address);
     this.#options.onLogin(identity);
     const publisher = { describe: () => ({ account: device, clientId: CLIENT_ID }), resume() {}, keepAlive() {} };
-    const share = getOrCreate(this.#shares, device, () => intake.open(publisher));
+    const share = this.#shares.getOrInsertComputed(device, () => intake.open(publisher));
     if (share.allowedBytes() === 0)
       throw new LatticeError('UPLOAD_THROTTLED', 'The gateways are behind; nothing was stored.');
 

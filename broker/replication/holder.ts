@@ -1,7 +1,6 @@
 import type { Logger } from 'pino';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { isForked } from '../../core/protocol/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { PeerWatch } from './peer-watch.ts';
 import { ACK, type Beat, encode, type Network } from './protocol.ts';
 import { Receiver, type ReceiverOptions } from './receiver.ts';
@@ -68,7 +67,7 @@ export class Holder implements HeldCopies {
 
   receiverOf(origin: string, files?: CopyFiles): Receiver {
     const { disk, network, peers, log } = this.#options;
-    return getOrCreate(this.#receivers, origin, () => {
+    return this.#receivers.getOrInsertComputed(origin, () => {
       const create: ReceiverOptions['create'] = async (journal, from) => {
         if (this.#ended.size < ENDED_MAX) return disk.create({ origin, ...journal, isEnded: false }, from);
         throw new LatticeError('LOG_FULL', `${ENDED_MAX} copies of lost journals are still being recovered.`);

@@ -1,7 +1,6 @@
 import type { Logger } from 'pino';
 import type { BrokerHealth } from '../../core/protocol/index.ts';
 import type { Random } from '../../core/random/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { Holder } from './holder.ts';
 import { PeerWatch } from './peer-watch.ts';
@@ -112,7 +111,7 @@ export class Replication {
     for (const id of ring)
       this.#shippers.set(
         id,
-        getOrCreate(known, id, () => create(id)),
+        known.getOrInsertComputed(id, () => create(id)),
       );
     this.#peers.set(ring);
     this.holder.onRemoved(removed);

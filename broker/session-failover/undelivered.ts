@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
-import { getOrCreate, serial } from '../../core/structures/index.ts';
+import { serial } from '../../core/structures/index.ts';
 import { type FederatedMessage, messagesAt } from '../federation/index.ts';
 import { BATCH_MESSAGES_MAX, type BrokerState, formerPeer } from '../persistence/state/index.ts';
 import type { Copy } from '../replication/index.ts';
@@ -102,7 +102,7 @@ export class Undelivered {
   async #assignShares(messages: FederatedMessage[], origin: string, lost: string, adopted: BrokerState): Promise<void> {
     const byGroup = new Map<string, FederatedMessage[]>();
     for (const message of messages)
-      for (const filter of unknownGroups(message, adopted)) getOrCreate(byGroup, filter, () => []).push(message);
+      for (const filter of unknownGroups(message, adopted)) byGroup.getOrInsert(filter, []).push(message);
     for (const [filter, unassigned] of byGroup) {
       const sequences = unassigned.map(({ sequence = 0 }) => sequence);
       // Without an answer, risk a duplicate rather than a loss.

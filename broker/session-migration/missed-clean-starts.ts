@@ -1,5 +1,3 @@
-import { getOrCreate } from '../../core/structures/index.ts';
-
 /** Limit on the client ids per broker. The oldest is forgotten first. */
 const KEYS_MAX = 65_536;
 /** A broker that was still reachable this long after a clean start has received its claim. */
@@ -15,7 +13,7 @@ export class MissedCleanStarts {
 
   note(key: string, brokers: readonly string[], nowMs: number): void {
     for (const broker of brokers) {
-      const keys = getOrCreate(this.#missed, broker, () => new Map<string, number>());
+      const keys = this.#missed.getOrInsertComputed(broker, () => new Map<string, number>());
       keys.set(key, nowMs);
       if (keys.size > KEYS_MAX) keys.delete(keys.keys().next().value as string);
     }

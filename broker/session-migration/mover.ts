@@ -140,8 +140,7 @@ export class Mover {
   }
 
   #takeFrom(clientId: string, stampMs: number, from: string, barrier: ImageBarrier): Promise<void> {
-    const importers = this.#importers.get(clientId) ?? new Map<string, SessionImporter>();
-    this.#importers.set(clientId, importers);
+    const importers = this.#importers.getOrInsertComputed(clientId, () => new Map<string, SessionImporter>());
     importers.get(from)?.abort();
     const { cluster, clock, store, settleTimeoutMs } = this.#options;
     return new Promise((onReady) => {

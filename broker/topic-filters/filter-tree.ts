@@ -1,5 +1,3 @@
-import { getOrCreate } from '../../core/structures/index.ts';
-
 /** Caches the last topic's split into levels, since one topic is matched against several trees in a row. */
 let last = { topic: '', levels: [''] };
 
@@ -127,7 +125,7 @@ export class FilterTree<V extends NonNullable<unknown>> {
 
   #reach(filter: string): Node<V> {
     let node = this.#root;
-    for (const level of filter.split('/')) node = getOrCreate(node.children, level, createNode<V>);
+    for (const level of filter.split('/')) node = node.children.getOrInsertComputed(level, createNode<V>);
     return node;
   }
 

@@ -1,5 +1,4 @@
 import { withoutIgnoredGrants } from '../../migrations/accounts.ts';
-import { getOrCreate } from '../structures/index.ts';
 import { type AccountGroup, groupsOf } from './account-groups.ts';
 import type { AccountRecord } from './account-record.ts';
 import type { Account } from './accounts.ts';
@@ -72,7 +71,8 @@ export class AccountDirectory {
     if (record === kept || record.updatedMs < this.updatedMs(username)) return false;
     this.#records.set(username, record);
     for (const group of kept ? groupsOf(username, kept) : []) this.#groups.get(group)?.delete(username);
-    for (const group of groupsOf(username, record)) getOrCreate(this.#groups, group, () => new Set()).add(username);
+    for (const group of groupsOf(username, record))
+      this.#groups.getOrInsertComputed(group, () => new Set()).add(username);
     this.version += 1;
     const { role, scope, passwordHash, isRemoved, updatedMs } = record;
     if (isRemoved || role === 'device' || passwordHash === undefined) this.#users.delete(username);

@@ -1,7 +1,6 @@
 import { createCipheriv, createDecipheriv, createHmac, hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { migrateAccount } from '../../migrations/accounts.ts';
-import { getOrCreate } from '../structures/index.ts';
 import { accountSchema } from './accounts.ts';
 import { grantsSchema } from './grants.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
@@ -79,7 +78,7 @@ const accountKeys = new Map<string, string>();
 
 /** Derives the key that decrypts and verifies account records but cannot sign them: a secret and a public key, joined by a dot. */
 export function accountKeyOf(siteKey: string): string {
-  return getOrCreate(accountKeys, siteKey, () => `${secretOf(siteKey)}.${signerOf(siteKey).publicKey}`);
+  return accountKeys.getOrInsertComputed(siteKey, () => `${secretOf(siteKey)}.${signerOf(siteKey).publicKey}`);
 }
 
 export function encodeAccount(siteKey: string, topic: string, record: AccountRecord): Buffer {

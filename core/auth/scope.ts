@@ -1,6 +1,5 @@
 import { z } from 'zod';
 import { deviceLabelSchema, locationKey, matchesPattern } from '../protocol/index.ts';
-import { getOrCreate } from '../structures/index.ts';
 
 /** Limit on each list in a scope, so that the scope fits in an HTTP header. */
 const ENTRIES_MAX = 20;
@@ -92,7 +91,7 @@ function indexOf(facts: ScopeFacts): Index {
   const index: Index = { locations: new Map(), inputs: new Map() };
   for (const [device, location] of facts.locations) index.locations.set(device, locationKey(location));
   for (const [device, metric, read] of facts.formulas)
-    getOrCreate(index.inputs, `${device}/${metric.normalize()}`, () => []).push(...read);
+    index.inputs.getOrInsertComputed(`${device}/${metric.normalize()}`, () => []).push(...read);
   indexes.set(facts, index);
   return index;
 }

@@ -33,8 +33,7 @@ export class FileReport {
 
   warn(reason: string, line?: number, example?: string): void {
     const key = this.#groups.size < WARNINGS_MAX || this.#groups.has(reason) ? reason : 'further problems';
-    const group: Group = this.#groups.get(key) ?? { total: 0, lines: [], example };
-    this.#groups.set(key, group);
+    const group: Group = this.#groups.getOrInsertComputed(key, () => ({ total: 0, lines: [], example }));
     if (line === undefined || line === group.lastLine) return;
     group.lastLine = line;
     if (group.total++ < LINES_SHOWN) group.lines.push(line);

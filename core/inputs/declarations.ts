@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Basis, type ClockEra, countWork, type InputMessage, spend } from '../protocol/index.ts';
-import { getOrCreate } from '../structures/index.ts';
 
 /** Stores declarations: facts from earlier messages that later ones rely on, such as units and Sparkplug aliases. Values are JSON. */
 export interface DeclarationStore {
@@ -214,7 +213,7 @@ export function recentOf(access: Access, all: Recents, message: InputMessage, sc
     set(name, value) {
       access.isReusable = false;
       if (access.isTrial) return;
-      const own = getOrCreate(all, message.account, () => ({ bytes: 0, entries: new Map() }));
+      const own = all.getOrInsertComputed(message.account, () => ({ bytes: 0, entries: new Map() }));
       const [key, bytes] = [`${scope}\0${name}`, message.topic.length + message.payload.length];
       own.bytes += bytes - (own.entries.get(key)?.[1] ?? 0);
       for (const [oldest, [, freed]] of own.entries.set(key, [value, bytes])) {
@@ -233,7 +232,7 @@ export function volatileStore(): DeclarationStore {
   const store = {
     revision: 0,
     get: (scope: string, name: string) => entries.get(`${scope}\0${name}`),
-    devicesOf: (scope: string) => getOrCreate(devices, scope, () => new Set<string>()),
+    devicesOf: (scope: string) => devices.getOrInsertComputed(scope, () => new Set<string>()),
     set(scope: string, name: string, value: unknown): void {
       store.revision++;
       entries.set(`${scope}\0${name}`, value);

@@ -1,6 +1,5 @@
 import { z } from 'zod';
 import { filterMatches, MESH_ROOT } from '../protocol/index.ts';
-import { getOrCreate } from '../structures/index.ts';
 import type { Clock } from '../time/index.ts';
 import type { InputsConfig } from './config.ts';
 import { createInputRouter } from './router.ts';
@@ -171,7 +170,7 @@ export class UnreadTopics {
     if (this.#isFull(account) && Math.abs(nowMs - this.#sweptMs) >= SWEEP_MS) this.#sweep(nowMs, true);
     if (this.#isFull(account)) return undefined;
     const entry = { count: 0, lastMs: nowMs, samples: [] };
-    getOrCreate(this.#byAccount, account, () => new Map<string, Entry>()).set(topic, entry);
+    this.#byAccount.getOrInsertComputed(account, () => new Map<string, Entry>()).set(topic, entry);
     this.#size++;
     return entry;
   }

@@ -4,7 +4,6 @@
  * remaining reserve: the dynamic threshold of Choudhury and Hahne (1998). So an account that uses half of the limit gets none of the
  * reserve, and no account can exhaust it.
  */
-import { getOrCreate } from './get-or-create.ts';
 
 const RESERVE_PART = 1 / 8;
 const HELD_PER_LEFT = 4;
@@ -97,7 +96,7 @@ export class Quotas {
 
   /** Creates the quota on first use. */
   of(name: string, max: number): Quota {
-    return getOrCreate(this.#all, name, () => new Quota(name, max));
+    return this.#all.getOrInsertComputed(name, () => new Quota(name, max));
   }
 
   refusals(): QuotaRefusals[] {

@@ -3,7 +3,6 @@ import { resolve } from 'node:path';
 import { FileReport, openTextFile, readTable, type Table } from '../../core/data-files/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type MetricValue, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { CsvReplayFleet } from '../fleet-shape.ts';
 import { Recorder, type Recording } from './recorder.ts';
 
@@ -74,7 +73,7 @@ export async function recordingsOf(table: Table, isByDevice: boolean): Promise<M
   const recorders = new Map<string, Recorder>();
   for await (const rows of table.batches)
     for (const row of rows)
-      getOrCreate(recorders, isByDevice ? row.device : '', () => new Recorder(table, row.timeNs)).add(row);
+      recorders.getOrInsertComputed(isByDevice ? row.device : '', () => new Recorder(table, row.timeNs)).add(row);
   return new Map([...recorders].flatMap(([device, each]) => (each.hasValues ? [[device, each.sorted()]] : [])));
 }
 

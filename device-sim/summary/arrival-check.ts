@@ -1,5 +1,4 @@
 import { identityOf, parseMeshTopic } from '../../core/protocol/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { Counted } from './reading-counts.ts';
 
 /** In-flight readings beyond this are not checked. */
@@ -49,14 +48,14 @@ export class ArrivalCheck {
     if (this.#inFlight.size >= IN_FLIGHT_MAX) return;
     const topic = this.#sources.get(device)?.foreignTopic;
     const message = topic && keyOf(topic, payload);
-    if (message) getOrCreate(this.#expected, message, () => []).push([device, seq]);
+    if (message) this.#expected.getOrInsert(message, []).push([device, seq]);
     this.#inFlight.set(`${device}/${seq}`, { counted, madeMs: nowMs, isTaken: false, message });
   }
 
   /** Notes a message that is not a reading, so that it does not count as a duplicate of one. */
   ignore(topic: string, payload: string | Uint8Array): void {
     if (this.#foreignTopics.has(topic) && this.#expected.size < IN_FLIGHT_MAX)
-      getOrCreate(this.#expected, keyOf(topic, payload), () => []).push(null);
+      this.#expected.getOrInsertComputed(keyOf(topic, payload), () => []).push(null);
   }
 
   /** The reading was acknowledged, or written at QoS 0: it counts as lost until it arrives. */

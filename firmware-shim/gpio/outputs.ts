@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/errors/index.ts';
-import { getOrCreate, type Serial, serial } from '../../core/structures/index.ts';
+import { type Serial, serial } from '../../core/structures/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import { HeldLines } from './held-lines.ts';
 import type { GpioLine } from './line.ts';
@@ -43,7 +43,7 @@ export class GpioOutputs {
         `Unknown output "${name}"; configured outputs: ${names || 'none'}.`,
       );
     }
-    const queue = getOrCreate(this.#working, name, serial);
+    const queue = this.#working.getOrInsertComputed(name, serial);
     await queue(async () => {
       await output(value);
       if (pulseMs === undefined) return;

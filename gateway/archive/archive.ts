@@ -11,7 +11,6 @@ import {
   type StoreConfig,
   type StoreDeps,
 } from '../../core/store-client/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import { DAY_MS, HOUR_MS, type Span } from '../../core/time/index.ts';
 import { sourceOf } from '../edits/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
@@ -179,7 +178,7 @@ export class Archive {
       for (const [at, value] of values.entries()) {
         if (value === null) continue;
         const timeNs = BigInt(timestamps[at] as number) * 1_000_000n;
-        const same = getOrCreate(points, `${site} ${device} ${timeNs}`, () => []);
+        const same = points.getOrInsertComputed(`${site} ${device} ${timeNs}`, () => []);
         // Unless VictoriaMetrics deduplicates, a field can have several values in one millisecond. Each distinct value gets its own point.
         const point = same.find(({ fields }) => (fields[field] ?? value) === value);
         if (point) point.fields[field] = value;

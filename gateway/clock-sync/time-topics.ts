@@ -24,8 +24,7 @@ export class GatewayTopics implements TimeTopics {
   }
 
   onMessage(topic: string, listener: Listener): () => void {
-    const listeners = this.#listeners.get(topic) ?? new Set();
-    this.#listeners.set(topic, listeners);
+    const listeners = this.#listeners.getOrInsertComputed(topic, () => new Set());
     listeners.add(listener);
     return () => listeners.delete(listener);
   }

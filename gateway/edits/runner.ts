@@ -1,5 +1,4 @@
 import { messageOf } from '../../core/errors/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { Edit, EditLog, Move } from './log.ts';
 import type { Work } from './move-history.ts';
@@ -58,7 +57,10 @@ export class EditRunner {
   async #advance(edit: Edit, blocked: Map<number, Wait>, isFirst: boolean, signal: AbortSignal): Promise<boolean> {
     const { site, log, follow, onStaleRollups, clock } = this.#options;
     const { id } = edit;
-    const attempts = getOrCreate(this.#attempts, id, () => ({ firstMs: clock.monotonicMs(), stores: new Map() }));
+    const attempts = this.#attempts.getOrInsertComputed(id, () => ({
+      firstMs: clock.monotonicMs(),
+      stores: new Map(),
+    }));
     const waits: Wait[] = [];
     if (edit.kind !== 'delete' && !log.statusOf(id).isFollowed) {
       await follow(edit).then(

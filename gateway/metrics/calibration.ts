@@ -128,9 +128,7 @@ function stepOf(metric: string, field: number, setting: MetricSetting): Step {
 
 function cachedVariant(shape: Shape, program: Program, outside: string): Variant {
   if (program.variants === undefined || program.variants.size > VARIANTS_MAX) program.variants = new Map();
-  const variant = program.variants.get(outside) ?? variantOf(shape, program.steps);
-  program.variants.set(outside, variant);
-  return variant;
+  return program.variants.getOrInsertComputed(outside, () => variantOf(shape, program.steps));
 }
 
 /** The variant for the steps' current values. */

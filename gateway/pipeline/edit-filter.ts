@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { applyEdits, covers, keepMarks, type PointEdit } from '../../core/history/index.ts';
 import { isProbe, type Point, ReadingPoint, type StampedReading } from '../../core/protocol/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../outputs/index.ts';
 
 /**
@@ -80,7 +79,10 @@ export class EditFilter {
   /** Maps the name in each renamed device's MQTT topics to the name that the device had just after the edit with the id `after`. */
   namesAfter(after: string): ReadonlyMap<string, string> {
     const { edits, names } = this.#indexed;
-    return getOrCreate(names, after, () => new Map(edits.flatMap((edit) => (edit.id <= after && edit.names) || [])));
+    return names.getOrInsertComputed(
+      after,
+      () => new Map(edits.flatMap((edit) => (edit.id <= after && edit.names) || [])),
+    );
   }
 
   /** The name of a reading's device on arrival, followed by its name after each later rename or merge. */
@@ -150,7 +152,8 @@ function concerns(edit: Edit, device: string, tsMs: number): boolean {
 function indexOf(edits: readonly Edit[]) {
   const endMs = latestOf(edits.map((edit) => (edit.kind === 'delete' ? edit.toMs : edit.atMs + 1)));
   const byOwn = new Map<string, string[]>();
-  for (const [own, name] of edits.flatMap(({ names = [] }) => names)) getOrCreate(byOwn, own, () => [own]).push(name);
+  for (const [own, name] of edits.flatMap(({ names = [] }) => names))
+    byOwn.getOrInsertComputed(own, () => [own]).push(name);
   const former = new Map(Array.from(byOwn.values(), (all) => [all.at(-1), all.slice(0, -1)]));
   return { edits, endMs, former, names: new Map<string, Map<string, string>>() };
 }

@@ -5,7 +5,6 @@ import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history
 import { compareBytes } from '../../core/line-protocol/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/store-client/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { SegmentedLog } from '../../core/wal/index.ts';
 import type { DatabaseRecord } from './catalogue/index.ts';
@@ -259,7 +258,7 @@ export class ColumnarEngine implements Engine {
             await this.#change({ type: 'rolledUp', database, backlog });
         },
       });
-    return getOrCreate(this.#rollers, record, create);
+    return this.#rollers.getOrInsertComputed(record, create);
   }
 
   async watch(request: WatchRequest): Promise<WatchResponse> {

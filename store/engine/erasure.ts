@@ -18,7 +18,6 @@ import {
   textField,
 } from '../../core/protocol/index.ts';
 import { escapeName } from '../../core/store-client/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import { valueAt } from './columns.ts';
 import { linesOf } from './export.ts';
@@ -253,7 +252,7 @@ function summariesOf(tables: readonly Table[], when: 'before' | 'after', metric:
   for (const { row, columns, isSingle } of parts.sort((one, other) => Number(one.row[0] - other.row[0]))) {
     const [sum, count, min, max, last] = columns.map((column) => Number(row[column])) as Summary;
     const startMs = bucketStart(msOf(row), bucketMs);
-    const known = getOrCreate(found, startMs, (): Summary => [0, 0, min, max, last]);
+    const known = found.getOrInsertComputed(startMs, (): Summary => [0, 0, min, max, last]);
     const total = known[1] + (isSingle ? 1 : count);
     found.set(startMs, [known[0] + sum, total, Math.min(known[2], min), Math.max(known[3], max), last]);
   }

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../core/structures/index.ts';
 import { eraOfMonth } from './era.ts';
 import type { StoredFile } from './points.ts';
 
@@ -30,7 +29,7 @@ export class Partitions {
     for (const stored of files) {
       const own = this.of(stored.file.isComplete ? stored.months : files.flatMap(({ months }) => months));
       if (own.size > 1) this.mixed.add(stored);
-      for (const partition of own.keys()) getOrCreate(this.files, partition, () => []).push(stored);
+      for (const partition of own.keys()) this.files.getOrInsert(partition, []).push(stored);
     }
   }
 

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { CatalogueChange, MeasurementRecord } from './catalogue/index.ts';
 import { ChunkCache, ChunkFile, isMarkedDamaged, mayHaveField, removeChunkFile } from './chunks/index.ts';
 import type { Run } from './columns.ts';
@@ -201,11 +200,11 @@ export class Points {
   }
 
   #filesByEra(measurement: number): ReadonlyMap<number, StoredFile[]> {
-    const known = getOrCreate(this.#byEra, this.files, () => new Map());
-    return getOrCreate(known, measurement, () => {
+    const known = this.#byEra.getOrInsertComputed(this.files, () => new Map());
+    return known.getOrInsertComputed(measurement, () => {
       const byEra = new Map<number, StoredFile[]>();
       for (const stored of this.files)
-        for (const { era } of stored.file.groups(measurement)) getOrCreate(byEra, era, () => []).push(stored);
+        for (const { era } of stored.file.groups(measurement)) byEra.getOrInsert(era, []).push(stored);
       return byEra;
     });
   }

@@ -25,8 +25,7 @@ export class HintedHandoff {
       return;
     }
     this.#bytes += byteLength;
-    const kept = this.#byMember.get(member) ?? [];
-    this.#byMember.set(member, kept);
+    const kept = this.#byMember.getOrInsert(member, []);
     // Drops the fencing token, which another owner already checked, so that a newer token cannot block the replay.
     kept.push({ ...request, fence: undefined });
   }

@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
 import { LatticeError } from '../../core/errors/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import {
   type Column,
   ColumnBuilder,
@@ -240,13 +239,13 @@ export class OwnMember implements Member {
   }
 
   #versionOf(series: readonly Series[]): string {
-    return getOrCreate(this.#versions, series, () => `${this.#start}/${this.#lists++}`);
+    return this.#versions.getOrInsertComputed(series, () => `${this.#start}/${this.#lists++}`);
   }
 
   /** Undefined for series that have since been dropped. */
   #seriesOf(measurement: Measurement | undefined, ids: readonly number[]): (Series | undefined)[] {
     const all = measurement?.series() ?? [];
-    const byId = getOrCreate(this.#byId, all, () => new Map(all.map((series) => [series.id, series])));
+    const byId = this.#byId.getOrInsertComputed(all, () => new Map(all.map((series) => [series.id, series])));
     return ids.map((id) => byId.get(id));
   }
 }

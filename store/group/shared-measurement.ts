@@ -215,8 +215,7 @@ export class SharedMeasurement implements RemoteMeasurement {
     const members = new Map<number, { places: number[]; ids: number[] }>();
     for (const [place, { id }] of series.entries()) {
       for (const member of this.#sourcesOf(id)) {
-        const asked = members.get(member) ?? { places: [], ids: [] };
-        members.set(member, asked);
+        const asked = members.getOrInsertComputed(member, () => ({ places: [], ids: [] }));
         asked.places.push(place);
         asked.ids.push(idsOf.get(member)?.[id] as number);
       }

@@ -37,8 +37,7 @@ export class LineSplitter {
       });
       // `part` is undefined for comments and empty lines, which are skipped.
       if (part !== undefined) {
-        const own = pieces.get(part) ?? [];
-        pieces.set(part, own);
+        const own = pieces.getOrInsert(part, []);
         own.push(...terminated(bytes.subarray(start, next), lacksStamp, stamp));
       }
       start = next;

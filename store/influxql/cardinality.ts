@@ -1,7 +1,6 @@
 import { RE2JS } from 're2js';
 import { LatticeError } from '../../core/errors/index.ts';
 import { compareBytes } from '../../core/line-protocol/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { Series } from '../engine/index.ts';
 import type { CardinalityStatement, Dimension, KeyMatch, MeasurementSource } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';
@@ -80,7 +79,10 @@ function groupsOf(found: readonly Found[], keys: readonly string[]): Group[] {
   for (const { measurement, series } of found) {
     const tagsOf = (one: Series): Tags => subsetOf((key) => one.tags.get(key), keys);
     for (const [id, some] of Map.groupBy(series, (one) => tagsOf(one).id)) {
-      const group = getOrCreate(groups, id, (): Group => ({ tags: tagsOf(some[0] as Series).values, members: [] }));
+      const group = groups.getOrInsertComputed(
+        id,
+        (): Group => ({ tags: tagsOf(some[0] as Series).values, members: [] }),
+      );
       group.members.push({ measurement, series: some });
     }
   }

@@ -1,6 +1,5 @@
 import { RE2JS } from 're2js';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import { durationAt } from './duration.ts';
 import { REGEX_SIZE_MAX, regexSize } from './limits.ts';
 
@@ -76,7 +75,7 @@ export class Lexer {
       );
     }
     try {
-      return getOrCreate(this.#regexes, source, () => RE2JS.compile(source));
+      return this.#regexes.getOrInsertComputed(source, () => RE2JS.compile(source));
     } catch (error) {
       // influxd reports the position of the preceding character.
       throw this.fault(messageOf(error), start - 1);

@@ -1,7 +1,6 @@
 import type { ScopeView } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { isView, MEASUREMENTS, ROLLUP_PARTS, rawFieldOf, rollupField } from '../../core/protocol/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { Measurement, Series } from '../engine/index.ts';
 import type { Expr, Statement } from './ast.ts';
 import type { QueryContext } from './context.ts';
@@ -40,7 +39,7 @@ export function scopeFilter(
   // Cache each narrowed measurement, since the planner compares measurements by object identity.
   const narrowed = new Map<Measurement, Measurement>();
   return {
-    narrow: (each) => (allowed.includes(each.name) ? [getOrCreate(narrowed, each, () => narrow(each))] : []),
+    narrow: (each) => (allowed.includes(each.name) ? [narrowed.getOrInsertComputed(each, () => narrow(each))] : []),
     sees: (at, device, metric) =>
       at === site
         ? view.sees(device, metric) &&

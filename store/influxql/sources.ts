@@ -61,8 +61,7 @@ export function tagKeysIn(some: readonly Series[]): readonly string[] {
 
 /** The distinct values of one tag in these series, sorted. */
 export function tagValuesIn(some: readonly Series[], key: string): readonly string[] {
-  const byKey = tagValues.get(some) ?? new Map<string, readonly string[]>();
-  tagValues.set(some, byKey);
+  const byKey = tagValues.getOrInsertComputed(some, () => new Map<string, readonly string[]>());
   let values = byKey.get(key);
   if (values === undefined) {
     const found = new Set<string>();

@@ -1,5 +1,4 @@
 import { escapeName, quoteString, ROW_HEAD, type RowField, type RowWrite } from '../../core/store-client/index.ts';
-import { getOrCreate } from '../../core/structures/index.ts';
 import type { BodyRows, RowLayout, RowShape } from '../engine/index.ts';
 
 const NEWLINE = 0x0a;
@@ -35,7 +34,7 @@ export class RowPrinter {
   print({ declarations, numbers, strings }: RowWrite): { body: Buffer; rows: BodyRows } {
     for (const { id, key, fields } of declarations) {
       if (this.#layouts.size >= LAYOUTS_MAX) this.#layouts.clear();
-      this.#shapes[id] = { key, layout: getOrCreate(this.#layouts, fields, () => layoutOf(fields)), keyAt: 0 };
+      this.#shapes[id] = { key, layout: this.#layouts.getOrInsertComputed(fields, () => layoutOf(fields)), keyAt: 0 };
     }
     const texts = strings.map((text) => (PLAIN_TEXT.test(text) ? `"${text}"` : Buffer.from(quoteString(text))));
     const shapes: (PrintedShape | undefined)[] = [];

@@ -1,5 +1,5 @@
 import { isStreamFilter, parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
-import { Cache, getOrCreate } from '../../../core/structures/index.ts';
+import { Cache } from '../../../core/structures/index.ts';
 import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 
 export interface TopicRoute {
@@ -28,7 +28,7 @@ export class InterestRoutes {
   /** The node must not have the filter already. */
   add(filter: string, node: string): void {
     this.#filters += 1;
-    if (isStreamFilter(filter)) getOrCreate(this.streamFilters, node, () => new Set<string>()).add(filter);
+    if (isStreamFilter(filter)) this.streamFilters.getOrInsertComputed(node, () => new Set<string>()).add(filter);
     this.#cache.clear();
     const inner = parseShareFilter(filter)?.filter;
     if (inner === undefined) {

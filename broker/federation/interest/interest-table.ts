@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { fromOfflineFilter, toOfflineFilter } from '../../topic-filters/index.ts';
 import { SetHash } from '../set-hash.ts';
 import { FILTERS_MAX, type InterestFrame, type InterestVersion, interestFrames } from './frame.ts';
@@ -69,7 +68,7 @@ export class InterestTable {
   apply(frame: InterestFrame): ApplyResult {
     const { node, boot, version, base, hash } = frame;
     if (boot !== this.#bootOf(node)) return 'foreign';
-    const interest = getOrCreate(this.#interests, node, () => new Interest());
+    const interest = this.#interests.getOrInsertComputed(node, () => new Interest());
     const isSameBoot = interest.boot === boot;
     if (isSameBoot && version < interest.version) return 'known';
     if (isSameBoot && version === interest.version && hash === interest.hash.hex) return 'known';

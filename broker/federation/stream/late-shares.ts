@@ -1,4 +1,4 @@
-import { Cache, getOrCreate } from '../../../core/structures/index.ts';
+import { Cache } from '../../../core/structures/index.ts';
 import { fromOfflineFilter } from '../../topic-filters/index.ts';
 import type { FederatedMessage } from '../port.ts';
 import { SHARES_MAX } from '../wire/index.ts';
@@ -70,7 +70,7 @@ export class LateShares {
 
   /** The broker that gets a group's message: `broker`, unless another was chosen before. */
   choose(filter: string, sequence: number, broker: string): string {
-    const choices = getOrCreate(this.#choices, filter, (): Choice[] => []);
+    const choices = this.#choices.getOrInsertComputed(filter, (): Choice[] => []);
     const before = choices.findLastIndex(({ first }) => first <= sequence);
     const choice = choices[before];
     if (choice !== undefined && sequence <= choice.last) return choice.broker;

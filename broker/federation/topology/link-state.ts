@@ -137,8 +137,7 @@ export class LinkStateDatabase {
         this.#unreachableSinceMs.delete(node);
         continue;
       }
-      const sinceMs = this.#unreachableSinceMs.get(node) ?? nowMs;
-      this.#unreachableSinceMs.set(node, sinceMs);
+      const sinceMs = this.#unreachableSinceMs.getOrInsertComputed(node, () => nowMs);
       if (nowMs - sinceMs > ageMsMax) forgotten.push(node);
     }
     // Unreachable brokers are on no path, so the cached routes stay valid.

@@ -13,7 +13,6 @@ import {
   TOPIC_KINDS,
   type TopicKind,
 } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 
 /** Clients without a username share this identity. No account name begins with `$`. */
@@ -224,8 +223,7 @@ function granted(filter: string, access: Access): Entry {
 const exclusions = new Map<string, (topic: string) => boolean>();
 
 function exclusionOf(access: Access, reachesControl: boolean, reachesAlerts: boolean): (topic: string) => boolean {
-  return getOrCreate(
-    exclusions,
+  return exclusions.getOrInsertComputed(
     `${access} ${reachesControl} ${reachesAlerts}`,
     () => (topic) =>
       isReserved(topic) ||

@@ -40,9 +40,10 @@ export function separatedTopic(
 
 function indexOf(record: AccountRecord): Map<string, string> {
   const names = record['names'] as BridgedName[];
-  const index = indexes.get(record) ?? new Map(names.map(([source, key, name]) => [`${key} ${source}`, name]));
-  indexes.set(record, index);
-  return index;
+  return indexes.getOrInsertComputed(
+    record,
+    () => new Map(names.map(([source, key, name]) => [`${key} ${source}`, name])),
+  );
 }
 
 /**

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { BatchMessage, Session } from '../../persistence/state/index.ts';
 import type { MessageRouter } from './message-router.ts';
@@ -59,7 +58,7 @@ export class LinkPacer {
       });
       resolve(committed);
     };
-    getOrCreate(this.#waiting, origin, () => []).push({ messages, start });
+    this.#waiting.getOrInsert(origin, []).push({ messages, start });
     this.#release();
     return promise;
   }

@@ -1,6 +1,5 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
@@ -60,8 +59,7 @@ export class ShareDispatch {
       const { share: filter, message } = delivery;
       // A QoS 2 message that may have arrived must not be reassigned (MQTT 5, 4.8.2).
       if (filter === undefined || (delivery.qos === 2 && delivery.phase !== 'queued')) continue;
-      const isOther = getOrCreate(
-        hasOther,
+      const isOther = hasOther.getOrInsertComputed(
         filter,
         () => !isPersistent || router.hasConnected(filter, message.topic, except),
       );

@@ -1,5 +1,5 @@
 import { parseShardTopic, parseShareFilter } from '../../../core/protocol/index.ts';
-import { Cache, getOrCreate } from '../../../core/structures/index.ts';
+import { Cache } from '../../../core/structures/index.ts';
 import { isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 import { FilterTrie } from './filter-trie.ts';
 import type { Qos } from './message.ts';
@@ -122,7 +122,7 @@ export class SubscriptionIndex<S> {
   #place(filter: string): { trie: FilterTrie<S>; filter: string; shard?: number | '+' } {
     const sharded = parseShardFilter(filter);
     if (sharded === undefined) return { trie: this.#plain, filter };
-    const trie = getOrCreate(this.#shards, sharded.shard, () => new FilterTrie<S>());
+    const trie = this.#shards.getOrInsertComputed(sharded.shard, () => new FilterTrie<S>());
     return { trie, filter: sharded.filter, shard: sharded.shard };
   }
 }

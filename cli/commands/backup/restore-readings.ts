@@ -9,7 +9,6 @@ import { timeRangeOf } from '../../../core/history/index.ts';
 import { guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { READINGS_BACK, type ReadingsBack } from '../../../core/operations/readings-back.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import type { Edit } from '../../../gateway/edits/index.ts';
 import { EmbeddedStoreClient, type RepairSide, storeTargetSchema } from '../../../gateway/outputs/index.ts';
@@ -80,7 +79,7 @@ export async function restoreReadings(repository: Repository, options: ReadingsO
       new EmbeddedStoreClient(storeTargetSchema.parse({ ...account, url, database, timeoutMs: 600_000 }), {
         clock: systemClock,
       });
-    const remote = remoteStore((database) => getOrCreate(clients, database, () => connect(database)));
+    const remote = remoteStore((database) => clients.getOrInsertComputed(database, () => connect(database)));
     const write: PointStore['write'] = (...page) => settledEdits(options, edits).then(() => remote.write(...page));
     const confirm = async (found: Found): Promise<boolean> => {
       if (dryRun || found.snapshots.size + endedBy(found).length === 0) return false;

@@ -2,7 +2,6 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import type { AppFile } from '../../../core/device/apps/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { platformOf, suits } from './addon.ts';
 import { filesIn, foldersAbove } from './folders.ts';
 import { invalid } from './scan.ts';
@@ -51,7 +50,7 @@ export function findPackage(name: string, from: string): string | undefined {
 export function packageFiles(imported: readonly Needed[], targets: Targets): AppFile[] {
   const known = new Map<string, Package>();
   const read = (name: string, folder: string): Package =>
-    getOrCreate(known, folder, () => readPackage(name, folder, targets));
+    known.getOrInsertComputed(folder, () => readPackage(name, folder, targets));
   const placed = new Map<string, string>();
   const files: AppFile[] = [];
   // Outer folders come first, so that no package hides another from an importer that was placed before it.

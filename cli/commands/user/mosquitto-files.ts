@@ -7,7 +7,6 @@ import {
 } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { filterCovers } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 
 /* The `password_file` and `acl_file` formats of mosquitto.conf(5). Errors never quote a line, which may hold a password. */
 
@@ -73,7 +72,7 @@ export function parseAclFile(text: string, file: string): MosquittoAcl {
     if (rest === undefined)
       throw invalid(place, 'expected `user NAME`, `topic [ACCESS] FILTER` or `pattern [ACCESS] FILTER`');
     if (keyword === 'user') {
-      section = getOrCreate(acl.users, rest, () => mergeGrants());
+      section = acl.users.getOrInsertComputed(rest, () => mergeGrants());
       continue;
     }
     // A no-break or invisible space would become part of the topic, and so turn a `deny` into a grant or make it miss its topic.

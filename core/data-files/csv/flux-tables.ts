@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../structures/index.ts';
 import type { FileReport } from '../report.ts';
 import { findColumn, HEADINGS, isAnnotation, isFluxHeader } from './headings.ts';
 import { COLUMNS_MAX, HEAD_LINES, type Layout } from './layout.ts';
@@ -94,7 +93,9 @@ function namingTags(headings: readonly string[], rows: readonly CsvRecord[]): nu
   const isDetermined = ({ cells }: CsvRecord): boolean =>
     tags.every((at) => {
       const value = cells[at];
-      return !value || getOrCreate(seen, [at, ...naming.map((tag) => cells[tag])].join('\n'), () => value) === value;
+      return (
+        !value || seen.getOrInsertComputed([at, ...naming.map((tag) => cells[tag])].join('\n'), () => value) === value
+      );
     });
   return naming.length > 0 && rows.every(isDetermined) ? naming : undefined;
 }

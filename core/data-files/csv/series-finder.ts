@@ -1,6 +1,5 @@
 import { shellQuote } from '../../command/shell-quote.ts';
 import { converterOf } from '../../protocol/index.ts';
-import { getOrCreate } from '../../structures/index.ts';
 import { isQuantity, recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import type { Columns } from './columns.ts';
@@ -130,7 +129,7 @@ export class SeriesFinder {
     const [, name = '', value = ''] = /^(.+?)[:=][:\s]*(.+)/.exec(text) ?? /^\W*(\S+) (\S+)$/.exec(text) ?? [];
     const key = keyOf(name);
     if (!(ID.test(key) || PLACE.test(key)) || name === this.#headings[0]) return;
-    if (this.#last.size === 0) getOrCreate(this.#titles, key, () => new Set<string>()).add(value);
+    if (this.#last.size === 0) this.#titles.getOrInsertComputed(key, () => new Set<string>()).add(value);
     else if (this.#titles.get(key)?.has(value) === false) this.#otherTitle ??= { line, text };
   }
 

@@ -1,5 +1,4 @@
 import { isTimeZone, zonedToUtcMs } from '../../protocol/index.ts';
-import { getOrCreate } from '../../structures/index.ts';
 import { DAY_MS, HOUR_MS } from '../../time/units.ts';
 import { utcOffsetMs } from '../../time/zones.ts';
 import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
@@ -227,8 +226,7 @@ export class TimeColumn {
 
   #surveyLocal(localMs: number, text: string, line: number): void {
     const day = Math.floor(localMs / DAY_MS);
-    const isShort = getOrCreate(
-      this.#isShortDay,
+    const isShort = this.#isShortDay.getOrInsertComputed(
       day,
       () => this.#utcMs((day + 1) * DAY_MS + HOUR_MS) - this.#utcMs(day * DAY_MS - HOUR_MS) < DAY_MS + 2 * HOUR_MS,
     );

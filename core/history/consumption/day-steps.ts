@@ -3,7 +3,6 @@
  * under every day that it overlaps. Short steps are merged, but only within a quarter hour, so a query by multiples of a quarter hour gets
  * the same result as from the raw readings.
  */
-import { getOrCreate } from '../../structures/index.ts';
 import { bucketStart } from '../../time/index.ts';
 import { QUARTER_MS } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
@@ -31,7 +30,7 @@ export async function packDays(pages: Usages<Amount>, query: ConsumptionQuery, d
   const stepsAt = (atMs: number): Amount[] => {
     if (atMs >= day.fromMs && atMs < day.toMs) return steps;
     day = query.periods.at(atMs);
-    steps = getOrCreate(days, day.fromMs, () => []);
+    steps = days.getOrInsert(day.fromMs, []);
     return steps;
   };
   for await (const page of pages) {

@@ -177,8 +177,7 @@ export async function storedSteps(
   const { keptFromMs = ALL_TIME.fromMs } = stored;
   const tail = saved.open?.tail;
   const changed = union(stored.changed, tail && 'isUnproven' in tail ? [[tail.lastMs, tail.lastMs + 1]] : []);
-  const update = updates.get(stored) ?? catchUp(source, daily, { ...stored, changed });
-  updates.set(stored, update);
+  const update = updates.getOrInsertComputed(stored, () => catchUp(source, daily, { ...stored, changed }));
   const { state, days: newest } = await update;
   const days = new Map(newest);
   const missing = union(state.pending, [[ALL_TIME.fromMs, keptFromMs]])

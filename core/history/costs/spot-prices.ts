@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../structures/index.ts';
 import { DAY_MS, inBuckets, minus, type Span, union } from '../../time/index.ts';
 import { HOUR_MS, MINUTE_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';
@@ -19,7 +18,7 @@ export class SpotPrices {
   /** Returns a market price's table. Its keys are slot numbers, counted from the Unix epoch. */
   of(spot: Spot) {
     const empty = () => ({ values: new Map<number, number>(), estimated: new Set<number>(), loaded: [] });
-    return getOrCreate(this.#tables, `${spot.minutes} ${targetId(spot)}`, empty);
+    return this.#tables.getOrInsertComputed(`${spot.minutes} ${targetId(spot)}`, empty);
   }
 
   /** Loads the market prices that `prices` refer to, for the time in `span`. Rejects with the store's error. */

@@ -1,5 +1,4 @@
 import { LatticeError } from '../../errors/index.ts';
-import { getOrCreate } from '../../structures/index.ts';
 import type { Clock } from '../../time/index.ts';
 import { encode } from '../codec.ts';
 import { pointsOf, type RegisterMap } from '../map.ts';
@@ -40,9 +39,8 @@ export class Bus {
   /** Never rejects. Pass the same map object each time: it is the key to what the bus has learned of the unit. */
   async read(target: ModbusTarget, map: RegisterMap): Promise<ReadResult> {
     const { unit } = target;
-    const polls = this.#polls.get(map) ?? new Map<number, Poll>();
-    this.#polls.set(map, polls);
-    const poll = getOrCreate(polls, unit, () => new Poll(map, this.#clock));
+    const polls = this.#polls.getOrInsertComputed(map, () => new Map<number, Poll>());
+    const poll = polls.getOrInsertComputed(unit, () => new Poll(map, this.#clock));
     const dead = this.#dead.get(unit);
     if (dead !== undefined && this.#clock.monotonicMs() < dead.retryMs) return poll.fail(dead.failure);
     const result = await poll.run((block) => this.readRaw(target, block, block.count), dead === undefined ? 2 : 1);
@@ -105,7 +103,7 @@ export class Bus {
 
   /** There is no backoff after one lost response, nor while no other unit needs the bus. */
   #markDead({ unit, timeoutMs }: ModbusTarget, failure: Failure): void {
-    const dead = getOrCreate(this.#dead, unit, () => ({ failure, polls: 0, retryMs: 0 }));
+    const dead = this.#dead.getOrInsertComputed(unit, () => ({ failure, polls: 0, retryMs: 0 }));
     this.#alive.delete(unit);
     dead.failure = failure;
     if (++dead.polls === 1 || this.#alive.size === 0) return;

@@ -1,5 +1,4 @@
 import type { Scope } from '../../../core/auth/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { LINGER_MS } from './demand.ts';
 
@@ -37,8 +36,7 @@ export class Polled<Value, Argument = void> {
   #entry(scope: Scope | undefined, argument: Argument): Entry<Value> {
     const startMs = this.#clock.monotonicMs();
     for (const [key, { dueMs }] of this.#entries) if (startMs > dueMs + LINGER_MS) this.#entries.delete(key);
-    const entry = getOrCreate(
-      this.#entries,
+    const entry = this.#entries.getOrInsertComputed(
       JSON.stringify([scope, argument]),
       (): Entry<Value> => ({ dueMs: startMs }),
     );

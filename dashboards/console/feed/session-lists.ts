@@ -6,7 +6,7 @@ import { mergeSessions, type SessionEntry, sessionListSchema } from '../../../co
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, stateFile } from '../../../core/files/index.ts';
 import { USERS } from '../../../core/operations/users.ts';
-import { getOrCreate, serial } from '../../../core/structures/index.ts';
+import { serial } from '../../../core/structures/index.ts';
 import { type Clock, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
 
@@ -150,7 +150,7 @@ export class SessionLists {
 
   #copyOf(username: string): Copy {
     const create = (): Copy => ({ sessions: [], isPending: false, triedMs: -Infinity, watchers: new Set() });
-    return getOrCreate(this.#copies, username, create);
+    return this.#copies.getOrInsertComputed(username, create);
   }
 
   readonly #warn = (error: unknown): undefined =>

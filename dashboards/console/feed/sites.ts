@@ -1,7 +1,6 @@
 import { type Scope, seesSite } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { SITES, type SiteAlert } from '../../../core/operations/sites.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { DeviceTable } from '../model/devices.ts';
 import type { GatewayClient } from './gateways.ts';
 import { type TileSources, Tiles, type UnitChangeOf } from './tiles.ts';
@@ -33,7 +32,7 @@ export class SiteFeed {
       throw new LatticeError('SITE_NOT_FOUND', `This hub has no site named ${name}.`);
     const atMs = this.#sources.clock.monotonicMs();
     for (const [key, read] of this.#reads) if (atMs - read.atMs >= SHARED_MS) this.#reads.delete(key);
-    return getOrCreate(this.#reads, name, () => ({ atMs, site: this.#load(name) })).site;
+    return this.#reads.getOrInsertComputed(name, () => ({ atMs, site: this.#load(name) })).site;
   }
 
   async #load(name: string): Promise<ConnectedSite> {

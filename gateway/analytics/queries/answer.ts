@@ -117,8 +117,7 @@ function fold<T extends { merge(other: T): void }>(
   for (const part of parts) {
     const labels: Labels = Object.fromEntries(by.map((group) => [group, (part as Labels)[group]]));
     const name = JSON.stringify(labels).normalize();
-    const group = groups.get(name) ?? { labels, summary: create(), fromMs: part.startMs };
-    groups.set(name, group);
+    const group = groups.getOrInsertComputed(name, () => ({ labels, summary: create(), fromMs: part.startMs }));
     group.summary.merge(part.summary);
     group.fromMs = Math.min(group.fromMs, part.startMs);
   }

@@ -23,8 +23,10 @@ export class Pending<T extends Summary<T>> {
   at(window: Window): T {
     if (window === this.#lastWindow) return this.#lastSummary as T;
     if (this.#windows.size === 0) this.#all.changed.push(this);
-    const pending = this.#windows.get(window.startMs) ?? { window, summary: new this.#all.kind() };
-    this.#windows.set(window.startMs, pending);
+    const pending = this.#windows.getOrInsertComputed(window.startMs, () => ({
+      window,
+      summary: new this.#all.kind(),
+    }));
     this.#lastWindow = window;
     this.#lastSummary = pending.summary;
     return pending.summary;
@@ -53,9 +55,7 @@ export class PendingSeries<T extends Summary<T>> {
 
   of(key: string): Pending<T> {
     if (this.#known.size >= KNOWN_MAX) this.#known.clear();
-    const pending = this.#known.get(key) ?? new Pending(this, key);
-    this.#known.set(key, pending);
-    return pending;
+    return this.#known.getOrInsertComputed(key, () => new Pending(this, key));
   }
 
   /** Passes each changed series to `put`, which calls `add` to merge its summaries into the CRDT state, or else discards them. */

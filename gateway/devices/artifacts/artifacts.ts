@@ -187,9 +187,9 @@ export class Artifacts {
   }
 
   #fetch(chunk: string): Promise<Buffer | undefined> {
-    const underWay = this.#fetching.get(chunk) ?? this.#fetchAnew(chunk).finally(() => this.#fetching.delete(chunk));
-    this.#fetching.set(chunk, underWay);
-    return underWay;
+    return this.#fetching.getOrInsertComputed(chunk, () =>
+      this.#fetchAnew(chunk).finally(() => this.#fetching.delete(chunk)),
+    );
   }
 
   async #fetchAnew(chunk: string): Promise<Buffer | undefined> {

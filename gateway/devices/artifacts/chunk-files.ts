@@ -94,8 +94,9 @@ export class ChunkFiles {
     if (chunkHash(bytes) !== chunk)
       throw new LatticeError('ARTIFACT_INVALID', `The data does not match the chunk hash ${chunk}.`);
     if (this.has(chunk)) return;
-    const underWay = this.#writing.get(chunk) ?? this.#write(chunk, bytes).finally(() => this.#writing.delete(chunk));
-    this.#writing.set(chunk, underWay);
+    const underWay = this.#writing.getOrInsertComputed(chunk, () =>
+      this.#write(chunk, bytes).finally(() => this.#writing.delete(chunk)),
+    );
     await underWay;
   }
 

@@ -13,8 +13,7 @@ export class PeerQueues {
     if (busy < this.#inFlightMax) this.#busy.set(peer, busy + 1);
     else {
       const turn = Promise.withResolvers<void>();
-      const line = this.#waiting.get(peer) ?? [];
-      this.#waiting.set(peer, line);
+      const line = this.#waiting.getOrInsert(peer, []);
       line.push(turn.resolve);
       await turn.promise;
     }

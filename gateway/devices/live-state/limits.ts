@@ -7,7 +7,6 @@ import {
   sleepMs,
   UNKNOWN_PACE,
 } from '../../../core/liveness/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Arrival, DeviceEntry } from '../registry/index.ts';
 import { isClimate, isSampled, maySleep, own, valueKindOf } from '../registry/quantity.ts';
 import { isLate } from './freshness.ts';
@@ -139,7 +138,7 @@ export class DeviceLimits {
   }
 
   #learned(metric: string): MetricLimit {
-    return getOrCreate(this.#learnedLimits, metric, () => {
+    return this.#learnedLimits.getOrInsertComputed(metric, () => {
       const { lastSeenMs = 0 } = this.#entry;
       const { pace = UNKNOWN_PACE, seenMs = lastSeenMs } = this.#arrivals.get(metric) ?? {};
       const limitMs = learnedLimitMs(pace, valueKindOf(metric, this.#entry));

@@ -1,7 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from '../../../core/inputs/index.ts';
 import { countWork, type FeedMessages } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts';
 import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
@@ -171,7 +170,7 @@ export class SharedStore implements DeclarationStore {
 
   /** Returns the usage counters of the account named in `scope`, which has the form `{decoder}/{account}/{key}`. */
   #accountOf(scope: string): typeof SHARE {
-    return getOrCreate(this.#accounts, scope.split('/', 2)[1] ?? '', () => ({ scopes: 0, bytes: 0 }));
+    return this.#accounts.getOrInsertComputed(scope.split('/', 2)[1] ?? '', () => ({ scopes: 0, bytes: 0 }));
   }
 
   #count(scope: string, bytes: number, count: number, deleted?: string): void {
@@ -187,7 +186,7 @@ export class SharedStore implements DeclarationStore {
     else this.#scopes.delete(scope);
     const [hub = '', device] = scope.split(/\0(.*)/s);
     if (device !== undefined)
-      getOrCreate(this.#devices, hub, () => new Set<string>())[change > 0 ? 'add' : 'delete'](device);
+      this.#devices.getOrInsertComputed(hub, () => new Set<string>())[change > 0 ? 'add' : 'delete'](device);
   }
 
   #recount(): void {

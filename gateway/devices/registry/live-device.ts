@@ -2,7 +2,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { type Pace, PaceLearner } from '../../../core/liveness/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
 import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
-import { getOrCreate, interned } from '../../../core/structures/index.ts';
+import { interned } from '../../../core/structures/index.ts';
 import {
   type BatteryScale,
   Column,
@@ -376,7 +376,7 @@ export class LiveDevice {
       if (!slots.has(slot) || (known && !others.has(known))) return known;
       const from = known ?? recalled?.findLast(({ metrics }) => metrics.includes(name));
       const seenMs = known || nowMs - (from?.seenMs ?? nowMs) >= RECALLED_GAP_MS ? from?.seenMs : undefined;
-      return getOrCreate(successors, from, () => new PaceLearner(from?.pace, seenMs));
+      return successors.getOrInsertComputed(from, () => new PaceLearner(from?.pace, seenMs));
     });
   }
 

@@ -9,7 +9,6 @@ import {
   rolesOf,
   unitInName,
 } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type BatteryScale, isBareBattery, nextScale } from '../../series/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
@@ -256,7 +255,7 @@ export const wordsOf = (name: string): string => nameOf(name).words;
 /** What a field's name alone says. Cached, since a device list asks for every metric of every device. */
 function nameOf(name: string): { words: string; isMeasurement: boolean } {
   if (byName.size >= CACHE_MAX) byName.clear();
-  return getOrCreate(byName, name, () => {
+  return byName.getOrInsertComputed(name, () => {
     const words = name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}\d]+/gu, '_').toLowerCase();
     const isOther = [NOT_MEASURED, FLAG, EVENT, TWO_STATES].some((pattern) => pattern.test(words));
     return { words, isMeasurement: !isOther && !own(rolesOf({ [name]: 0 }), name) };

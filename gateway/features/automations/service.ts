@@ -9,7 +9,6 @@ import type * as api from '../../../core/protocol/automations/automations.ts';
 import { AUTOMATIONS_MAX } from '../../../core/protocol/automations/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { factText, faultsText } from '../../../core/protocol/wording/automation-text.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay, HOUR_MS } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { clarifiedWhen, hysteresisWarnings, isHeldState, readsField, selectorOf } from '../alerts/core/index.ts';
@@ -407,7 +406,7 @@ export class AutomationService {
       return names;
     };
     const built = new Map<string, DeviceEntry | undefined>();
-    return { keys, get: (device) => getOrCreate(built, device, () => directory.entry(device)) };
+    return { keys, get: (device) => built.getOrInsertComputed(device, () => directory.entry(device)) };
   }
 
   #viewOf(rule: Rule, devices: Devices = new Map(), more: AutomationFault[] = []): api.Automation {

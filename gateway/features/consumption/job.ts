@@ -8,7 +8,6 @@ import {
   periodsOf,
 } from '../../../core/history/index.ts';
 import { guessedKindOf } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { followMeter, type Turns } from './follow.ts';
 import { type Survey, stopWatching, surveyOf } from './survey.ts';
@@ -102,7 +101,7 @@ export class ConsumptionJob {
       (tags): Meter => ({ tags }),
     );
     const meters = new Map([...stored, ...counters].map((meter) => [keyOf(meter.tags), meter]));
-    const visits = getOrCreate(this.#visits, target.name, () => new Map());
+    const visits = this.#visits.getOrInsertComputed(target.name, () => new Map());
     for (const [key, { settings }] of visits) if (settings !== JSON.stringify(meters.get(key))) visits.delete(key);
     const lastMs = (key: string): number => visits.get(key)?.atMs ?? Number.MIN_SAFE_INTEGER;
     const endMs = hasBudget ? clock.monotonicMs() + BUDGET_MS : Number.POSITIVE_INFINITY;

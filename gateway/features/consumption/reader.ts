@@ -1,6 +1,5 @@
 import { type ExportSite, encodeSteps, type TimeRange } from '../../../core/history/index.ts';
 import { outputOf, type StoreConfig } from '../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, type Span, union } from '../../../core/time/index.ts';
 import { AMOUNTS, openTargets, type Tags, type Target, tagsOf, type Watcher } from './targets.ts';
 
@@ -59,7 +58,7 @@ export function readOnce(read: Read, whole: TimeRange): Read {
   return (meter, range) =>
     range.fromMs < whole.fromMs
       ? read(meter, range)
-      : getOrCreate(reads, `${meter.device}:${meter.field}`, () => read(meter, whole));
+      : reads.getOrInsertComputed(`${meter.device}:${meter.field}`, () => read(meter, whole));
 }
 
 /**

@@ -21,7 +21,6 @@ import {
   type TimeRange,
   widened,
 } from '../../../core/history/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart, MINUTE_MS, type Span, union } from '../../../core/time/index.ts';
 import { AMOUNTS, INPUTS, rounded, type Slots, type Tags, type Target } from './targets.ts';
 
@@ -135,7 +134,7 @@ export async function* pagesOf(
     if (endMs - toMs > slotMs) put(bucketStart(fromMs, slotMs), 'minutes', Math.round((endMs - fromMs) / MINUTE_MS));
     for (let ms = bucketStart(fromMs, slotMs); ms < toMs || ms <= fromMs; ms += slotMs) {
       const share = toMs === fromMs ? 1 : (Math.min(toMs, ms + slotMs) - Math.max(fromMs, ms)) / (toMs - fromMs);
-      const quarter = getOrCreate(quarters, ms, () => ({ amount: 0, exported: 0 }));
+      const quarter = quarters.getOrInsertComputed(ms, () => ({ amount: 0, exported: 0 }));
       quarter.amount += amount * share;
       quarter.exported += Math.max(0, -amount * share);
     }

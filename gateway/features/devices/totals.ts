@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
 import type { DeviceCounts, DeviceTotals } from '../../../core/operations/totals.ts';
 import { factOf, isProbe, locationKey, SIMULATOR } from '../../../core/protocol/index.ts';
-import { getOrCreate, inSlices } from '../../../core/structures/index.ts';
+import { inSlices } from '../../../core/structures/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import type { Presence } from '../../devices/live-state/index.ts';
 import type { Site } from '../../wiring/index.ts';
@@ -87,12 +87,12 @@ async function census(site: Site): Promise<Map<string, Counted>> {
 function tally(all: Iterable<Counted>, firing: Map<string, Firing[]>, sees?: Sees) {
   const [sum, places] = [{ ...noDevices(), tests: 0 }, new Map<string, DeviceTotals['locations'][number]>()];
   const spellings: typeof places = new Map();
-  const placeOf = (name: string) => getOrCreate(places, locationKey(name), () => ({ name, ...noDevices() }));
+  const placeOf = (name: string) => places.getOrInsertComputed(locationKey(name), () => ({ name, ...noDevices() }));
   for (const { device, location, isTest, seenMs, state: known } of all) {
     if (sees?.(device) === false) continue;
     const own = firing.get(device);
     const state = withAlerts(known, seenMs, own);
-    for (const counts of [sum, getOrCreate(spellings, location, () => placeOf(location))]) {
+    for (const counts of [sum, spellings.getOrInsertComputed(location, () => placeOf(location))]) {
       counts.total++;
       if (state !== 'away') counts[state]++;
       if (own) counts.alarm++;

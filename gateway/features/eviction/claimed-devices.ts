@@ -1,5 +1,4 @@
 import { deviceKey, METRICS, matchesPattern } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { SHADOWS } from '../../devices/shadows/index.ts';
 import type { Site } from '../../wiring/index.ts';
@@ -53,7 +52,7 @@ export async function claimedAmong(site: Site, group: Coordinator, devices: read
   const byMetric = new Map<string, string[]>();
   for (const device of devices)
     for (const metric of state.budget.metricsOf(deviceKey(config.site, device)))
-      if (words.has(metric) && !Object.hasOwn(METRICS, metric)) getOrCreate(byMetric, metric, () => []).push(device);
+      if (words.has(metric) && !Object.hasOwn(METRICS, metric)) byMetric.getOrInsert(metric, []).push(device);
   const matched = [...words]
     .filter((word) => word.includes('*') && /\w/.test(word))
     .map((pattern) => devices.filter((device) => matchesPattern(pattern, device)))

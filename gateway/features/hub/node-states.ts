@@ -11,7 +11,6 @@ import {
 } from '../../../core/hub/state.ts';
 import type { SiteFigures } from '../../../core/operations/sites.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { migrateSiteItem } from '../../../migrations/hub.ts';
 import type { SharedState, StateValue } from '../../cluster/crdt/index.ts';
@@ -175,8 +174,8 @@ export class NodeStates {
   #index(key: string, changed: string): void {
     const read = <T>(leaf: string) => this.#shared.state.doc(COLLECTION, key)?.leaf(leaf)?.value as T | undefined;
     const [site = '', node = ''] = key.split('/');
-    const [nodes, contactMs] = [getOrCreate(this.#sites, site, () => new Map()), read<number>(CONTACT)];
-    getOrCreate(this.#docKeys, site, () => new Set<string>()).add(key);
+    const [nodes, contactMs] = [this.#sites.getOrInsertComputed(site, () => new Map()), read<number>(CONTACT)];
+    this.#docKeys.getOrInsertComputed(site, () => new Set<string>()).add(key);
     const known: NodeState | undefined = nodes.get(node);
     if (contactMs === undefined) return void nodes.delete(node);
     const ageMs = this.#clock.wallMs() - contactMs;

@@ -4,7 +4,6 @@ import type { Channel, KeyPair } from '../../../core/hub/cipher.ts';
 import { BODY_BYTES_MAX, packResults, unpackSections } from '../../../core/hub/envelope.ts';
 import { type Greeting, REQUEST, readGreeting, SESSION_GONE, TICKET_BYTES } from '../../../core/hub/handshake.ts';
 import type { Section } from '../../../core/hub/sections.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { Allowance } from './allowance.ts';
 import type { Members } from './members.ts';
@@ -87,7 +86,7 @@ export class Sessions {
     const { nodes } = this.#peerOf(id);
     if (nodes.size >= NODES_MAX && !nodes.has(node))
       throw new LatticeError('HUB_REFUSED', `A site may have ${NODES_MAX} nodes.`);
-    const tickets = getOrCreate(nodes, node, () => ({ used: '', offered: '', isBusy: false }));
+    const tickets = nodes.getOrInsertComputed(node, () => ({ used: '', offered: '', isBusy: false }));
     const ticket = randomBytes(TICKET_BYTES);
     const { channel, response } = respond(packResults([ticket]));
     this.#sessions.delete(tickets.offered);
@@ -136,6 +135,10 @@ export class Sessions {
 
   #peerOf(id: string): Peer {
     const allowance = () => new Allowance(this.#options.clock);
-    return getOrCreate(this.#peers, id, () => ({ requests: allowance(), hellos: allowance(), nodes: new Map() }));
+    return this.#peers.getOrInsertComputed(id, () => ({
+      requests: allowance(),
+      hellos: allowance(),
+      nodes: new Map(),
+    }));
   }
 }

@@ -21,7 +21,6 @@ import {
   textField,
 } from '../../../core/protocol/index.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { encodeLine } from '../../outputs/line-protocol/index.ts';
 import type { ImportPiece } from './bodies.ts';
 import { withLiveTypes } from './sources.ts';
@@ -184,7 +183,7 @@ export class InfluxMapping {
     if (this.#routes.size >= SERIES_MAX && !this.#routes.has(id)) this.isFull = true;
     else for (const key of series.tags.keys()) this.#tagKeys.add(key);
     if (this.isFull) return this.#routes.get(id) ?? null;
-    return getOrCreate(this.#routes, id, () => {
+    return this.#routes.getOrInsertComputed(id, () => {
       const target = this.#targetOf({ measurement, tags, field }, context);
       if (target === undefined) return null;
       const from = `${[measurement, ...[...tags].map((tag) => tag.join('='))].join()} ${field}`;
@@ -196,7 +195,7 @@ export class InfluxMapping {
         isText,
         ...(isText && { unit: '' }),
       };
-      getOrCreate(this.#rivals, targetKey(route), () => []).push(route);
+      this.#rivals.getOrInsertComputed(targetKey(route), () => []).push(route);
       return route;
     });
   }

@@ -5,7 +5,6 @@ import { quantityOf } from '../../../core/data-files/quantities.ts';
 import { isMeterUnit, type MetricUnit } from '../../../core/data-files/units.ts';
 import { guessedKindOf, type NumberKind } from '../../../core/protocol/devices/number-kinds.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../core/time/units.ts';
 import { type ImportKinds, METRICS_MAX } from './kinds.ts';
 import { type Bucket, compare, type Interval, runningSince, type StoredHistory } from './stored-history.ts';
@@ -138,7 +137,8 @@ export class MeterRows {
         });
       }
       if (series.length === 0) continue;
-      const isEnd = !table.hasIntervals && getOrCreate(this.#isEnd, device, () => this.#readsEnds(table, series));
+      const isEnd =
+        !table.hasIntervals && this.#isEnd.getOrInsertComputed(device, () => this.#readsEnds(table, series));
       for (const each of series) {
         const intervals = intervalsOf(each, isEnd);
         const { overlapping, kept } = compare(intervals, each.isAmount ? each.buckets : []);

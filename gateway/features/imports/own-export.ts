@@ -6,7 +6,6 @@ import type { MetricUnit } from '../../../core/data-files/units.ts';
 import { converterOf, deviceId, fieldName, metricOf, textField } from '../../../core/protocol/index.ts';
 import { pathOf } from '../../../core/protocol/payload/fields.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { MINUTE_MS } from '../../../core/time/index.ts';
 import type { ImportPiece } from './bodies.ts';
 import { type MappingOptions, RESERVED } from './influx-mapping.ts';
@@ -42,7 +41,9 @@ export async function* ownPieces(own: OwnExport, options: MappingOptions, target
         'rename',
       );
     if (unit && !convert && unit !== metricOf(metric)?.symbol) units.push({ site, device, metric, unit });
-    getOrCreate(mapped, `${from} ${metric}`, () => report.mapping.push({ from, to: metric, ...(unit && { unit }) }));
+    mapped.getOrInsertComputed(`${from} ${metric}`, () =>
+      report.mapping.push({ from, to: metric, ...(unit && { unit }) }),
+    );
     devices.add(device);
     const start = `reading,device=${device},site=${site} ${escapeName(metric)}=`;
     return { start, convert: convert ?? Number, isText: metric.endsWith('_text') };
@@ -52,7 +53,7 @@ export async function* ownPieces(own: OwnExport, options: MappingOptions, target
   let [text, lines, lastMs, repeats] = ['', 0, 0, new Map<string, number>()];
   for await (const { line, ts, device, metric, value, unit } of valuesOf(own, report)) {
     const isText = own.format === 'csv' ? texts.has(`${device}\n${metric}`) : typeof value === 'string';
-    const route = getOrCreate(routes, `${device}\n${metric}\n${unit}\n${isText}`, () =>
+    const route = routes.getOrInsertComputed(`${device}\n${metric}\n${unit}\n${isText}`, () =>
       routeOf(device, metric, unit, isText),
     );
     if (!route || options.missing?.includes(String(value))) continue;

@@ -2,7 +2,6 @@
 
 import { ROLLUP_BUCKET_MS, rollupField } from '../../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart } from '../../../core/time/index.ts';
 import type { lineEditor } from './edited.ts';
 import type { Select } from './stored-times.ts';
@@ -41,7 +40,7 @@ export function storedHistory(select: Select, edit: ReturnType<typeof lineEditor
       for (const [time, sum, count = 1] of found?.values ?? []) {
         const atMs = Date.parse(String(time));
         if (finer.has(atMs)) continue;
-        const bucket = getOrCreate(buckets, atMs, () => ({ atMs, widthMs, count: 0, sum: 0 }));
+        const bucket = buckets.getOrInsertComputed(atMs, () => ({ atMs, widthMs, count: 0, sum: 0 }));
         bucket.count += Number(count);
         bucket.sum += Number(sum);
       }

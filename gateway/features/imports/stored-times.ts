@@ -5,7 +5,6 @@
 
 import { type FieldValue, type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
 import { quoteIdentifier, type Series } from '../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { encodeLine } from '../../outputs/line-protocol/index.ts';
 
 const PAGE_ROWS = 10_000;
@@ -23,8 +22,8 @@ type Values = Map<bigint, FieldValue>;
 export async function atStoredTimes(lines: string, select: Select, keepsEqual: boolean): Promise<string> {
   const series = new Map<string, { key: string; field: string; byMs: Map<number, Values> }>();
   const line = ({ key, names: [field = ''], values: [value = 0], stamp = 0n }: ParsedLine): undefined => {
-    const { byMs } = getOrCreate(series, `${key} ${field}`, () => ({ key, field, byMs: new Map() }));
-    getOrCreate(byMs, Number(stamp / NS_PER_MS), () => new Map()).set(stamp, value);
+    const { byMs } = series.getOrInsertComputed(`${key} ${field}`, () => ({ key, field, byMs: new Map() }));
+    byMs.getOrInsertComputed(Number(stamp / NS_PER_MS), () => new Map()).set(stamp, value);
   };
   parseLines(Buffer.from(lines), { line, malformed() {} });
   const placed: unknown[] = [];
@@ -68,7 +67,7 @@ async function storedValues(key: string, field: string, wanted: Map<number, Valu
     for (const [time, value] of page?.values ?? []) {
       const ms = Date.parse(String(time));
       timeNs = BigInt(ms) * NS_PER_MS + BigInt(String(time).slice(23, -1).padEnd(6, '0'));
-      if (wanted.has(ms)) getOrCreate(stored, ms, () => new Map()).set(timeNs, value as FieldValue);
+      if (wanted.has(ms)) stored.getOrInsertComputed(ms, () => new Map()).set(timeNs, value as FieldValue);
     }
     if (page?.values.length !== PAGE_ROWS) return stored;
   }

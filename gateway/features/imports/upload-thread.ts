@@ -5,7 +5,6 @@ import { FileReport, openTextFile } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
 import type { ImportResult } from '../../../core/operations/adding.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { lineEditor, underPresentNames } from './edited.ts';
 import { readImport } from './read.ts';
 import { storedHistory } from './stored-history.ts';
@@ -26,7 +25,7 @@ function summarize({ key, names, values, stamp }: ParsedLine): undefined {
   for (const [at, metric] of names.entries()) {
     const value = typeof values[at] === 'string' ? Number.NaN : Number(values[at]);
     const first = () => ({ device, metric, count: 0, fromMs: atMs, toMs: atMs, min: value, max: value });
-    const each = getOrCreate(series, `${device} ${metric}`, first);
+    const each = series.getOrInsertComputed(`${device} ${metric}`, first);
     each.count++;
     [each.fromMs, each.toMs] = [Math.min(each.fromMs, atMs), Math.max(each.toMs, atMs)];
     [each.min, each.max] = [Math.min(each.min, value), Math.max(each.max, value)];

@@ -31,8 +31,10 @@ export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSourc
   const page = new Map<string, { chunks: Buffer[]; text: string }>();
   let series = 0;
   const add = ({ name, type, help }: Header, labels: string, value: number): void => {
-    const part = page.get(name) ?? { chunks: [], text: `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n` };
-    page.set(name, part);
+    const part = page.getOrInsertComputed(name, () => ({
+      chunks: [],
+      text: `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`,
+    }));
     if (Number.isFinite(value)) part.text += `${name}{${labels.slice(1)}} ${value}\n`;
     series++;
     if (part.text.length < 65_536) return;
@@ -60,8 +62,7 @@ export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSourc
       for (const kind of kindsOf(entry, metric)) {
         const unit = ownValue(entry.units, metric);
         const key = JSON.stringify([metric, kind, unit]);
-        const family = families.get(key) ?? familyOf(metric, kind, unit);
-        families.set(key, family);
+        const family = families.getOrInsertComputed(key, () => familyOf(metric, kind, unit));
         const labels =
           own + labelsOf({ metric, unit: family.unit, value: kind === 'text' ? String(value) : undefined });
         add(family, labels, kind === 'text' ? 1 : family.convert(Number(value)));

@@ -1,7 +1,6 @@
 import type { ReportRequest } from '../../../core/operations/reports.ts';
 import { metricLabel } from '../../../core/protocol/wording/words.ts';
 import { addMonths, type MeterSection } from '../../../core/report/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { displayUnit } from '../../../core/units/index.ts';
 import type { SiteView } from '../../history/index.ts';
 import { eventsOf } from '../export/routes.ts';
@@ -34,13 +33,15 @@ export async function meterSections(
       if (count !== null) continue;
       const { symbol: unit, show } = displayUnit(units ?? 'metric', '', String(stored));
       const [cost, currency, , standing, credit] = bill as [number, string | null, string, number, number];
-      getOrCreate(sections, `${metric} ${unit}`, () => ({ metric, label: labelOf(metric), unit, days: [] })).days.push({
-        fromMs,
-        amount: net === null ? null : show(Number(imported ?? net)),
-        ...(exported !== null && { exported: show(Number(exported)) }),
-        ...(currency && { bill: { cost, currency, standing, credit } }),
-        notes: String(note).split(' ').filter(Boolean),
-      });
+      sections
+        .getOrInsertComputed(`${metric} ${unit}`, () => ({ metric, label: labelOf(metric), unit, days: [] }))
+        .days.push({
+          fromMs,
+          amount: net === null ? null : show(Number(imported ?? net)),
+          ...(exported !== null && { exported: show(Number(exported)) }),
+          ...(currency && { bill: { cost, currency, standing, credit } }),
+          notes: String(note).split(' ').filter(Boolean),
+        });
     }
   }
   const meters = [...sections.values()];

@@ -4,7 +4,7 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { ALL_TIME, type Calibration, type Source, type Tariff } from '../../../core/history/index.ts';
 import { type DeviceLabel, isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { OutputDescriptor } from '../../../core/store-client/index.ts';
-import { getOrCreate, inSlices } from '../../../core/structures/index.ts';
+import { inSlices } from '../../../core/structures/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { isHeldState } from '../../devices/registry/quantity.ts';
@@ -82,7 +82,7 @@ export class SensorListWriter {
     let count = 0;
     const bySite = new Map<string, string[]>([[ownSite, []]]);
     for await (const slice of inSlices(names()))
-      for (const { site, device } of slice) getOrCreate(bySite, site, () => []).push(device);
+      for (const { site, device } of slice) bySite.getOrInsert(site, []).push(device);
     for (const [site, live] of bySite) {
       const stored = site === ownSite ? this.#stored : undefined;
       const devices = [...new Set([...live, ...(stored?.keys() ?? [])])].sort();

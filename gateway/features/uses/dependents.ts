@@ -3,7 +3,6 @@ import { referencesOf } from '../../../core/expression/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import type { USES } from '../../../core/operations/uses.ts';
 import { deviceKey, isProbe, isSameText, matchesPattern } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Ref, scopeRefs } from '../../collections/index.ts';
 import { importedAmong, type Site } from '../../wiring/index.ts';
 import { readsField, selects } from '../alerts/core/index.ts';
@@ -63,7 +62,7 @@ export async function findUses(site: Site, query: Output<typeof USES.find, 'quer
   const imported = await importedAmong(site, query.devices?.split(' ') ?? []);
   const matched = new Map(imported.map((name) => [name, [name]]));
   const matching = (pattern = '*'): string[] =>
-    getOrCreate(matched, pattern, () => {
+    matched.getOrInsertComputed(pattern, () => {
       if (!pattern.includes('*')) return devices.has(pattern) ? [pattern] : [];
       if (pattern !== '*') return matching().filter((name) => matchesPattern(pattern, name));
       const logins = Array.from(authenticator.directory.records.keys(), (own) => devices.nameOf(own));

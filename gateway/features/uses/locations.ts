@@ -4,7 +4,6 @@ import type { Output } from '../../../core/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import { renameSchema, USES } from '../../../core/operations/uses.ts';
 import { locationKey, matchesWhere, parseTerm } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import { changeAccount, editDevices, LABELS } from '../../admin/index.ts';
 import { adminAccess } from '../../api/index.ts';
@@ -50,7 +49,8 @@ type Place = ReturnType<typeof emptyPlace>;
 /** Every location with its devices and the records that use it, keyed by `locationKey`. */
 export async function placesOf(site: Site, accounts: AccountDirectory): Promise<Map<string, Place>> {
   const places = new Map<string, Place>();
-  const at = (name?: string) => (name ? getOrCreate(places, locationKey(name), () => emptyPlace(name)) : undefined);
+  const at = (name?: string) =>
+    name ? places.getOrInsertComputed(locationKey(name), () => emptyPlace(name)) : undefined;
   const { records } = await site.collections.of(LABELS).read();
   for (const [device, { location }] of records) at(location)?.labelled.push(device);
   for (const { device, meta } of site.devices.entries())

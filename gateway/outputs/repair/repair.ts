@@ -266,8 +266,7 @@ class Repair {
       for (const key of lackingIn(other, own)) {
         const { windowMs: at, device } = cellOf(key);
         if (!isWanted(device, place.measurement)) continue;
-        const cell = found.get(at) ?? { devices: new Set(), kept: new Set(), points: 0 };
-        found.set(at, cell);
+        const cell = found.getOrInsertComputed(at, () => ({ devices: new Set(), kept: new Set(), points: 0 }));
         const [here = [], there = []] = [own.get(key), other.get(key)];
         if (other.has(key) && (isDryRun || isDamaged || hasMore(there, here, { ...place, fields })))
           cell.kept.add(device);

@@ -5,7 +5,6 @@ import {
   ReadingPoint,
   type StampedReading,
 } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { EditFilter } from '../edit-filter.ts';
@@ -75,7 +74,7 @@ export async function move(batches: AsyncIterable<StampedReading[]>, options: Mo
   let points = 0;
   const noteStale = (measurement: string, device: string, reading: StampedReading, offsetsMs: number[]): void => {
     const { site } = reading;
-    const series = getOrCreate(stale, `${measurement}/${site}/${device}`, () => ({
+    const series = stale.getOrInsertComputed(`${measurement}/${site}/${device}`, () => ({
       measurement,
       site,
       device,

@@ -78,8 +78,9 @@ export class ProvisionalLog {
   async add(origin: string, era: ClockEra, entries: Uint8Array, readings: number): Promise<HeldEra> {
     const key = eraKey(era);
     const isNew = !this.eras.has(key);
-    const held = this.eras.get(key) ?? heldEra({ era, origin, from: 0, omitted: 0, settled: { steps: 0, below: 0 } });
-    this.eras.set(key, held);
+    const held = this.eras.getOrInsertComputed(key, () =>
+      heldEra({ era, origin, from: 0, omitted: 0, settled: { steps: 0, below: 0 } }),
+    );
     try {
       const log = await this.#opened();
       if (isNew) await this.#begin(held, log);

@@ -3,7 +3,6 @@ import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { type ClockEra, type FeedResult, previousEraTag, type StampedReading } from '../../../core/protocol/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Clock, delay, type Span } from '../../../core/time/index.ts';
 import type { Delivery } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
@@ -123,7 +122,7 @@ export class Retimer {
   noteResponse(origin: string, result: FeedResult): void {
     if (result.type !== 'state' && result.type !== 'batch') return;
     const { eras = [] } = result;
-    const known = getOrCreate(this.#known, origin, () => new Map<string, ClockEra>());
+    const known = this.#known.getOrInsertComputed(origin, () => new Map<string, ClockEra>());
     for (const era of eras) known.set(eraKey(era), later(known.get(eraKey(era)), era));
     for (const { run } of eras) if (run !== eras.at(-1)?.run) this.#endedRuns.add(run);
     // A `state` response lists every broker run that is still remembered, so the eras of any other run are over.

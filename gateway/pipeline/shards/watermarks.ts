@@ -68,8 +68,7 @@ export class Watermarks {
       if (dedupIndex.devicesIn(shard) === 0) continue;
       const version = dedupIndex.version(shard);
       for (const peer of recipients(shard)) {
-        const sent = this.#sent.get(peer) ?? [];
-        this.#sent.set(peer, sent);
+        const sent = this.#sent.getOrInsert(peer, []);
         if (sent[shard] !== version && transport.isUp(peer))
           updates.push({ peer, sent, shard, version, frames: this.#encode(shard, sent[shard]) });
       }

@@ -59,8 +59,7 @@ export class Journey {
     if (!this.#unbuffered.delete(record)) return;
     if (this.#unbuffered.size === 0) this.#bufferedMs = this.#nowMs();
     for (const store of this.#options.storesOf(record)) {
-      const progress = this.#stores.get(store) ?? { pending: new Set() };
-      this.#stores.set(store, progress);
+      const progress = this.#stores.getOrInsertComputed(store, () => ({ pending: new Set() }));
       progress.pending.add(position);
     }
   }

@@ -1,7 +1,6 @@
 import { msOf } from '../../../core/history/index.ts';
 import type { Retiming } from '../../../core/operations/readings-back.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 
 const BATCH_READINGS = 100_000;
 const SAME_ID_MAX = 8;
@@ -39,7 +38,7 @@ async function offsetsOf(missing: Point[], present: AsyncIterable<Point[]>, onDo
       const candidates = byId.get(idOf(point)) ?? [];
       for (const [at, old] of candidates.length <= SAME_ID_MAX ? candidates : []) {
         if (Object.entries(point.fields).some(([name, value]) => `${value}` !== `${old.fields[name]}`)) continue;
-        const run = getOrCreate(runs, msOf(point) - msOf(old), () => ({ first: at, last: at, matches: 0 }));
+        const run = runs.getOrInsertComputed(msOf(point) - msOf(old), () => ({ first: at, last: at, matches: 0 }));
         [run.first, run.last] = [Math.min(run.first, at), Math.max(run.last, at)];
         // Whole milliseconds identify nothing.
         if (point.timeNs % 1_000_000n !== 0n || 'boot' in point.fields) run.matches++;

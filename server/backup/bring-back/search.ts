@@ -21,7 +21,6 @@ import {
   type RollupLevel,
   rollupField,
 } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart, HOUR_MS } from '../../../core/time/index.ts';
 import { DEFAULT_POLICY, type Hole } from '../../../store/engine/index.ts';
 import type { Place as StorePlace } from '../../../store/group/member.ts';
@@ -101,7 +100,7 @@ export async function bringBack(options: BringBackOptions): Promise<Found> {
       return;
     }
     const none = () => ({ readings: 0, firstMs: ALL_TIME.toMs, lastMs: ALL_TIME.fromMs });
-    const sum = getOrCreate(found.devices, points[0].tags['device'] ?? '', none);
+    const sum = found.devices.getOrInsertComputed(points[0].tags['device'] ?? '', none);
     sum.readings += times.length;
     [sum.firstMs, sum.lastMs] = [Math.min(sum.firstMs, ...times), Math.max(sum.lastMs, ...times)];
   }

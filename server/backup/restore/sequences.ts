@@ -4,7 +4,6 @@ import { printWarning } from '../../../core/data-files/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { loadSettings, readSiteName, siteEngines } from '../../../core/local-mesh/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { DedupIndex, IntervalSet } from '../../../gateway/pipeline/accounting/index.ts';
 import { seedProgress } from '../../../gateway/pipeline/checkpoint/index.ts';
@@ -41,7 +40,7 @@ function noteStored(index: DedupIndex, site: string, { device, readings, gaps, h
   const isValid = ([, from, to]: Range): boolean => from > 0 && from <= to && [from, to].every(Number.isSafeInteger);
   const boots = new Map<string, IntervalSet>();
   for (const [boot, seq] of readings.filter(isValid).reverse())
-    getOrCreate(boots, boot, () => new IntervalSet()).add(seq);
+    boots.getOrInsertComputed(boot, () => new IntervalSet()).add(seq);
   for (const [boot, from, to] of gaps.filter(isValid)) boots.get(boot)?.addRange(from, to);
   // Numbers between the stored ranges stay marked as missing, since the device may still send them. If some of the device's readings were
   // deleted, that may explain the gaps, so pass only the last range: noteRestored() marks all earlier numbers as received.

@@ -11,7 +11,6 @@ import {
   keyFor,
   unknownVersion,
 } from '../../../core/files/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { FieldType } from '../types.ts';
 import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts';
 import { hasImageCopy, openImage, readImage, writeImage } from './encrypted-image.ts';
@@ -325,7 +324,7 @@ export function changeCatalogue(path: string, changes: readonly CatalogueChange[
     version = ((db.prepare('SELECT value FROM state WHERE name = ?').get(VERSION)?.['value'] as number) ?? 0) + 1;
     for (const change of [...changes, ['putState', VERSION, version] as const]) {
       const [name, ...values] = change;
-      const statement = getOrCreate(statements, name, () => db.prepare(CHANGES[name]));
+      const statement = statements.getOrInsertComputed(name, () => db.prepare(CHANGES[name]));
       if (change[0] !== 'addSeries') statement.run(...(values as SQLInputValue[]));
       else for (const [at, seriesKey] of change[3].entries()) statement.run(change[1], change[2] + at, seriesKey);
     }

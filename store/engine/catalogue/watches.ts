@@ -1,7 +1,6 @@
 import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import type { WatchRequest } from '../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { DAY_MS, inBuckets, type Span, union } from '../../../core/time/index.ts';
 import { ERA_S } from '../era.ts';
 import type { Change } from '../journal/record.ts';
@@ -47,7 +46,7 @@ export class Watches {
     const known = this.find(stored.tags);
     const watch = { ...stored, state: stored.state ?? known?.state, taken: [], written: new Map() };
     if (known !== undefined) return Object.assign(known, watch);
-    getOrCreate(this.#byDevice, deviceKeyOf(stored.tags.site, stored.tags.device), () => []).push(watch);
+    this.#byDevice.getOrInsertComputed(deviceKeyOf(stored.tags.site, stored.tags.device), () => []).push(watch);
     this.#bySeries = new WeakMap();
     return watch;
   }

@@ -1,7 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { MeasurementRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import { ERA_NS } from '../era.ts';
@@ -31,12 +30,13 @@ export function dayVersions(
   };
   for (const { file, policy } of points.files) {
     if (policy !== measurement.policy.id) continue;
-    const known = getOrCreate(fileDays, file, () => new Map<number, number[]>());
+    const known = fileDays.getOrInsertComputed(file, () => new Map<number, number[]>());
     // The version includes the file's size and mtime. If another program alters the file, its days are then read again, which detects any
     // damage.
     const { size, mtimeMs = 0 } = statSync(file.path, { throwIfNoEntry: false }) ?? {};
     const version = crc32([file.id, size, Math.round(mtimeMs), file.damaged.size, file.isComplete].join());
-    for (const day of getOrCreate(known, measurement.id, () => daysOfFile(file, measurement.id))) add(day, version);
+    for (const day of known.getOrInsertComputed(measurement.id, () => daysOfFile(file, measurement.id)))
+      add(day, version);
   }
   for (const { tables } of [...points.frozen, points.active])
     for (const table of tables.get(measurement) ?? [])
@@ -63,7 +63,7 @@ function daysOfFile(file: ChunkFile, measurement: number): number[] {
 }
 
 function daysOfHead(table: HeadTable): Map<number, number> {
-  const known = getOrCreate(headDays, table, () => ({ rows: 0, versions: new Map<number, number>() }));
+  const known = headDays.getOrInsertComputed(table, () => ({ rows: 0, versions: new Map<number, number>() }));
   const version = randomInt(1, 2 ** 32);
   for (let startNs = -DAY_NS; known.rows < table.rows; known.rows++) {
     const offsetNs = table.timesNs[known.rows] as number;

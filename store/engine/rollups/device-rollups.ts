@@ -8,7 +8,6 @@ import {
   rollupField,
 } from '../../../core/protocol/index.ts';
 import { escapeName } from '../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart, type Span } from '../../../core/time/index.ts';
 import type { Database, Measurement, Progress, Series } from '../types.ts';
 import {
@@ -87,7 +86,7 @@ export class DeviceRollups {
     // Sort a device's series by key, so that the last key wins when several have a value with the same timestamp.
     for (const keys of this.#devices.values()) if (keys.length > 1) keys.sort(compareBytes);
     for (const level of ROLLUP_LEVELS)
-      for (const { key } of this.#measurement(level)?.series() ?? []) getOrCreate(this.#devices, key, () => []);
+      for (const { key } of this.#measurement(level)?.series() ?? []) this.#devices.getOrInsert(key, []);
   }
 
   /** Yields the rollup updates lazily, for the spans of each device's raw series. Each must be written before anything else changes the store. */
@@ -172,7 +171,7 @@ export class DeviceRollups {
   }
 
   #isDeclared({ fields }: Measurement, metric: string): boolean {
-    const declared = getOrCreate(this.#declared, fields, () => new Set<string>());
+    const declared = this.#declared.getOrInsertComputed(fields, () => new Set<string>());
     if (!declared.has(metric) && hasFields(fields, metric)) declared.add(metric);
     return declared.has(metric);
   }
@@ -204,7 +203,7 @@ export class DeviceRollups {
           continue;
         }
         known?.set(name, summary);
-        const labels = getOrCreate(this.#labels, name, () => labelsOf(name));
+        const labels = this.#labels.getOrInsertComputed(name, () => labelsOf(name));
         fields.push(fieldsOf(labels, summary, level === '1m' && known === undefined && isKnown(name)));
         written.add(name);
       }

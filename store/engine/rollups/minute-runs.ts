@@ -1,5 +1,4 @@
 import { ROLLUP_PARTS } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Column, Run } from '../columns.ts';
 import { ERA_NS } from '../era.ts';
 import { between } from '../read/index.ts';
@@ -56,7 +55,7 @@ function minutesOf(runs: readonly Run[], originOf: OriginOf): Run {
   const metrics = new Map<number, Column[]>();
   const column = (place: number): Column | undefined => {
     const origin = originOf(place);
-    return origin && getOrCreate(metrics, origin[0], () => partsOf(runs, origin[0], timesNs))[origin[1]];
+    return origin && metrics.getOrInsertComputed(origin[0], () => partsOf(runs, origin[0], timesNs))[origin[1]];
   };
   return { era: (runs[0] as Run).era, timesNs, from: 0, to: starts.length, column };
 }

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { Column, Run } from '../columns.ts';
 import { toTimeNs } from '../era.ts';
@@ -47,7 +46,7 @@ export function* completed(runs: Iterable<Run>, fields: Fields): Generator<Run> 
       return { values: filled };
     };
     const columns = new Map<number, Column | undefined>();
-    const column = (place: number) => getOrCreate(columns, place, () => complete(place));
+    const column = (place: number) => columns.getOrInsertComputed(place, () => complete(place));
     yield { era, timesNs: timesNs.subarray(from, to), from: 0, to: to - from, column };
   }
 }

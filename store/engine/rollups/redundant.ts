@@ -1,5 +1,4 @@
 import type { ParsedLine } from '../../../core/line-protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { bucketStart, HOUR_MS, type Span } from '../../../core/time/index.ts';
 import type { Run } from '../columns.ts';
 import { toEraTime } from '../era.ts';
@@ -19,7 +18,7 @@ export function redundantIn(minutes: Measurement): IsRedundant {
   return (series, { names, values }, timeNs) => {
     if (minutes.find(series.key) !== series) return false;
     const startMs = bucketStart(Number(timeNs / 1_000_000n), HOUR_MS);
-    const runs = getOrCreate(hours, `${series.id} ${startMs}`, () => {
+    const runs = hours.getOrInsertComputed(`${series.id} ${startMs}`, () => {
       const hour: Span = [startMs, startMs + HOUR_MS];
       const [stored] = runsIn(minutes.stored ?? minutes, series, hour);
       return stored === undefined ? [...runsIn(minutes, series, hour)] : [];

@@ -1,7 +1,6 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import type { RollupOutcome, RollupRequest } from '../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { serial } from '../../../core/structures/serial.ts';
 import {
   bucketStart,
@@ -223,7 +222,7 @@ export class Roller {
       // A late reading thus does not cause other devices' history to be read again.
       const spansOf = (series: readonly number[]): Span[] => {
         const fromMs = series.reduce((ms, id) => Math.min(ms, lateFromMs.get(id) ?? ms), untilMs);
-        return getOrCreate(byStart, fromMs, () => {
+        return byStart.getOrInsertComputed(fromMs, () => {
           const own = union(shared, without(taken, [Number.NEGATIVE_INFINITY, fromMs]));
           // An hourly rollup is built from all its minute rollups. Where those may have expired, recompute every minute of the hour.
           const old = inBuckets(without(own, [partialBeforeMs['1h'] + HOUR_MS, ALL_TIME[1]]), HOUR_MS);

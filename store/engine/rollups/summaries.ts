@@ -1,5 +1,4 @@
 import { ROLLUP_PARTS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { Run } from '../columns.ts';
 import { ERA_S } from '../era.ts';
@@ -131,8 +130,8 @@ export function isSameSummary(a: Summary, b: Summary | undefined): boolean {
 }
 
 function summaryIn(buckets: Buckets, startMs: number, metric: string): Summary {
-  const metrics = getOrCreate(buckets, startMs, () => new Map<string, Summary>());
-  return getOrCreate(metrics, metric, () => {
+  const metrics = buckets.getOrInsertComputed(startMs, () => new Map<string, Summary>());
+  return metrics.getOrInsertComputed(metric, () => {
     const [min, max] = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY];
     return { sum: 0, count: 0, min, max, last: 0, lastAt: -1, minutes: 0 };
   });

@@ -1,5 +1,4 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Measurement } from '../../engine/index.ts';
 import type { BinaryExpr, CallExpr, DataType, Expr, MeasurementSource, RefExpr, Source } from '../ast.ts';
 import { isMath } from '../math.ts';
@@ -62,8 +61,7 @@ export class Types {
   }
 
   #refType(ref: RefExpr, sources: readonly Source[]): DataType | undefined {
-    const known = this.#refTypes.get(sources) ?? new Map<string, DataType | undefined>();
-    this.#refTypes.set(sources, known);
+    const known = this.#refTypes.getOrInsertComputed(sources, () => new Map<string, DataType | undefined>());
     if (!known.has(ref.name)) known.set(ref.name, this.#findRefType(ref, sources));
     return known.get(ref.name);
   }
@@ -103,11 +101,11 @@ export class Types {
   }
 
   #measurementsOf(source: MeasurementSource): Measurement[] {
-    return getOrCreate(this.#found, source, () => this.#find(source));
+    return this.#found.getOrInsertComputed(source, () => this.#find(source));
   }
 
   #tagKeysOf(measurement: Measurement): ReadonlySet<string> {
-    return getOrCreate(this.#tagKeys, measurement, () => new Set(tagKeysIn(measurement.series())));
+    return this.#tagKeys.getOrInsertComputed(measurement, () => new Set(tagKeysIn(measurement.series())));
   }
 }
 

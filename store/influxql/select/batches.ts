@@ -1,5 +1,4 @@
 import { compareBytes } from '../../../core/line-protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, MeasurementSource, SelectStatement } from '../ast.ts';
 import { computedOf } from '../computed.ts';
@@ -160,7 +159,7 @@ async function split(leaves: readonly Leaf[], keys: readonly string[], size: num
     const found = await groupsOf(measurement, { ...options, isDescending: false }, new FieldReader(measurement), run);
     for (const { series } of found.flatMap((group) => group.series)) {
       run.reader.hold(BYTES.value);
-      getOrCreate(groups, groupId(series, keys), () => []).push([leaf, series]);
+      groups.getOrInsertComputed(groupId(series, keys), () => []).push([leaf, series]);
     }
     await run.reader.passed(0);
   }
@@ -168,7 +167,7 @@ async function split(leaves: readonly Leaf[], keys: readonly string[], size: num
   for (const [at, [, members]] of [...groups].sort(([a], [b]) => sign * compareBytes(a, b)).entries()) {
     if (at % size === 0) batches.push(new Map());
     for (const [{ source, measurement }, series] of members) {
-      getOrCreate(batches.at(-1) as Batch, source, () => ({ measurement, series: [] })).series?.push(series);
+      (batches.at(-1) as Batch).getOrInsertComputed(source, () => ({ measurement, series: [] })).series?.push(series);
     }
   }
   return batches;

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { CallExpr, Expr, RefExpr, Source } from '../ast.ts';
 import { accumulatorsFor, isTransform, type Step, type Transformer, transformerFor } from '../functions/index.ts';
 import type { Kind } from '../operators.ts';
@@ -114,7 +113,7 @@ async function computeTransform(call: CallExpr, options: Options, scope: CallSco
   const points: Point[] = [];
   for (const point of input.points) {
     if (point.value === null) continue;
-    const transformer = getOrCreate(transformers, point.tags.id, () => transformerFor(call.name, settings));
+    const transformer = transformers.getOrInsertComputed(point.tags.id, () => transformerFor(call.name, settings));
     const step = transformer(point as Step);
     if (step !== undefined)
       points.push({ name: point.name, tags: point.tags, timeNs: step.timeNs, value: step.value, beside: [] });

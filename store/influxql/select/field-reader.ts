@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Field, Measurement, ScanRow, Series } from '../../engine/index.ts';
 import type { RefExpr } from '../ast.ts';
 import { castTo, isNumericKind, type Kind } from '../operators.ts';
@@ -27,7 +26,7 @@ export class FieldReader {
   columnOf(ref: RefExpr): number | undefined {
     const field = this.#fieldOf(ref);
     if (field === undefined) return undefined;
-    return getOrCreate(this.#columns, field, () => this.fields.push(field));
+    return this.#columns.getOrInsertComputed(field, () => this.fields.push(field));
   }
 
   reader(ref: RefExpr): ((row: ScanRow) => ResultValue) | undefined {

@@ -1,5 +1,4 @@
 import { compareBytes } from '../../../core/line-protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Field, Measurement, ScanRange, Series } from '../../engine/index.ts';
 import type { MeasurementSource, Page } from '../ast.ts';
 import { refsOf } from '../expression.ts';
@@ -54,7 +53,7 @@ export async function groupsOf(
     if (condition === false) continue;
     const tagOf = (key: string): string | undefined => series.tags.get(key);
     const dimensions = subsetOf(tagOf, options.dimensions);
-    const group = getOrCreate(groups, dimensions.id, () => ({ dimensions, series: [] }));
+    const group = groups.getOrInsertComputed(dimensions.id, () => ({ dimensions, series: [] }));
     const isFiner = options.groupBy.length > options.dimensions.length;
     group.series.push({ series, condition, tags: isFiner ? subsetOf(tagOf, options.groupBy) : group.dimensions });
     selected++;

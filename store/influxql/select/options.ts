@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, Fill, MeasurementSource, Page, RefExpr, SelectStatement } from '../ast.ts';
 import type { QueryContext } from '../context.ts';
@@ -96,7 +95,7 @@ const planned = new WeakMap<SelectStatement, [Options, bigint]>();
 
 /** A subquery inherits the outer query's time range, order and grouping. */
 export function optionsWithin(statement: SelectStatement, outer: Options, context: QueryContext): Options {
-  const [inner, endNs] = getOrCreate(planned, statement, (): [Options, bigint] => [
+  const [inner, endNs] = planned.getOrInsertComputed(statement, (): [Options, bigint] => [
     optionsOf(statement, context),
     splitTime(statement.where, context.nowNs, statement.timeZone).toNs ?? TIME_MAX_NS,
   ]);

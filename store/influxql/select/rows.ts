@@ -1,6 +1,5 @@
 import { RE2JS } from 're2js';
 import { compareBytes } from '../../../core/line-protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { CallExpr, Expr, RefExpr, SelectStatement, Source } from '../ast.ts';
 import { type Compiled, compile } from '../expression.ts';
 import { castTo, type Kind } from '../operators.ts';
@@ -139,7 +138,7 @@ class Symbols {
 
   #note<E extends RefExpr | CallExpr>(known: Map<string, { expr: E; slot: Slot }>, expr: E): Slot {
     const key = print(expr);
-    const entry = getOrCreate(known, key, () => ({ expr, slot: { at: this.size++, kind: kindOfResult(expr) } }));
+    const entry = known.getOrInsertComputed(key, () => ({ expr, slot: { at: this.size++, kind: kindOfResult(expr) } }));
     return entry.slot;
   }
 }

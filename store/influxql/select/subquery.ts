@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Expr, RefExpr, SelectStatement } from '../ast.ts';
 import { compile } from '../expression.ts';
 import { castTo, type Kind } from '../operators.ts';
@@ -29,7 +28,8 @@ export async function* readSubquery(
   const isNarrower = keys.length !== inner.groupBy.length;
   for await (const rows of table.batches) {
     const narrowed = new Map<Tags, Tags>();
-    const narrow = (tags: Tags): Tags => getOrCreate(narrowed, tags, () => subsetOf((key) => tags.values[key], keys));
+    const narrow = (tags: Tags): Tags =>
+      narrowed.getOrInsertComputed(tags, () => subsetOf((key) => tags.values[key], keys));
     const points = rows.filter(passes).map((row) => ({
       name: row.name,
       tags: isNarrower ? narrow(row.tags) : row.tags,

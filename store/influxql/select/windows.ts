@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
 import { zoneOffsetNs } from '../time-zone.ts';
 import type { Options } from './options.ts';
@@ -45,7 +44,7 @@ const visits = new WeakMap<object, Visit>();
 /** A cached `windowOf` for one series' timestamps. It reuses the windows computed for the previous series, which are usually equal. */
 export function windowCursor(grid: Grid): (timeNs: bigint) => Window {
   const { timeZone } = grid;
-  const start = getOrCreate(visits, grid.interval ?? grid, (): Visit => ({ startNs: 1n, endNs: 0n }));
+  const start = visits.getOrInsertComputed(grid.interval ?? grid, (): Visit => ({ startNs: 1n, endNs: 0n }));
   let at = start;
   return (timeNs) => {
     if (timeNs < at.endNs) {

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type FoldRange, type Grid, isExact } from '../vector/index.ts';
 import { offsetAt, windowOf } from './windows.ts';
 
@@ -23,8 +22,8 @@ export function zonedGrids(
   range: FoldRange,
   takesOdd = false,
 ): GridRange[] | undefined {
-  const ranges = getOrCreate(known, interval, () => new Map<string, GridRange[] | undefined>());
-  return getOrCreate(ranges, `${timeZone} ${range.fromNs} ${range.toNs} ${takesOdd}`, () =>
+  const ranges = known.getOrInsertComputed(interval, () => new Map<string, GridRange[] | undefined>());
+  return ranges.getOrInsertComputed(`${timeZone} ${range.fromNs} ${range.toNs} ${takesOdd}`, () =>
     split(interval, timeZone, range, takesOdd),
   );
 }

@@ -1,5 +1,4 @@
 import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { type Database, inStoredOrder, type Measurement, type Series } from '../../engine/index.ts';
 import { type QueryContext, yieldTurn } from '../context.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
@@ -65,7 +64,7 @@ export async function sensorsOf(context: ViewContext): Promise<Facts[]> {
       if (device === undefined || !sees(site, device)) continue;
       const [key, listed] = [keyOf(site, device), lists.get(site)?.sensors.get(device)];
       if (!listed && !devices.has(key) && ++unlisted > UNLISTED.devicesMax) continue;
-      const { levels } = getOrCreate(devices, key, () => ({ site, device, listed, levels: {} as Levels }));
+      const { levels } = devices.getOrInsertComputed(key, () => ({ site, device, listed, levels: {} as Levels }));
       levels[level] ??= new Stored(context, measurement!, [], level === 'raw' ? undefined : level);
       levels[level].series.push(series);
     }

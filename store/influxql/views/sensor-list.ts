@@ -2,7 +2,6 @@ import { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import type { Tariff } from '../../../core/history/index.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import type { Series } from '../../engine/index.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
@@ -68,7 +67,7 @@ export async function readList(stored: Stored, nowNs: bigint): Promise<SensorLis
     const [symbol, scale, shift, rescaled, tariff] = added;
     const [plain, isState] = [plainFacts(site, String(device), String(metric)), Number(held) > 0];
     if (tariff) list.tariff = tryParseJson(String(tariff)) as Tariff | undefined;
-    getOrCreate(list.sensors, plain.device, () => []).push({
+    list.sensors.getOrInsert(plain.device, []).push({
       ...plain,
       label: String(label ?? device),
       location: String(location ?? '-'),

@@ -1,6 +1,5 @@
 import { billOf, type Price, periodsOf, pricesOf, QUARTER_MS, SpotPrices } from '../../../core/history/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
 import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
 import type { Aggregation, Computed } from '../computed.ts';
@@ -156,7 +155,7 @@ export class Usage implements Computed<Series> {
   /** Pages of rows with USAGE_FIELDS. A cost is NaN if it is unknown. */
   async *#quarters(meter: Meter, { fromNs, toNs }: FoldRange, descending: boolean): AsyncGenerator<ScanRow[]> {
     const { site, prices, unit, timeZone, rescaled } = meter;
-    const spots = getOrCreate(this.#spots, site, () => new SpotPrices(spotReader(this.#context, site)));
+    const spots = this.#spots.getOrInsertComputed(site, () => new SpotPrices(spotReader(this.#context, site)));
     const bill = billOf(prices, { unit, kind: 'net' }, timeZone, spots);
     const plain = billOf(prices, { unit, kind: 'total' }, timeZone, spots);
     const charged = prices.some(({ standing }) => standing) && (await this.#chargedSpan(meter));

@@ -1,5 +1,4 @@
 import { fnv1a, spend } from '../../../protocol/index.ts';
-import { getOrCreate } from '../../../structures/index.ts';
 import type { Declarations } from '../../declarations.ts';
 import { parseObject, type RoutedMessage } from '../../decoder.ts';
 import { entitiesOf, type Reader } from './config.ts';
@@ -39,7 +38,7 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
     // The JSON round trip drops undefined values, so that the slot equals its replicated copy.
     const json = JSON.stringify({ ...reader, config: path });
     spend(json.length, 'entities');
-    const slots = getOrCreate(readers, topic, () => []);
+    const slots = readers.getOrInsert(topic, []);
     // Drops the previous entry if it only reads availability (it has no `field`). All entities of a discovery message belong to one device,
     // so one such entry per topic is enough.
     if (!slots.at(-1)?.field) slots.pop();

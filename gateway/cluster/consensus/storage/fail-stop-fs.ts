@@ -31,8 +31,7 @@ export class FailStopFs implements LogFs {
 
   /** Releasing a lock may fail on a failed disk. The release is then retried when the directory is next locked. */
   async lock(directory: string): Promise<() => Promise<void>> {
-    const held = HELD.get(this.#fs) ?? new Map<string, () => Promise<void>>();
-    HELD.set(this.#fs, held);
+    const held = HELD.getOrInsertComputed(this.#fs, () => new Map<string, () => Promise<void>>());
     await held.get(directory)?.();
     held.delete(directory);
     const unlock = await this.#fs.lock(directory);

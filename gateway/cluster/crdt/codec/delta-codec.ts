@@ -1,7 +1,6 @@
 import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
 import { unknownVersion } from '../../../../core/files/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { HLC_COUNTS } from '../../../../core/time/index.ts';
 import { migrateEntry } from '../../../../migrations/shared-state.ts';
 import type { Delta, DeltaEntry } from '../core/delta.ts';
@@ -26,7 +25,7 @@ class Numbering {
   readonly #numbers = new Map<string, number>();
 
   of(name: string): number {
-    return getOrCreate(this.#numbers, name, () => this.names.push(name) - 1);
+    return this.#numbers.getOrInsertComputed(name, () => this.names.push(name) - 1);
   }
 }
 
@@ -81,8 +80,8 @@ export function writeEntries(writer: ByteWriter, entries: readonly DeltaEntry[])
   const docs = new Map<string, Map<string, number>>();
   const docNames: DeltaEntry[] = [];
   const docNumbers = entries.map((entry) => {
-    const keys = getOrCreate(docs, entry.collection, () => new Map());
-    return getOrCreate(keys, entry.key, () => docNames.push(entry) - 1);
+    const keys = docs.getOrInsertComputed(entry.collection, () => new Map());
+    return keys.getOrInsertComputed(entry.key, () => docNames.push(entry) - 1);
   });
   for (const entry of entries) {
     replicas.of(entry.replica);

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { Doc } from './doc.ts';
 
 /** Maximum number of interned field and collection names; further names are not interned. */
@@ -19,7 +18,7 @@ export class Documents {
   }
 
   getOrAdd(collection: string, key: string): Doc {
-    const docs = getOrCreate(this.#collections, collection, () => new Map());
+    const docs = this.#collections.getOrInsertComputed(collection, () => new Map());
     let doc = docs.get(key);
     if (doc === undefined) {
       doc = new Doc(this.name(collection), key);

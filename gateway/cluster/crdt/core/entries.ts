@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { DeltaEntry } from './delta.ts';
 import type { Doc } from './doc.ts';
 import { Documents } from './documents.ts';
@@ -22,7 +21,7 @@ export class Entries {
   newestMs = 0;
 
   history(replica: ReplicaId): History {
-    return getOrCreate(this.#histories, replica, () => new History(replica));
+    return this.#histories.getOrInsertComputed(replica, () => new History(replica));
   }
 
   /** A copy of the version vector. */

@@ -1,7 +1,6 @@
 import type { z } from 'zod';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../../core/errors/index.ts';
 import type { Random } from '../../../../core/random/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { backoffMs, type Clock, type Timer } from '../../../../core/time/index.ts';
 import type { PeerId } from '../types.ts';
 import type { RpcCounters } from './counters.ts';
@@ -175,7 +174,7 @@ export class RpcClient {
   }
 
   #calleeOf(peer: PeerId): Callee {
-    return getOrCreate(this.#callees, peer, () => ({ calls: new Map(), finished: [] }));
+    return this.#callees.getOrInsertComputed(peer, () => ({ calls: new Map(), finished: [] }));
   }
 }
 

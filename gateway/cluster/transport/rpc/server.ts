@@ -1,7 +1,6 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { LatticeError } from '../../../../core/errors/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { PeerId } from '../types.ts';
 import type { RpcCounters } from './counters.ts';
@@ -141,7 +140,7 @@ export class RpcServer {
   }
 
   #callerOf(peer: PeerId): Caller {
-    return getOrCreate(this.#callers, peer, () => ({
+    return this.#callers.getOrInsertComputed(peer, () => ({
       running: new Map(),
       answers: new ResponseCache(this.#options.clock, this.#options.limits),
     }));

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { conditionFor } from './own-limits.ts';
 import type { Rule } from './rule.ts';
 import { type FactSource, isSelected, type Selector, selectorText } from './selector.ts';
@@ -50,7 +49,7 @@ export class RuleIndex {
     for (const rule of rules) {
       const { condition, selector } = rule;
       if (condition.kind !== 'threshold' && condition.kind !== 'anomaly') continue;
-      const entry = getOrCreate(this.#selectors, selectorText(selector), () => ({
+      const entry = this.#selectors.getOrInsertComputed(selectorText(selector), () => ({
         selector,
         inputs: new Map(),
         anomalies: [],
@@ -63,14 +62,14 @@ export class RuleIndex {
       if (condition.inputs.some(({ device }) => device !== undefined)) this.remote.push(rule);
       for (const { device, ...input } of condition.inputs) {
         if (device === undefined) continue;
-        const named = getOrCreate(this.#selectors, device, () => ({
+        const named = this.#selectors.getOrInsertComputed(device, () => ({
           selector,
           inputs: new Map(),
           anomalies: [],
           own: [],
         }));
         const create = (): InputRules => ({ input, low: -Infinity, high: Infinity, rules: [], isRemote: true });
-        getOrCreate(named.inputs, JSON.stringify(input), create).rules.push(rule);
+        named.inputs.getOrInsertComputed(JSON.stringify(input), create).rules.push(rule);
       }
       if (condition.attributes) entry.own.push(rule);
       else addLimits(entry, rule, condition);
@@ -91,8 +90,9 @@ export class RuleIndex {
     for (const rule of selected.flatMap(({ own }) => own)) {
       const condition = conditionFor(rule.condition as Threshold, device, source);
       if (condition === undefined) continue;
-      const entry = this.#filled.get(condition) ?? addLimits({ inputs: new Map(), anomalies: [] }, rule, condition);
-      this.#filled.set(condition, entry);
+      const entry = this.#filled.getOrInsertComputed(condition, () =>
+        addLimits({ inputs: new Map(), anomalies: [] }, rule, condition),
+      );
       entries.push(entry);
     }
     const last = this.#last;
@@ -113,7 +113,7 @@ function addLimits(entry: Entry, rule: Rule, condition: Threshold): Entry {
   for (const { inputs, operator, limit } of [...condition.checks, { inputs: ending, operator: '', limit: undefined }]) {
     for (const input of inputs.filter(({ device }) => device === undefined)) {
       const key = `${input.isQuantity ? 'any' : ''}"${input.metric}`;
-      const found = getOrCreate(entry.inputs, key, () => ({ input, low: -Infinity, high: Infinity, rules: [] }));
+      const found = entry.inputs.getOrInsertComputed(key, () => ({ input, low: -Infinity, high: Infinity, rules: [] }));
       if (found.rules.at(-1) !== rule) found.rules.push(rule);
       if (typeof limit === 'number' && operator.startsWith('<')) found.low = Math.max(found.low, limit);
       else if (typeof limit === 'number' && operator.startsWith('>')) found.high = Math.min(found.high, limit);

@@ -1,7 +1,6 @@
 import { type Scope, type ScopeFacts, seesSite, visibility } from '../../../../core/auth/index.ts';
 import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { type AlertNotification, locationKey, matchesPattern } from '../../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { LabelMirror } from '../../../admin/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import {
@@ -85,7 +84,7 @@ export class AlertSource implements Source {
       hasScope: !!scoped,
       sees: (rule, device) => scoped?.shows({ rule, device }) !== false,
       alerts: (name, phase = 'firing') =>
-        getOrCreate(cache, `${name} ${phase}`, () => {
+        cache.getOrInsertComputed(`${name} ${phase}`, () => {
           const rule = mirror.rules.get(name);
           const open = [...(rule ? mirror.alertsOf(rule) : [])].flatMap(([key, alert]) =>
             alert.phase === phase && isActive(alert) ? { ...subjectOf(key), rule: name, ack: alert.ack } : [],

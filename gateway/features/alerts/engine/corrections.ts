@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import { type EventRecord, eventKey } from '../../notifications/index.ts';
@@ -106,7 +105,8 @@ export class Corrections {
     isSkipped?: (key: string) => boolean,
   ): Map<string, Set<boolean>> {
     const said = new Map<string, Set<boolean>>();
-    const note = (key: string, isFiring: boolean): unknown => getOrCreate(said, key, () => new Set()).add(isFiring);
+    const note = (key: string, isFiring: boolean): unknown =>
+      said.getOrInsertComputed(key, () => new Set()).add(isFiring);
     const keys = new Set([...before.keys(), ...after.keys()]);
     // A delivered event may be deleted, or name only some of its devices. The changes of state show what it said.
     for (const key of keys) {

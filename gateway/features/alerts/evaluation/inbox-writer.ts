@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Coordinator, Operation } from '../../../cluster/coordination/index.ts';
 import { put } from '../../notifications/index.ts';
 import type { Level, Observation, Rule } from '../core/index.ts';
@@ -71,7 +70,7 @@ export class InboxWriter {
     }
     const queued = { rule, observation };
     this.#queue.push(queued);
-    getOrCreate(this.inFlight, observation.device, () => new Map()).set(rule.name, queued);
+    this.inFlight.getOrInsertComputed(observation.device, () => new Map()).set(rule.name, queued);
     if (this.#queue.length === 1) this.#options.onQueued();
     return true;
   }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
-import { getOrCreate, inSlices } from '../../../../core/structures/index.ts';
+import { inSlices } from '../../../../core/structures/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import { eventId, type NewEvent, put, targetsOf } from '../../notifications/index.ts';
 import { isSilenced, type Observation, type Rule, subjectOf, withFacts } from '../core/index.ts';
@@ -72,7 +72,7 @@ export class Overflow {
   note(rule: Rule, { device: key, level, atMs, isLate }: Observation, nowMs: number): void {
     if (level !== 'breach' && !this.rules.has(rule.id)) return;
     const create = (): Untracked => ({ rule, breaches: new Map(), due: new Set(), checkedMs: nowMs, nextDueMs: 0 });
-    const state = getOrCreate(this.rules, rule.id, create);
+    const state = this.rules.getOrInsertComputed(rule.id, create);
     const known = state.breaches.get(key);
     if (level === 'breach') {
       if (known !== undefined || state.breaches.size >= DEVICES_MAX) return;

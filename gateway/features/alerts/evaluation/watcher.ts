@@ -1,6 +1,5 @@
 import { oneLine } from '../../../../core/command/output.ts';
 import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
@@ -529,7 +528,7 @@ export class Watcher {
   }
 
   #entryOf(device: string): DeviceEntry | undefined {
-    return getOrCreate(this.#entries, device, () => this.#options.directory.entryOf(device));
+    return this.#entries.getOrInsertComputed(device, () => this.#options.directory.entryOf(device));
   }
 
   #check(rule: Rule, subject: string, key: string, latest: Latest, moment: Moment): void {

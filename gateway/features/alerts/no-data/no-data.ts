@@ -1,7 +1,7 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { limitForGapMs, SILENCE_MS } from '../../../../core/liveness/index.ts';
 import { SHARD_COUNT } from '../../../../core/protocol/index.ts';
-import { getOrCreate, inSlices } from '../../../../core/structures/index.ts';
+import { inSlices } from '../../../../core/structures/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
@@ -192,7 +192,7 @@ export class NoData {
         const device = covering.length === 0 || isGuest ? undefined : deviceOf(name);
         for (const rule of covering) {
           const found = device && this.#silence(rule, device);
-          if (found && this.#belongs(rule, found)) getOrCreate(silent, rule.id, () => []).push(found);
+          if (found && this.#belongs(rule, found)) silent.getOrInsert(rule.id, []).push(found);
         }
       }
     }
@@ -206,7 +206,7 @@ export class NoData {
         for (const rule of withOwnLimits) {
           const device = this.#isUnset(rule, name) && !mirror.away.has(name) ? deviceOf(name) : undefined;
           const found = device && this.#silence(rule, device);
-          if (found && this.#belongs(rule, found)) getOrCreate(unset, rule.id, () => []).push(found);
+          if (found && this.#belongs(rule, found)) unset.getOrInsert(rule.id, []).push(found);
         }
 
     const [coverage, witnesses] = [new Map<string, Coverage>(), new Map<string, string>()];
@@ -230,7 +230,7 @@ export class NoData {
         }
       }
       // `guests` are devices that may not belong to the site. If the rule matches just one, its silence is reported anyway.
-      if (guests.length === 1) getOrCreate(silent, rule.id, () => []).push(...guests);
+      if (guests.length === 1) silent.getOrInsert(rule.id, []).push(...guests);
       const isFresh = guests.some((each) => share(each) < 1);
       if (guests.length === 1) return isFresh ? 'watching' : 'guests';
       return isFresh ? 'guests' : 'none';

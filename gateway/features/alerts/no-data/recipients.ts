@@ -1,6 +1,5 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { decryptDestinations } from '../../notifications/index.ts';
 import { isAboutSites, isSelected, isSilenced, keyOf, type NoDataCause, type Rule } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
@@ -63,7 +62,7 @@ export class Recipients {
 
   #addressesOf(rule: Rule): string[] {
     const { mirror, keys } = this.#sources;
-    return getOrCreate(this.#addresses, rule, () => {
+    return this.#addresses.getOrInsertComputed(rule, () => {
       const addresses = (secret = '') => decryptDestinations(secret, keys).map((each) => JSON.stringify(each));
       const contacts = contactsOf(rule, 0).map((name) => mirror.contacts.get(name));
       try {

@@ -3,7 +3,6 @@ import { ALL_TIME, clipped } from '../../../../core/history/index.ts';
 import type { Past, Recorded } from '../../../../core/hub/records.ts';
 import { isAmong, silenceTarget } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { type Attributes, locationKey } from '../../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import { migratedAuditDetails } from '../../../../migrations/alerts.ts';
 import type { Move } from '../../../edits/index.ts';
@@ -64,7 +63,8 @@ export function replay(logged: Change[], moves: Move[], present: Rule[], unknown
 
   const end = (period?: object): unknown => period && Object.assign(period, { toMs: atMs, endedBy: by });
   const begun = () => ({ fromMs: atMs, toMs: OPEN, by });
-  const placesOf = (name: string) => getOrCreate(places, name, () => [{ name, fromMs: ALL_TIME.fromMs, toMs: OPEN }]);
+  const placesOf = (name: string) =>
+    places.getOrInsertComputed(name, () => [{ name, fromMs: ALL_TIME.fromMs, toMs: OPEN }]);
   const locationOf = (name: string) => places.get(name)?.at(-1)?.location;
   const attributesOf = (name: string) => places.get(name)?.at(-1)?.attributes;
   const keys = keysIn([

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { DeviceFacts } from '../../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 
 type Declared = Pick<DeviceFacts, 'area' | 'model' | 'firmware'>;
 
@@ -28,7 +27,7 @@ export class DeclaredFacts {
       this.#known.delete(changed);
       if (before && !isDeepStrictEqual(before, this.of(changed))) this.#listener(changed, before);
     });
-    return getOrCreate(this.#known, device, () => {
+    return this.#known.getOrInsertComputed(device, () => {
       const { area, model, firmware } = this.#source?.of(device) ?? {};
       return { area, model, firmware };
     });

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { assign, type MirrorOptions, OutboxMirror } from '../../notifications/index.ts';
 import { ALERTS_PER_RULE_MAX, type Alert, type Rule, type RuleRecord, ruleOf, selectorOf } from '../core/index.ts';
 import type { AwayRecord, Bucket, InboxEntry, OverflowRecord } from './records.ts';
@@ -67,14 +66,14 @@ export class Mirror extends OutboxMirror<Rule> {
       // Checks the selector here, since a damaged one would fail every evaluation.
       assign(this.rules, name, record && { ...ruleOf(record), selector: selectorOf(record.selector), ...this.#site });
     } else if (kind === 'inbox') {
-      const entries = getOrCreate(this.inbox, name, () => new Map());
+      const entries = this.inbox.getOrInsertComputed(name, () => new Map());
       assign(entries, key, value as InboxEntry | undefined);
       if (entries.size === 0) this.inbox.delete(name);
     }
   }
 
   #applyBucket(key: string, name: string, bucket: Bucket | undefined): void {
-    const state = getOrCreate(this.states, name, () => ({ ruleId: '', when: '', alerts: new Map(), active: 0 }));
+    const state = this.states.getOrInsertComputed(name, () => ({ ruleId: '', when: '', alerts: new Map(), active: 0 }));
     for (const [device, { phase }] of this.#buckets.get(key)?.alerts ?? []) {
       if (phase !== 'over') state.active--;
       state.alerts.delete(device);
@@ -86,7 +85,8 @@ export class Mirror extends OutboxMirror<Rule> {
     for (const [device, alert] of bucket?.alerts ?? []) {
       state.alerts.set(device, alert);
       if (alert.phase !== 'over') state.active++;
-      if (alert.phase !== 'over' && alert.end === undefined) getOrCreate(this.open, device, () => new Set()).add(name);
+      if (alert.phase !== 'over' && alert.end === undefined)
+        this.open.getOrInsertComputed(device, () => new Set()).add(name);
     }
     if (state.alerts.size === 0) this.states.delete(name);
   }

@@ -1,5 +1,4 @@
 import type { ActiveAlert, AlertCount } from '../../../../core/protocol/alerts/alert-rules.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 
 const SEVERITIES = ['critical', 'warning', 'info'];
 
@@ -15,7 +14,7 @@ export function countAlerts(active: readonly ActiveAlert[]): AlertCount[] {
   const counts = new Map<string, AlertCount>();
   for (const { rule, state, severity, isSilenced, isMissing, isFlapping, ack } of active) {
     const kind = { rule, state, severity, isSilenced, isMissing, isFlapping, isAcknowledged: ack !== undefined };
-    getOrCreate(counts, Object.values(kind).join(), () => ({ ...kind, count: 0 })).count++;
+    counts.getOrInsertComputed(Object.values(kind).join(), () => ({ ...kind, count: 0 })).count++;
   }
   return [...counts.values()];
 }

@@ -137,8 +137,7 @@ export class Actor {
 
   timeOf(rule: Rule, { wallMs, isTimeKnown }: Now): Situation['time'] {
     if (!isTimeKnown || (rule.cron === undefined && rule.between.length === 0)) return undefined;
-    const schedule = this.#schedules.get(rule) ?? new Schedule(rule, this.#timeZone);
-    this.#schedules.set(rule, schedule);
+    const schedule = this.#schedules.getOrInsertComputed(rule, () => new Schedule(rule, this.#timeZone));
     return schedule.at(wallMs);
   }
 

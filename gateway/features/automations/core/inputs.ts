@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
 import {
@@ -44,7 +43,7 @@ export class Inputs {
   /** Ignores a sample that is not newer, by `marginMs`, than the known one. */
   note(sample: Sample, marginMs = 0): void {
     if (this.#devices.size >= INPUT_DEVICES_MAX + EVICTED_AT_ONCE && !this.#devices.has(sample.device)) this.#evict();
-    const metrics = getOrCreate(this.#devices, sample.device, () => new Map<string, Sample>());
+    const metrics = this.#devices.getOrInsertComputed(sample.device, () => new Map<string, Sample>());
     if (sample.atMs < (metrics.get(sample.metric)?.atMs ?? Number.NEGATIVE_INFINITY) + marginMs) return;
     metrics.set(sample.metric, sample);
   }
@@ -80,12 +79,12 @@ export class Inputs {
 
   samplesFor(rule: Rule, now: Now): Samples {
     const samples: Samples = { fresh: [], stale: [] };
-    const entries = this.#entries.get(now) ?? new Map<string, DeviceEntry | undefined>();
-    this.#entries.set(now, entries);
+    const entries = this.#entries.getOrInsertComputed(now, () => new Map<string, DeviceEntry | undefined>());
     for (const [device, metrics] of this.#devices) {
       const inputs = inputsFrom(rule, device, this.#directory);
       if (inputs.length === 0) continue;
-      const entry = (): DeviceEntry | undefined => getOrCreate(entries, device, () => this.#directory.entry(device));
+      const entry = (): DeviceEntry | undefined =>
+        entries.getOrInsertComputed(device, () => this.#directory.entry(device));
       if (rule.formerNames?.includes(device) && entry() === undefined) continue;
       for (const sample of metrics.values()) {
         const limits = inputs

@@ -8,7 +8,7 @@ import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
-import { getOrCreate, type Serial, serial } from '../../../../core/structures/index.ts';
+import { type Serial, serial } from '../../../../core/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, inBuckets, type Span, union } from '../../../../core/time/index.ts';
 import { auditLogOf } from '../../../api/index.ts';
 import { auditedTransaction } from '../../../cluster/audit-log/index.ts';
@@ -288,7 +288,7 @@ export class Keeper {
   }
 
   #inTurn<T>({ site }: Sender, work: () => Promise<T>): Promise<T> {
-    const done = getOrCreate(this.#queues, site, serial)(work);
+    const done = this.#queues.getOrInsertComputed(site, serial)(work);
     const note = (error: unknown) => {
       const finding = findingOf(
         codeOf(error),

@@ -1,7 +1,6 @@
 import { msOf } from '../../../../core/history/index.ts';
 import type { HubDeletion } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Site } from '../../../wiring/index.ts';
 
@@ -50,7 +49,7 @@ export class Records {
 
   /** Oldest first. */
   of(site: string): Deletion[] {
-    return getOrCreate(this.#cache, site, () => {
+    return this.#cache.getOrInsertComputed(site, () => {
       const all = new Map<string, Deletion>();
       for (const { leaf, value } of this.#shared.state.doc(COLLECTION, site)?.leaves() ?? []) {
         const [id = '', name = ''] = leaf.slice(1).split('-');

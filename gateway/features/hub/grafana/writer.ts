@@ -4,7 +4,6 @@ import type { HubMember } from '../../../../core/operations/hub.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { delay } from '../../../../core/time/index.ts';
 import { keepMsOf } from '../../../jobs/rollups/index.ts';
 import type { Finding, Site } from '../../../wiring/index.ts';
@@ -73,7 +72,7 @@ export class GrafanaWriter {
         const records = new RecordStore(state.shared, member.name);
         const [startMs, described] = [clock.monotonicMs(), directory && describe(directory, member, records)];
         if (described === undefined || signal.aborted) continue;
-        const task = getOrCreate(tasks, member.name, () => create(member.name));
+        const task = tasks.getOrInsertComputed(member.name, () => create(member.name));
         await task.update(described, signal).then(
           () => failures.delete(task),
           (error) =>

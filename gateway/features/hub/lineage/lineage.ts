@@ -3,7 +3,6 @@ import { decodeClaim, encodeAdmission } from '../../../../core/hub/claim.ts';
 import { SECTION, type Section } from '../../../../core/hub/sections.ts';
 import { HUB_MEMBERS } from '../../../../core/operations/hub.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import { JsonDoc } from '../../../cluster/crdt/index.ts';
 import type { Finding, Site } from '../../../wiring/index.ts';
@@ -98,7 +97,7 @@ export class Lineage implements Receiver {
   }
 
   #claimsOf(site: string): Claims {
-    return getOrCreate(this.#claims, site, () => new Claims(this.#docOf(site), this.#site.clock));
+    return this.#claims.getOrInsertComputed(site, () => new Claims(this.#docOf(site), this.#site.clock));
   }
 
   #docOf(site: string): JsonDoc {

@@ -8,7 +8,7 @@ import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { READING_LIMITS } from '../../../../core/protocol/index.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { hasPolicies, outputOf } from '../../../../core/store-client/index.ts';
-import { Cache, getOrCreate } from '../../../../core/structures/index.ts';
+import { Cache } from '../../../../core/structures/index.ts';
 import { repeat } from '../../../../core/time/index.ts';
 import { type Finding, noteLateWrite, type Site } from '../../../wiring/index.ts';
 import type { Receiver } from '../receiver.ts';
@@ -129,7 +129,7 @@ export function sectionReceiver(kind: number, writer: HubWriter): Receiver {
   return {
     kind,
     async receive(from, body) {
-      const layouts = getOrCreate(bySite, from.site, () => new Cache<string, Uint8Array>(LAYOUTS_PER_SITE));
+      const layouts = bySite.getOrInsertComputed(from.site, () => new Cache<string, Uint8Array>(LAYOUTS_PER_SITE));
       const batch = readSection(body, layouts.get(from.node));
       if (batch === undefined) return new Uint8Array();
       const options = { isLive: kind === SECTION.live, mustFlush: batch.mustFlush };

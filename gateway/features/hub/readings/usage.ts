@@ -3,7 +3,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import { HEADER_FIELDS, msOf } from '../../../../core/history/index.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { getOrCreate, Quota } from '../../../../core/structures/index.ts';
+import { Quota } from '../../../../core/structures/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Sender } from '../receiver.ts';
 
@@ -99,7 +99,7 @@ export class Usage {
   add(site: string, device: string, metrics: readonly string[]): void {
     const [own, before] = [this.#of(site), this.#names.size];
     if (!own.devices.has(device)) this.devices.add(site, 1);
-    const known = getOrCreate(own.devices, device, () => new Set<string>());
+    const known = own.devices.getOrInsertComputed(device, () => new Set<string>());
     for (const name of metrics) for (const set of [known, this.#names]) set.add(name);
     own.series += Math.max(1, metrics.length);
     this.seriesCount += Math.max(1, metrics.length);
@@ -114,6 +114,10 @@ export class Usage {
   }
 
   #of(site: string) {
-    return getOrCreate(this.#sites, site, () => ({ series: 0, names: 0, devices: new Map<string, Set<string>>() }));
+    return this.#sites.getOrInsertComputed(site, () => ({
+      series: 0,
+      names: 0,
+      devices: new Map<string, Set<string>>(),
+    }));
   }
 }

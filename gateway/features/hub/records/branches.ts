@@ -1,6 +1,5 @@
 import { ALL_TIME, type Price, priceText, withDevices } from '../../../../core/history/index.ts';
 import type { Recorded } from '../../../../core/hub/records.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import { minus, type Span } from '../../../../core/time/index.ts';
 import { DeviceNames, type Move } from '../../../edits/index.ts';
 import type { Head, RecordStore } from './store.ts';
@@ -33,7 +32,7 @@ export function branchesOf(store: RecordStore) {
       const isReinstalled = head === line[0] && head !== heads[0];
       const during = minus(left, isReinstalled ? pastOf(head) : head.others);
       left = minus(left, during);
-      const { edits, parted } = getOrCreate(moves, head.installation, () => movesOf(store, line));
+      const { edits, parted } = moves.getOrInsertComputed(head.installation, () => movesOf(store, line));
       const [names, isLast] = [new DeviceNames({ edits }), head === line.at(-1)];
       /** The present name of a device in the branch's notes, prices and rules. */
       const nameOf = (name: string): string =>

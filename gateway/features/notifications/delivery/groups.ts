@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { Part } from '../source.ts';
 
 /*
@@ -65,6 +64,6 @@ export class Groups {
   }
 
   #of(route: string): Sent {
-    return getOrCreate(this.#routes, route, () => ({ locations: new Map(), dueSequence: 0 }));
+    return this.#routes.getOrInsertComputed(route, () => ({ locations: new Map(), dueSequence: 0 }));
   }
 }

@@ -38,8 +38,7 @@ export class Templates {
     const compiled = compile(example, (message) => this.#tryDecode(message));
     if (compiled === undefined) return undefined;
     if (!this.#byKey.has(compiled.key) && this.#byKey.size >= this.#countMax) return 'full';
-    const template = this.#byKey.get(compiled.key) ?? compiled.template;
-    this.#byKey.set(compiled.key, template);
+    const template = this.#byKey.getOrInsertComputed(compiled.key, () => compiled.template);
     if (this.#byForm.size >= this.#countMax) this.#byForm.clear();
     this.#byForm.set(form, template);
     return template;
