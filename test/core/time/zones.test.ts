@@ -16,5 +16,6 @@ it.each([
 });
 
 it("keeps what not every browser has out of the console's bundle", async () => {
-  expect((await bundleScript()).code.match(/.{0,60}(?:Temporal\.|getOrInsert).{0,60}/g)).toBeNull();
+  // `Cache` defines both methods itself, and one calls the other.
+  expect((await bundleScript()).code.match(/.{0,60}(?:Temporal\.|(?<!this)\.getOrInsert).{0,60}/g)).toBeNull();
 });
