@@ -90,7 +90,7 @@ it('keeps watching a device that is renamed into a negated pattern, also in the 
   await site.pass(2_000);
   expect(news()).toEqual(['firing: test-b: Temperature is 0 °C, above -5 °C']);
   const { rules, unknown } = await site.settle(site.service.past(site.edits));
-  expect(selectorText(rules.at(-1)!.selector)).toBe(rule().device);
+  expect(rules.at(-1)!.selector).toEqual(rule().selector);
   expect(unknown.filter(([, toMs]) => toMs > rule().createdAtMs)).toEqual([]);
 });
 
