@@ -121,6 +121,7 @@ export class GatewaysCaller {
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const abandoned = AbortSignal.any([this.closed, ...(signal === undefined ? [] : [signal])]);
     let mayBeDone = false;
+    const tooOld = new Set<string>();
     for (let attempt = 0; ; attempt++) {
       const base = this.#base();
       const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
@@ -155,6 +156,8 @@ export class GatewaysCaller {
       mayBeDone ||= fault.outcome === 'unknown' && request.kind !== 'read';
       if (abandoned.aborted) throw new LatticeError('COORDINATION_TIMEOUT', `${what} was aborted in flight.`);
       if (fault.outcome === 'refused') throw fault.error;
+      if (fault.error.code === 'VERSION_MISMATCH') tooOld.add(base);
+      if (!mayBeDone && this.#target.gateways.every((each) => tooOld.has(each))) throw fault.error;
       if (fault.outcome === 'unknown' && request.kind === 'once') throw unknownError(what, fault);
       this.#leave(base);
       const round = Math.floor(attempt / this.#target.gateways.length);
