@@ -727,7 +727,7 @@ export const ERROR_CODES = {
   RAFT_STORAGE_DAMAGED: {
     what: "This gateway's Raft storage is corrupt or was rolled back, and may have lost acknowledged entries.",
     remedy:
-      'Start the other gateways, which replace a damaged member; a sole gateway keeps what is intact. If a peer is gone for good, run `lattice node remove`. After a lost disk, or with peers of 0.2.0, run `lattice gateway remove`, empty its consensus folder, and restart it. Unless `lattice serve` runs it, add it again.',
+      'Start the other gateways, which replace a damaged member; a sole gateway keeps what is intact. If a peer is gone for good, run `lattice node remove`. After a lost disk, run `lattice gateway remove`, empty its consensus folder, and restart it. Unless `lattice serve` runs it, add it again.',
   },
   RAFT_PROPOSAL_DROPPED: {
     what: 'The Raft proposal was dropped: there is no leader, leadership is being transferred, or too many proposals are in flight.',
