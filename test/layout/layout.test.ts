@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import biome from '../../biome.json' with { type: 'json' };
 import { cyclicImports, importsOf, ROOT, sourceImports } from './imports.ts';
 import { layerViolation } from './layers.ts';
+import { linesNamingReleases } from './release-names.ts';
 
 function expandBraces(glob: string): string[] {
   const braces = /\{([^{}]*)\}/.exec(glob);
@@ -61,4 +62,15 @@ describe('the import checks', () => {
   ])('check the layer of %s', (to, violation) => {
     expect(layerViolation({ from: 'gateway/jobs/a.ts', to })).toBe(violation);
   });
+});
+
+describe('the check for names of releases', () => {
+  it.each(['// Absent up to 0.5.0.', "'needs Lattice 0.7'", '// An older gateway omits it.', '// As in 0.12.0, which'])(
+    'refuses %j',
+    (line) => expect(linesNamingReleases(`first\n${line}`)).toEqual([2]),
+  );
+
+  it.each(["'127.0.1.0'", "'0.1.0.0/8'", 'const share = 0.5;', '// Format 1 has no era.'])('accepts %j', (line) =>
+    expect(linesNamingReleases(line)).toEqual([]),
+  );
 });

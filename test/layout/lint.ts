@@ -1,12 +1,21 @@
 import { globSync, readFileSync } from 'node:fs';
 import { sourceImports } from './imports.ts';
 import { layerViolation } from './layers.ts';
+import { linesNamingReleases } from './release-names.ts';
 
 for (const edge of sourceImports()) {
   const violation = layerViolation(edge);
   if (violation === undefined) continue;
   console.error(`${edge.from} imports ${edge.to}, but ${violation} in test/layout/layers.ts`);
   process.exitCode = 1;
+}
+
+const LIVE_SOURCES = '{bin,broker,cli,core,dashboards,device-sim,firmware-shim,gateway,library,scripts,server,store}';
+for (const file of globSync(['lattice.ts', `${LIVE_SOURCES}/**/*.{ts,tsx,js,sh,py}`, 'scripts/deb/files/*'])) {
+  for (const line of linesNamingReleases(readFileSync(file, 'utf8'))) {
+    console.error(`${file}:${line} names a release. Only migrations/ may; a versioned reader names the format's version.`);
+    process.exitCode = 1;
+  }
 }
 
 // A test that does not wait for a property passes whatever the property finds, and Biome does not see that.
