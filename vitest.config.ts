@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { WORKERS } from './test/support/free-port.ts';
 import { SlowFirst } from './test/support/slow-first.ts';
-import { LARGE_HEAP } from './test/support/startup-snapshot.ts';
 import { IS_FULL, sweep, UNMARKED } from './test/support/tier.ts';
 
 // Tests start hundreds of Lattice processes, which spend half of their startup time compiling.
@@ -55,7 +54,11 @@ const SHARED = {
     'test/support/in-process/threads.ts',
   ],
   execArgv: [
-    ...LARGE_HEAP,
+    // A worker lives for minutes and holds the whole source, so each garbage collection is expensive.
+    '--min-semi-space-size=64',
+    '--max-semi-space-size=64',
+    '--initial-old-space-size=512',
+    '--no-parallel-scavenge',
     '--no-flush-bytecode',
     '--heap-growing-percent=200',
     '--invocation-count-for-turbofan=15000',

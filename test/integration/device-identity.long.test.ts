@@ -102,7 +102,7 @@ describeWithPeers('devices behind a bridge', ['mosquitto'], () => {
     expect((await node.json('device show plug')).availability).not.toBe('offline');
   });
 
-  it.each(['Lattice', 'Mosquitto'])(
+  it.each(firstOf(['Lattice', 'Mosquitto']))(
     'are read by discovery and by rules over a bridge that %s opens',
     async (opener) => {
       const mosquitto = opener === 'Lattice' ? await Mosquitto.start() : undefined;

@@ -7,7 +7,7 @@ import { sweep } from '../support/tier.ts';
 /** Defines the tests of connecting a first device. `executable` returns the `lattice` command that package.long.test.ts has installed. */
 export function describeFirstDevice(executable: () => string): void {
   describeOnLan('a first device, with the installed package', () => {
-    it('publishes under its own client id beside the replayed motes, and a shim completes a rollout over TLS', {
+    it('publishes under its own client id beside the replayed motes, and a shim completes a rollout over TLS [full]', {
       timeout: TEST_TIMEOUT_MS,
     }, async () => {
       const lan = new Lan();

@@ -97,7 +97,7 @@ export function describeOwnDevice(project: string): void {
       await expect(dry('bad.mts')).rejects.toThrow(/own device\/bad\.mts:2: /);
     });
 
-    test('has the same history for the same seed, is switched by an automation, and runs in a test', async () => {
+    test('has the same history for the same seed, is switched by an automation, and runs in a test [full]', async () => {
       const { stdout } = await runAsUser(
         folder,
         process.execPath,

@@ -194,7 +194,7 @@ test('shows a timeline of real processes [full]', async () => {
   expect(printed).toContain('returns 500 readings: 0 missing, 0 twice');
 });
 
-test('runs from a global install', async () => {
+test('runs from a global install [full]', async () => {
   await expectWorking(await installLattice(join(folder, 'global'), { spec: tarball, global: true }));
 });
 

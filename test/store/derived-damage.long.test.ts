@@ -4,6 +4,7 @@ import { DAY_MS } from '../../core/time/index.ts';
 import { Damage } from '../../store/engine/damage/index.ts';
 import { RollupBacklog } from '../../store/engine/rollup-backlog.ts';
 import { eventually } from '../support/eventually.ts';
+import { firstOf } from '../support/tier.ts';
 import { chartOf, FailingStore } from './failing-store.ts';
 import { DEVICES, filesOf, linesOf, READINGS, type Reading, writeSealedMonths, zeroSector } from './sealed-months.ts';
 import { PASSWORD, sendLines, tempFolder, USERNAME } from './servers.ts';
@@ -60,7 +61,7 @@ it('scans every reading in the request that meets damaged hours, and uses the ho
   expect(await scan()).toEqual(before);
 });
 
-it.each([0, 0.5, 0.9])('previews as many values as it deletes, with hours damaged at %d', async (share) => {
+it.each(firstOf([0, 0.5, 0.9]))('previews as many values as it deletes, with hours damaged at %d', async (share) => {
   zeroSector(dataDir, '1h', share);
   const left = readings.filter(([, , value]) => value !== 5);
   expect(await store.delete(DEVICES, { value: 5, fromMs: 0, toMs: Date.now() })).toBe(READINGS - left.length);

@@ -16,7 +16,7 @@ const BLOB = 'LATTICE_TEST_SNAPSHOT';
 const HEAP = '--max-semi-space-size=16';
 const ARGS = 'LATTICE_TEST_NODE_ARGS';
 /** Fewer garbage collections, at the cost of memory. */
-export const LARGE_HEAP = ['--min-semi-space-size=16', '--initial-old-space-size=128', '--no-parallel-scavenge'];
+const LARGE_HEAP = ['--min-semi-space-size=16', '--initial-old-space-size=128', '--no-parallel-scavenge'];
 /**
  * The V8 flags that short-lived.cjs adds to the Lattice processes that tests start. NODE_OPTIONS does not accept these flags, and a
  * snapshot must match its process's flags, so a second snapshot is built with them.

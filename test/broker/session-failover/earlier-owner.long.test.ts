@@ -153,7 +153,7 @@ describe('a shared subscription', () => {
   });
 });
 
-describe.each(['local', 'replicated'])('with %s acknowledgements, the will of a connection', (ack) => {
+describe.each(firstOf(['local', 'replicated']))('with %s acknowledgements, the will of a connection', (ack) => {
   const parts = ack === 'local' ? {} : { ack };
   const device = (name: string, retain: boolean): IClientOptions => ({
     clientId: name,

@@ -4,14 +4,17 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import { openLog } from '../../../core/wal/index.ts';
 import { newKey } from '../../support/encryption.ts';
 import { PowerCutFs } from '../../support/power-cut-fs.ts';
+import { firstOf } from '../../support/tier.ts';
 import { payloadOf, positionsOf, readAll } from './support.ts';
 
-it.each([
-  { form: 'many segments', segmentBytes: 600 },
-  { form: 'one segment, which grows ahead', segmentBytes: undefined },
-  { form: 'many segments, encrypted', segmentBytes: 900, key: newKey() },
-  { form: 'one segment, encrypted', segmentBytes: undefined, key: newKey() },
-])('has every acknowledged record after a power cut at any step ($form)', async ({ segmentBytes, key }) => {
+it.each(
+  firstOf([
+    { form: 'many segments', segmentBytes: 600 },
+    { form: 'one segment, which grows ahead', segmentBytes: undefined },
+    { form: 'many segments, encrypted', segmentBytes: 900, key: newKey() },
+    { form: 'one segment, encrypted', segmentBytes: undefined, key: newKey() },
+  ]),
+)('has every acknowledged record after a power cut at any step ($form)', async ({ segmentBytes, key }) => {
   const options = { directory: '/log', ...(segmentBytes === undefined ? {} : { segmentBytes }) };
   const seed = process.env['TEST_SEED'] ?? 'power cut';
   const random = seededRandom(seed);

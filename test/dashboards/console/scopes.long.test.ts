@@ -10,6 +10,7 @@ import { lattice } from '../../support/mesh.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { SITE_WIDE } from '../../support/site-wide-routes.ts';
 import { TasmotaPlug } from '../../support/tasmota-plug.ts';
+import { firstOf } from '../../support/tier.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import { openPage, openTab } from '../support/menus.ts';
 import { auditPage } from '../support/page-audit.ts';
@@ -107,22 +108,25 @@ describeWithPeers('staff who are limited to a location', ['chromium'], () => {
 
   // The user's scope includes the name `freezr`, which no device has. Asking for it must not reveal the hidden device `freezer` in a "did
   // you mean" suggestion.
-  it.each(['bench', 'fan', 'freezr', undefined])('finds no trace on any operation, asking for %s', async (device) => {
-    const given: Record<string, string | undefined> = { site: 'home', device, name: 'cold', metric: 'temperature' };
-    for (const op of GATEWAY_OPERATIONS) {
-      const keys = Object.keys(Object(op.query).shape ?? {}).filter((key) => given[key]);
-      const path = `${op.path.replace(/:(\w+)/g, (_, key) => given[key] ?? 'x')}?${keys.map((key) => `${key}=${given[key]}`).join('&')}`;
-      const body = op.method === 'POST' ? { device: device && [device] } : undefined;
-      const isAllowed = op.access === 'public' || (admitsScope(op.scope) && (op.staff || op.access === 'reader'));
-      for (const base of [mesh.endpoints.gateways[0]!.http, `${consoleUrlOf(mesh)}/api/gateway`]) {
-        const { status, text } = await ask(op.method, base + path, body);
-        expect.soft(text, op.name).not.toMatch(TRACES);
-        // Sites upload to a hub through this route. This node is not a hub, so 503 (try again later) is a valid response.
-        if (op.name === 'POST /uplink' && status === 503) continue;
-        expect.soft(isAllowed ? status < 500 : status === 403, `${op.name}: ${status}`).toBe(true);
+  it.each(firstOf(['bench', 'fan', 'freezr', undefined]))(
+    'finds no trace on any operation, asking for %s',
+    async (device) => {
+      const given: Record<string, string | undefined> = { site: 'home', device, name: 'cold', metric: 'temperature' };
+      for (const op of GATEWAY_OPERATIONS) {
+        const keys = Object.keys(Object(op.query).shape ?? {}).filter((key) => given[key]);
+        const path = `${op.path.replace(/:(\w+)/g, (_, key) => given[key] ?? 'x')}?${keys.map((key) => `${key}=${given[key]}`).join('&')}`;
+        const body = op.method === 'POST' ? { device: device && [device] } : undefined;
+        const isAllowed = op.access === 'public' || (admitsScope(op.scope) && (op.staff || op.access === 'reader'));
+        for (const base of [mesh.endpoints.gateways[0]!.http, `${consoleUrlOf(mesh)}/api/gateway`]) {
+          const { status, text } = await ask(op.method, base + path, body);
+          expect.soft(text, op.name).not.toMatch(TRACES);
+          // Sites upload to a hub through this route. This node is not a hub, so 503 (try again later) is a valid response.
+          if (op.name === 'POST /uplink' && status === 503) continue;
+          expect.soft(isAllowed ? status < 500 : status === 403, `${op.name}: ${status}`).toBe(true);
+        }
       }
-    }
-  });
+    },
+  );
 
   it.each([
     'bench&metric=temperature',

@@ -219,7 +219,7 @@ function suite(site: SeededSite): void {
     },
   );
 
-  it.each(LATER_RELEASES)('shows the exported figures in the dashboards of %s', async (release) => {
+  it.each(LATER_RELEASES)('shows the exported figures in the dashboards of %s [full]', async (release) => {
     const released = releasedDashboards(release, site.driver === 'embedded');
     const set = release === '0.4.0' ? release : site.driver;
     const metric = 'temperature';

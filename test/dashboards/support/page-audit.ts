@@ -41,20 +41,20 @@ export async function saveScreenshot(page: Page, name: string, fullPage = false)
 }
 
 /**
- * Asserts that the page has no horizontal overflow at phone width or at desktop width. Also audits accessibility at whichever of the two
- * matches the current viewport, or at both if `isBoth` is set. The phone audit uses dark mode.
+ * Asserts that the page has no horizontal overflow at phone width or at desktop width. `test:full` also audits accessibility at both, on
+ * the phone in dark mode. With `isAlwaysAudited`, the other suites audit it at the width that matches the current viewport.
  */
 export async function auditPage(
   page: Page,
   name: string,
   screenshot: 'window' | 'page' = 'window',
-  isBoth = IS_FULL,
+  isAlwaysAudited = false,
 ): Promise<void> {
-  if (!(await page.evaluate(() => 'axe' in window))) await loadAxe(page);
   const size = page.viewportSize()!;
   const [own, other] = size.width < 800 ? [PHONE, DESKTOP] : [DESKTOP, PHONE];
   for (const { colorScheme, width } of [other, own]) {
-    const isAudited = width === own.width || isBoth || SAVES_SCREENSHOTS;
+    const isAudited = IS_FULL || SAVES_SCREENSHOTS || (isAlwaysAudited && width === own.width);
+    if (isAudited && !(await page.evaluate(() => 'axe' in window))) await loadAxe(page);
     if (isAudited) await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 800 });
     const overflow = (): Promise<number[]> =>

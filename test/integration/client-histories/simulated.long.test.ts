@@ -11,6 +11,6 @@ import { simulatedSite } from './sites.ts';
 // In 2847 a stand-in's copy advances a stream that a cut-off node had refused.
 testHistories(
   'client-histories/simulated',
-  sweep('16,359', '1-100,359,373,436,531,801,879,886,930,937,945,954,967,1159,1986,2847'),
+  sweep('16', '1-100,359,373,436,531,801,879,886,930,937,945,954,967,1159,1986,2847'),
   ({ nodes, latencyMs }) => simulatedSite(nodes, latencyMs),
 );

@@ -333,7 +333,7 @@ test('a damaged file of 0.4.0 stays as it is until its loss is accepted', async 
 });
 
 test.each(Array.from({ length: sweep(2, 30) }, (_, seed) => seed))(
-  'matches a model after late writes, deletions and kills (seed %i)',
+  'matches a model after late writes, deletions and kills (seed %i) [full]',
   async (seed) => {
     const random = seededRandom(seed);
     await open();

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { firstOf } from '../../support/tier.ts';
 import { startGroup } from '../group/stores.ts';
 import { ask, sendLines, startEmbedded } from '../servers.ts';
 
@@ -20,7 +21,7 @@ interface Series {
   values: number[][];
 }
 
-describe.each(['one store', 'a group'])('results that do not fit into memory, from %s', (kind) => {
+describe.each(firstOf(['one store', 'a group']))('results that do not fit into memory, from %s', (kind) => {
   let url: string;
   let stop: () => Promise<void>;
 

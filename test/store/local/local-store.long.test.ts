@@ -103,7 +103,7 @@ const step = fc.oneof(
 );
 
 describe('a store in the same process', () => {
-  test('stores, refuses, rolls up and counts rows as it does line protocol, and logs the same points', async () => {
+  test('stores, refuses, rolls up and counts rows as it does line protocol, and logs the same points [full]', async () => {
     const settings = { limits: { seriesMax: 7, fieldsPerMeasurementMax: 14 } };
     const dataDir = folder();
     // A rollup run writes in batches of 10 ms, and their order decides which rollups fit the series limit. So no time may pass.

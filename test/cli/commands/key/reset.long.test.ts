@@ -191,7 +191,7 @@ function named(exposed: Exposure[]): string[] {
     .sort();
 }
 
-it('leaves only the credentials that it names as exposed, and its remedies end those', async () => {
+it('leaves only the credentials that it names as exposed, and its remedies end those [full]', async () => {
   expect(await working(await oneUse('guest'))).toEqual(['invitation', 'recoveryCode']);
   await eventually(() => Promise.all([first, second].map((node) => node.cli('audit list'))));
   const anna = await first.json('user add anna --role operator');

@@ -5,6 +5,7 @@ import { callSite } from '../../../../cli/clients/gateway-api.ts';
 import { IMPORT } from '../../../../core/operations/adding.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
 import { patiently } from '../../../support/patiently.ts';
+import { firstOf } from '../../../support/tier.ts';
 
 let node: TestNode;
 let original: string[];
@@ -32,11 +33,13 @@ beforeAll(async () => {
 });
 afterAll(() => node?.destroy());
 
-it.each([
-  ['en', '--format csv'],
-  ['de', '--locale de'],
-  ['json', '--format ndjson'],
-])('imports the export %s unchanged, and stores nothing twice', async (name, options) => {
+it.each(
+  firstOf([
+    ['en', '--format csv'],
+    ['de', '--locale de'],
+    ['json', '--format ndjson'],
+  ]),
+)('imports the export %s unchanged, and stores nothing twice', async (name, options) => {
   await node.cli(`data export --device shed ${options} --output`, path(name));
   await node.cli(`store import --device ${name}`, path(name));
   expect(await stored(name)).toEqual(original);

@@ -23,7 +23,7 @@ export const chromium: Launch = async (sandbox, consolePort) => {
     evaluate: (expression) => page.evaluate(expression),
     tap: ({ x, y }) => page.mouse.click(x, y),
     type: (text) => page.keyboard.type(text),
-    inspect: (name) => auditPage(page, `journey-${name}`),
+    inspect: (name) => auditPage(page, `journey-${name}`, 'window', true),
     errors: () => errors,
   };
 };

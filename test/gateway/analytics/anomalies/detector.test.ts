@@ -56,7 +56,7 @@ describe('the anomaly detector', () => {
     expect([...alerted]).toEqual(names.slice(0, 2));
   });
 
-  it('is silent about healthy devices, whatever their interval is', async () => {
+  it('is silent about healthy devices, whatever their interval is [full]', async () => {
     const fleet = (intervalMs: number) => ({ kind: 'simulated', prefix: `s${intervalMs}`, count: 10, intervalMs });
     const { alerts, readings } = await watch({
       stop: { afterReadings: 60_000 },

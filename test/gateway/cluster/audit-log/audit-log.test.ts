@@ -99,7 +99,7 @@ describe('an audit log', () => {
     }
   });
 
-  it('detects any changed byte, and names the first bad entry', async () => {
+  it('detects any changed byte, and names the first bad entry [full]', async () => {
     const { lines } = await written(8);
     const bytes = Buffer.from(lines.map((line) => `${line}\n`).join(''));
     const random = seededRandom('flip');

@@ -39,7 +39,7 @@ it.each([1, 2, 3, 4, 5, 6])('agrees with a model of duration and hysteresis, see
   expect(await preview(rule, rows)).toMatchObject({ firings, days: 7 });
 });
 
-it.each([1, 2])('counts the alerts of the running engine, flapping included, seed %i', async (seed) => {
+it.each([1, 2])('counts the alerts of the running engine, flapping included, seed %i [full]', async (seed) => {
   const [random, rows] = [seededRandom(`live-${seed}`), [] as FieldRow[]];
   const rule = { when: 'temperature > 5', forMs: 45_000 };
   await site.add(rule);

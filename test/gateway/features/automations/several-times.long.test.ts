@@ -25,45 +25,48 @@ const NIGHTS = [
 ];
 const SEEDS = Array.from({ length: sweep(2, 18) }, (_, at) => Number(process.env['LATTICE_TEST_SEED'] ?? 0) + at);
 
-test.each(SEEDS)('a valve is on just during its runs, through restarts and failovers (seed %i)', async (seed) => {
-  const random = seededRandom(seed);
-  const { from, elapsed } = NIGHTS[seed % NIGHTS.length]!;
-  const near = (least: number): number => least + random.below(10);
-  // Each scheduled run is [start in minutes after 23:30, duration in minutes]. The first spans midnight, the second lies within the
-  // first, and the third starts near the end of the first. The fourth is in the hour of the clock change, and the fifth is at any time.
-  const runs = [
-    [near(10), near(35)],
-    [near(22), 2],
-    [near(35), near(25)],
-    [near(175), near(1)],
-    [near(5) + random.below(210), near(1)],
-  ] as const;
-  const days = seed < NIGHTS.length ? DAYS : [['Sat'], ['Sun'], DAYS][random.below(3)]!;
-  const spans = runs
-    .filter(([clock]) => days.includes(clock < 30 ? 'Sat' : 'Sun'))
-    .map(([clock, minutes]) => [elapsed(clock), elapsed(clock) + minutes] as const);
-  const at = runs.map(([clock]) => new Date((clock - 30) * MINUTE_MS).toISOString().slice(11, 16));
-  site = await Site.start(2);
-  site.stepClock(Date.parse(from) - site.clock.wallMs());
-  const duration = runs.map(([, minutes]) => minutes * MINUTE_MS);
-  await site.add({ ...WATER, ...runsFrom({ at, days, duration }), deviceTimerMs: 20_000 });
-  const passTo = (minute: number) => site.pass(Date.parse(from) + minute * MINUTE_MS - site.clock.wallMs());
-  for (let minute = 1; minute < elapsed(240); minute++) {
-    await passTo(minute - 0.1);
-    const isEdge = spans.some((span) => span.includes(minute));
-    const fault = random.below(isEdge ? 5 : 60);
-    const down = ['gateway-1', 'gateway-2'].filter((name) => !site.nodes.has(name));
-    const hit = fault > 3 ? [] : fault < 2 ? site.actors : [...site.nodes.keys()];
-    const [wasOn, toggles] = [site.isOn, site.toggles.length];
-    if (down.length > 0) for (const name of down) site.boot(name);
-    else if (fault % 2) await site.shutDown(...hit);
-    else for (const name of hit) site.kill(name);
-    await passTo(minute + 0.5);
-    const isDue = site.nodes.size > 0 && spans.some(([start, end]) => start <= minute && minute < end);
-    expect(site.isOn, `minute ${minute} of ${JSON.stringify(spans)}`).toBe(isDue);
-    if (down.length + hit.length === 0) expect(site.toggles.length - toggles).toBe(Number(wasOn !== isDue));
-  }
-});
+test.each(SEEDS)(
+  'a valve is on just during its runs, through restarts and failovers (seed %i) [full]',
+  async (seed) => {
+    const random = seededRandom(seed);
+    const { from, elapsed } = NIGHTS[seed % NIGHTS.length]!;
+    const near = (least: number): number => least + random.below(10);
+    // Each scheduled run is [start in minutes after 23:30, duration in minutes]. The first spans midnight, the second lies within the
+    // first, and the third starts near the end of the first. The fourth is in the hour of the clock change, and the fifth is at any time.
+    const runs = [
+      [near(10), near(35)],
+      [near(22), 2],
+      [near(35), near(25)],
+      [near(175), near(1)],
+      [near(5) + random.below(210), near(1)],
+    ] as const;
+    const days = seed < NIGHTS.length ? DAYS : [['Sat'], ['Sun'], DAYS][random.below(3)]!;
+    const spans = runs
+      .filter(([clock]) => days.includes(clock < 30 ? 'Sat' : 'Sun'))
+      .map(([clock, minutes]) => [elapsed(clock), elapsed(clock) + minutes] as const);
+    const at = runs.map(([clock]) => new Date((clock - 30) * MINUTE_MS).toISOString().slice(11, 16));
+    site = await Site.start(2);
+    site.stepClock(Date.parse(from) - site.clock.wallMs());
+    const duration = runs.map(([, minutes]) => minutes * MINUTE_MS);
+    await site.add({ ...WATER, ...runsFrom({ at, days, duration }), deviceTimerMs: 20_000 });
+    const passTo = (minute: number) => site.pass(Date.parse(from) + minute * MINUTE_MS - site.clock.wallMs());
+    for (let minute = 1; minute < elapsed(240); minute++) {
+      await passTo(minute - 0.1);
+      const isEdge = spans.some((span) => span.includes(minute));
+      const fault = random.below(isEdge ? 5 : 60);
+      const down = ['gateway-1', 'gateway-2'].filter((name) => !site.nodes.has(name));
+      const hit = fault > 3 ? [] : fault < 2 ? site.actors : [...site.nodes.keys()];
+      const [wasOn, toggles] = [site.isOn, site.toggles.length];
+      if (down.length > 0) for (const name of down) site.boot(name);
+      else if (fault % 2) await site.shutDown(...hit);
+      else for (const name of hit) site.kill(name);
+      await passTo(minute + 0.5);
+      const isDue = site.nodes.size > 0 && spans.some(([start, end]) => start <= minute && minute < end);
+      expect(site.isOn, `minute ${minute} of ${JSON.stringify(spans)}`).toBe(isDue);
+      if (down.length + hit.length === 0) expect(site.toggles.length - toggles).toBe(Number(wasOn !== isDue));
+    }
+  },
+);
 
 describe('during the second run of the day', () => {
   async function running() {

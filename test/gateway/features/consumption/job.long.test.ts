@@ -65,7 +65,7 @@ const nightly = (days: number): Reading[] =>
   ]);
 
 describe(`stored consumption in the embedded store (seed ${SEED})`, () => {
-  it('equals `data consumption` after each change, and after the readings expire', async () => {
+  it('equals `data consumption` after each change, and after the readings expire [full]', async () => {
     const site = await siteOn(await startEmbedded(), LOGIN, 'Asia/Kathmandu');
     await followsChanges(site, sweep(4, 8), DAYS);
     await site.rollUp();

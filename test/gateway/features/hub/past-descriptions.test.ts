@@ -28,7 +28,7 @@ const meter = (unit: string, more = {}) => ({
   ...more,
 });
 
-it("changes no export, record or stored consumption for a new installation's descriptions", async () => {
+it("changes no export, record or stored consumption for a new installation's descriptions [full]", async () => {
   const server = await startEmbedded();
   cleanup(() => server.stop());
   const hub = await startHub({

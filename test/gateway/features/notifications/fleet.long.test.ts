@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { newNtfyTopic } from '../../../../core/webhooks/index.ts';
 import { stubHttp } from '../../../support/stub-http.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { Site } from '../alerts/site.ts';
 
 /* A chain of shops with 40 fridges each, and what its phones and programs receive. */
@@ -75,30 +76,33 @@ it('names a freezer that fails 40 s after the fridges of another shop, at once',
   ]);
 });
 
-it.each(['temperature > 8', 'silent'])('tells each user of their own among 640 silent devices (%s)', async (when) => {
-  const [spared, affected] = [await phoneOf('bo', 's01-*'), await phoneOf('cy', 's17-*')];
-  await phoneOf('ada');
-  const [own, dark] = [await open([1]), [...range(15, 2).flatMap((shop) => fridges(shop)), ...(await open([17]))]];
-  await site.add({ when, contacts: ['ada', 'bo', 'cy'], ...(when === 'silent' && { forMs: 2 * MINUTE }) });
-  const run = async (minutes: number, devices: string[]) => {
-    for (let minute = 0; minute < minutes; minute++) {
-      send(4, devices);
-      site.send('s01-1', { temperature: 12 });
-      await site.pass(MINUTE, 5 * S);
-    }
-  };
-  await run(12, [...own.slice(1), ...dark]);
-  await run(10, own.slice(1));
-  await run(4, [...own.slice(1), ...dark]);
-  expect(site.sent.filter(({ count }) => count === 640).map(({ state }) => state)).toEqual(['firing', 'resolved']);
-  expect(spared()).toEqual(
-    when === 'silent' ? [] : [expect.stringContaining('Fridge 1 (Store 01): Temperature is 12')],
-  );
-  expect(affected.messages().map(({ text }) => text.split('\n').slice(1))).toEqual([
-    [`Store 17: 40 of 40 ${when === 'silent' ? 'not reporting' : 'without data'}`],
-    ['Store 17: 40 of 40 reporting'],
-  ]);
-});
+it.each(firstOf(['temperature > 8', 'silent']))(
+  'tells each user of their own among 640 silent devices (%s)',
+  async (when) => {
+    const [spared, affected] = [await phoneOf('bo', 's01-*'), await phoneOf('cy', 's17-*')];
+    await phoneOf('ada');
+    const [own, dark] = [await open([1]), [...range(15, 2).flatMap((shop) => fridges(shop)), ...(await open([17]))]];
+    await site.add({ when, contacts: ['ada', 'bo', 'cy'], ...(when === 'silent' && { forMs: 2 * MINUTE }) });
+    const run = async (minutes: number, devices: string[]) => {
+      for (let minute = 0; minute < minutes; minute++) {
+        send(4, devices);
+        site.send('s01-1', { temperature: 12 });
+        await site.pass(MINUTE, 5 * S);
+      }
+    };
+    await run(12, [...own.slice(1), ...dark]);
+    await run(10, own.slice(1));
+    await run(4, [...own.slice(1), ...dark]);
+    expect(site.sent.filter(({ count }) => count === 640).map(({ state }) => state)).toEqual(['firing', 'resolved']);
+    expect(spared()).toEqual(
+      when === 'silent' ? [] : [expect.stringContaining('Fridge 1 (Store 01): Temperature is 12')],
+    );
+    expect(affected.messages().map(({ text }) => text.split('\n').slice(1))).toEqual([
+      [`Store 17: 40 of 40 ${when === 'silent' ? 'not reporting' : 'without data'}`],
+      ['Store 17: 40 of 40 reporting'],
+    ]);
+  },
+);
 
 it('sends two alarms and two recoveries for 40 fridges that pass a limit within 20 s', async () => {
   const phone = await phoneOf('ada');
@@ -223,29 +227,32 @@ it('reports a batch whose names do not fit in one KV value', async () => {
   expect(site.sent.reduce((sum, { count }) => sum + count, 0)).toBe(4_001);
 });
 
-it.each([1, 2, 3, 4])('names each change within a minute, and a first alarm within 6 s (seed %i)', async (seed) => {
-  const [random, phone] = [seededRandom(`groups-${seed}`), await phoneOf('ada')];
-  const devices = range(3).flatMap((shop) => fridges(shop, 5));
-  for (const device of devices) await site.label(device, { location: device.slice(0, 3) });
-  await site.add({ ...WARM, contacts: ['ada'] });
-  const [warm, changes] = [new Set<string>(), []];
-  // Each device fires and recovers once, so that none is damped as flapping.
-  for (const left = [...devices, ...devices]; left.length > 0;) {
-    const [device] = left.splice(random.below(left.length), 1);
-    const isFirst = ![...warm].some((other) => other.startsWith(device.slice(0, 3)));
-    const isWarm = !warm.delete(device) && !!warm.add(device);
-    changes.push({ device, isWarm, atMs: site.clock.wallMs(), withinMs: isFirst ? 6.5 * S : MINUTE });
-    send(isWarm ? 12 : 4, [device]);
-    await site.pass([500, 2 * S, 20 * S][random.below(3)]);
-  }
-  await site.pass(MINUTE);
-  for (const { device, isWarm, atMs, withinMs } of changes) {
-    const told = phone.messages().filter(({ text }) => text.includes(device));
-    expect(told.map(({ title }) => title.startsWith('Alarm'))).toEqual([true, false]);
-    expect(told[Number(!isWarm)].atMs - atMs, device).toBeLessThanOrEqual(withinMs);
-  }
-  expect(phone().length).toBeLessThan(changes.length);
-});
+it.each(firstOf([1, 2, 3, 4]))(
+  'names each change within a minute, and a first alarm within 6 s (seed %i)',
+  async (seed) => {
+    const [random, phone] = [seededRandom(`groups-${seed}`), await phoneOf('ada')];
+    const devices = range(3).flatMap((shop) => fridges(shop, 5));
+    for (const device of devices) await site.label(device, { location: device.slice(0, 3) });
+    await site.add({ ...WARM, contacts: ['ada'] });
+    const [warm, changes] = [new Set<string>(), []];
+    // Each device fires and recovers once, so that none is damped as flapping.
+    for (const left = [...devices, ...devices]; left.length > 0;) {
+      const [device] = left.splice(random.below(left.length), 1);
+      const isFirst = ![...warm].some((other) => other.startsWith(device.slice(0, 3)));
+      const isWarm = !warm.delete(device) && !!warm.add(device);
+      changes.push({ device, isWarm, atMs: site.clock.wallMs(), withinMs: isFirst ? 6.5 * S : MINUTE });
+      send(isWarm ? 12 : 4, [device]);
+      await site.pass([500, 2 * S, 20 * S][random.below(3)]);
+    }
+    await site.pass(MINUTE);
+    for (const { device, isWarm, atMs, withinMs } of changes) {
+      const told = phone.messages().filter(({ text }) => text.includes(device));
+      expect(told.map(({ title }) => title.startsWith('Alarm'))).toEqual([true, false]);
+      expect(told[Number(!isWarm)].atMs - atMs, device).toBeLessThanOrEqual(withinMs);
+    }
+    expect(phone().length).toBeLessThan(changes.length);
+  },
+);
 
 it("gives the site's contact the alarm of a device that no scope covers, and its recovery once one does", async () => {
   const [ada, bo] = [await phoneOf('ada'), await phoneOf('bo', 's01-*')];

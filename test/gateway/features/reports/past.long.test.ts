@@ -75,7 +75,7 @@ async function start(nodes = 1) {
 }
 
 it.each(IS_FULL ? [1, 2, 3, 4, 5, 6] : [2])(
-  'has the limits and silences that were in force, whatever changes later (seed %i)',
+  'has the limits and silences that were in force, whatever changes later (seed %i) [full]',
   async (seed) => {
     const { node, clock, site, service, pass, publish, record, edit, endMonth } = await start();
     const random = seededRandom(seed);

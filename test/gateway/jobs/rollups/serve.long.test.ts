@@ -130,7 +130,7 @@ describe('retention under lattice serve', () => {
     expect(await rolledUp('cellar')).toEqual([YEAR.length - 28, YEAR.length - 28]);
   });
 
-  it('rolls up 1,003 devices with 1,733 different fields', async () => {
+  it('rolls up 1,003 devices with 1,733 different fields [full]', async () => {
     const lines = Array.from({ length: 1_070 }, (_, at) => {
       const fields = [at, at + 1_070].filter((field) => field < 1_733).map((field) => `f${field}=${field}`);
       return `reading,device=d${at % 1_003},site=home ${fields.join()} ${END_MS - HOUR_MS + at}`;

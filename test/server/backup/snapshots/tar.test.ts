@@ -32,7 +32,7 @@ it('restores from the file, and from the folder that tar makes of it', async () 
     expect(contentsOf((await restore(target)).engine)).toEqual(contents);
 });
 
-it('restores everything or refuses, wherever the file is cut or zeroed', async () => {
+it('restores everything or refuses, wherever the file is cut or zeroed [full]', async () => {
   const { file, bytes, contents } = await downloaded();
   const outcomes = new Set();
   for (let at = 512; at < bytes.length; at += 512) {

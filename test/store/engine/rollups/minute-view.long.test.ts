@@ -84,7 +84,7 @@ it.each([
   [300, 0, 1],
   [60, 50, 0.8],
   [300, 50, 0.9],
-])('expires readings every %i s, up to %i ms late, keeping %f of the space', async (everyS, lateMs, share) => {
+])('expires readings every %i s, up to %i ms late, keeping %f of the space [full]', async (everyS, lateMs, share) => {
   const random = seededRandom('space');
   let tenths = 200;
   const readings = course('pump', START_MS - 40_000 * everyS * 1_000, START_MS, everyS * 1_000).map(
@@ -198,7 +198,7 @@ function paged(site: SiteStore): Map<string, unknown[]> {
   return found;
 }
 
-it('equals eager rollups through late readings, deletes, changes of retention and kills', async () => {
+it('equals eager rollups through late readings, deletes, changes of retention and kills [full]', async () => {
   const range = { device: fc.constantFrom('a', 'b'), agoS: fc.nat(12 * 3_600), lengthS: fc.nat(5 * 3_600) };
   const step = fc.oneof(
     {

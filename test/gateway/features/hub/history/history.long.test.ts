@@ -26,7 +26,7 @@ async function synced(): Promise<Pair> {
   return pair;
 }
 
-it.each([0, 1].map((at) => 4 * SEED + at))('makes the hub equal the site, seed %i', async (seed) =>
+it.each([0, 1].map((at) => 4 * SEED + at))('makes the hub equal the site, seed %i [full]', async (seed) =>
   runModel(await pairOf(engine, engine, seed % 4 === 0 ? [engine] : []), seed, 30),
 );
 
