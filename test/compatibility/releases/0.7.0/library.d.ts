@@ -2,12 +2,7 @@
  * The library's public types. This file is shipped as it is, so it imports only shipped declarations, and not Node.js's types. The
  * implementation imports its types from here, and test/library/types.test.ts compares the exports.
  */
-import type {
-  DeviceDefinition,
-  DeviceMethod,
-  DeviceSettings,
-  MetricDefinitions,
-} from './library-definition.d.ts';
+import type { DeviceDefinition, DeviceMethod, DeviceSettings, MetricDefinitions } from './library-definition.d.ts';
 
 export type * from './library-definition.d.ts';
 
