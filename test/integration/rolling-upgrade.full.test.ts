@@ -138,7 +138,9 @@ function keepPublishing(fleet: CountingDevices, broker: number): () => Promise<v
     // A failure shows in `fleet.sent` as a missing acknowledgement.
     while (isRunning) await Promise.all([fleet.publish(2, broker).catch(() => {}), sleep(100)]);
   })();
-  onTestFinished(() => void (isRunning = false));
+  onTestFinished(() => {
+    isRunning = false;
+  });
   return () => {
     isRunning = false;
     return ended;
