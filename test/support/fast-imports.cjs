@@ -3,6 +3,7 @@ const { registerHooks, setSourceMapsSupport } = require('node:module');
 // Stripping types keeps their positions, and looking for source maps slows every import and stack trace.
 setSourceMapsSupport(false);
 
+const ROOT = require('node:url').pathToFileURL(`${__dirname}/../../`).href;
 /** The packages that the source and the tests import. They all resolve from the one node_modules folder. */
 const packages = new Map();
 
@@ -13,7 +14,8 @@ registerHooks({
     if (specifier.startsWith('node:')) return { url: specifier, format: 'builtin', shortCircuit: true };
     if (/^\.\.?\/.*\.ts$/.test(specifier))
       return { url: new URL(specifier, parentURL).href, format: 'module-typescript', shortCircuit: true };
-    if (!/^[@a-z][^:]*$/.test(specifier) || !parentURL?.endsWith('.ts')) return next(specifier, context);
+    const isOurs = parentURL?.startsWith(ROOT) && parentURL.endsWith('.ts');
+    if (!isOurs || !/^[@a-z][^:]*$/.test(specifier)) return next(specifier, context);
     const resolve = () => ({ ...next(specifier, context), shortCircuit: true });
     return { ...packages.getOrInsertComputed(`${specifier} ${[...conditions]}`, resolve) };
   },
