@@ -13,18 +13,26 @@ import type { ConsensusOptions } from './types.ts';
 const WRITES_IN_FLIGHT = 16;
 const RETRY_MS = 5_000;
 
-/** Migrates entries that were read from `store`, and omits the obsolete ones. */
+/**
+ * Migrates entries that were read from `store`, and omits the obsolete ones. If they are all the keys under `prefix`, a companion there
+ * needs no second read, which would fail while etcd or ZooKeeper is unreachable and the entries come from the copy on disk.
+ */
 async function migrated(
   store: Coordinator,
   migrations: readonly KvMigration[],
   entries: KeyValue[],
   options?: ReadOptions,
+  prefix?: string,
 ): Promise<KeyValue[]> {
   const due = migrations.filter((migration) => entries.some(({ key }) => covers(migration, key)));
   if (due.length === 0) return entries;
   const companions = new Map<string, string | undefined>();
-  for (const { companion } of due)
-    if (companion) companions.set(companion, (await store.get(companion, options))?.value);
+  for (const { companion } of due) {
+    if (companion === undefined) continue;
+    const isRead = prefix !== undefined && companion.startsWith(prefix);
+    const found = isRead ? entries.find(({ key }) => key === companion) : await store.get(companion, options);
+    companions.set(companion, found?.value);
+  }
   return entries.flatMap((entry) => migratedEntry(due, entry, (key) => companions.get(key)) ?? []);
 }
 
@@ -40,7 +48,8 @@ export function withMigratedReads(store: Coordinator, migrations = KV_MIGRATIONS
       // A page is refilled if it had obsolete keys, since callers continue after its last key.
       for (let limit = options?.limit; ; limit *= 2) {
         const read = await store.range(keys, limit ? { ...options, limit } : options);
-        const keyValues = await current(read.keyValues, options);
+        const prefix = 'prefix' in keys && !read.hasMore ? keys.prefix : undefined;
+        const keyValues = await migrated(store, migrations, read.keyValues, options, prefix);
         if (!limit || !read.hasMore || keyValues.length > 0) {
           const page = options?.limit ? keyValues.slice(0, options.limit) : keyValues;
           return { ...read, keyValues: page, hasMore: read.hasMore || page.length < keyValues.length };

@@ -1,7 +1,12 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { pino } from 'pino';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { LatticeError } from '../../../../core/errors/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { rewriteOldRecords, withMigratedReads } from '../../../../gateway/cluster/bootstrap/migrated-kv.ts';
+import { withSavedSettings } from '../../../../gateway/cluster/bootstrap/saved-settings.ts';
 import { editJson } from '../../../../migrations/json.ts';
 import type { KvMigration } from '../../../../migrations/kv-migration.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
@@ -53,6 +58,23 @@ describe('a KV store with old records', () => {
       if (events.push(...batch.events) === 2) break;
     expect(events).toMatchObject([{ type: 'delete', key: 'rule/a' }, { keyValue: { value: '{"ack":0}' } }]);
     expect(await contents(raw)).toEqual(OLD);
+  });
+
+  it.each([
+    [{ 'site/price': 'placeholder', 'site/spare': '0.30' }, '0.30'],
+    [{ 'site/price': '0.25' }, '0.25'],
+  ])('reads the saved copy of %o while etcd or ZooKeeper is unreachable', async (records, price) => {
+    const dataDir = await mkdtemp(join(tmpdir(), 'lattice-kv-copy-'));
+    onTestFinished(() => rm(dataDir, { recursive: true }));
+    const keyValues = Object.entries(records).map(([key, value]) => ({ key, value }));
+    const copies = [['site/', { keyValues, revision: 1, hasMore: false }]];
+    await writeFile(join(dataDir, 'kv-copy.json'), JSON.stringify({ version: 1, copies }));
+    const down = () => Promise.reject(new LatticeError('COORDINATION_UNAVAILABLE', 'unreachable'));
+    const saved = await withSavedSettings({ get: down, range: down, close: async () => {} }, { ...deps, dataDir });
+    onTestFinished(() => saved.close());
+    const view = withMigratedReads(saved, [{ ...MIGRATIONS[2], keys: 'site/price', companion: 'site/spare' }]);
+    const read = await view.range({ prefix: 'site/' }, { consistency: 'serializable' });
+    expect(valuesOf(read.keyValues)['site/price']).toBe(price);
   });
 
   it.each([0, 1, 2, 3])(
