@@ -102,6 +102,7 @@ export class LeaderTasks {
     });
     // Also requires `meshDir`, since a hand-written configuration can use the `embedded` store driver with the URL of an InfluxDB server.
     const isEmbedded = config.admin?.meshDir !== undefined && outputOf(config.store).isEmbedded;
+    if (isEmbedded) touched.disable();
     this.#reporter =
       this.#rollsUp && !isEmbedded
         ? new TouchReporter({ touched, coordinator, gateway: config.id, clock: meshClock, log })

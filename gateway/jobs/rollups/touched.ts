@@ -14,6 +14,7 @@ export class TouchedMinutes {
   #leaving: Span[] = [];
   readonly #recent = new Set<number>();
   #last = Number.NaN;
+  #isNeeded = true;
 
   constructor(saved: readonly Span[] = []) {
     this.#spans = union(saved, []);
@@ -21,11 +22,19 @@ export class TouchedMinutes {
 
   /** Marks the minute of a stored reading as needing a rollup. Called for every reading, so a repeated minute returns early. */
   note(atMs: number): void {
+    if (!this.#isNeeded) return;
     const startMs = bucketStart(atMs, MINUTE_MS);
     if (startMs === this.#last) return;
     this.#last = startMs;
     this.#recent.add(startMs);
     if (this.#recent.size >= RECENT_MAX) this.#fold();
+  }
+
+  /** For a store that tracks its own changes. Minutes that nobody reports would stay in every checkpoint. */
+  disable(): void {
+    this.#isNeeded = false;
+    this.#recent.clear();
+    this.#spans = [];
   }
 
   /** All unreported spans, for saving. */

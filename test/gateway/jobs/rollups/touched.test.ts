@@ -92,3 +92,11 @@ it('an old leader takes nothing over', async () => {
   const { keyValues } = await coordinator.range({ prefix: 'lattice/rollups/touched/' });
   expect(keyValues).toHaveLength(1);
 });
+
+it('keeps no minutes for a store that tracks its own changes', () => {
+  const touched = new TouchedMinutes([[T0, T0 + MINUTE]]);
+  touched.note(T0 + 5 * MINUTE);
+  touched.disable();
+  touched.note(T0 + 10 * MINUTE);
+  expect(touched.snapshot()).toEqual([]);
+});
