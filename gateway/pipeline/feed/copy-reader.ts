@@ -79,7 +79,8 @@ export class CopyReader extends OriginReader {
         TIMEOUT_MS,
         signal,
       );
-      return state.type === 'state' ? [{ ...state, holder }] : [];
+      // A copy of another epoch has other readings at the same offsets.
+      return state.type === 'state' && state.epoch === epoch ? [{ ...state, holder }] : [];
     };
     const others = listed.origins.filter(({ id, isReachable }) => isReachable && id !== broker);
     return (await Promise.all(others.map(({ id }) => ask(id)))).flat().sort((a, b) => lengthOf(b) - lengthOf(a));

@@ -253,6 +253,8 @@ export const NO_NAMES = [
   'GET /decode/name',
   // Filters by the present names that a page shows.
   'GET /alerts/active',
+  // Writes whole account records, whose scopes hold patterns.
+  'POST /v1/admin/accounts',
   // A waiting Pi is no device yet, and goes by its serial number.
   ...['device waiting', 'device approve', 'device reject'],
   'up',

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { type BrokerHealth, HealthRetention } from '../../../../core/protocol/index.ts';
-import { linkStateSchema } from '../../../../core/protocol/status/health.ts';
 import { brokerHealth } from '../../../dashboards/support/mesh.ts';
 
 it('retains every second report, and any after a change or a pause', () => {
@@ -13,6 +12,6 @@ it('retains every second report, and any after a change or a pause', () => {
   for (const news of [{ droppedTotal: 7 }, { journalFault: 'DISK_FULL' }, { connections: 99 }])
     expect([retains(50), retains(55, news)]).toEqual([true, true]);
   const link = { peer: 'b2', state: 'up', roundTripMs: 1, sent: 0, received: 0, duplicates: 0, dropped: 0 };
-  const behind = (backlogMessages: number) => ({ links: [linkStateSchema.parse({ ...link, backlogMessages })] });
+  const behind = (backlogMessages: number) => ({ links: [{ ...link, backlogMessages }] });
   expect([retains(60, behind(0)), retains(65, behind(1))]).toEqual([true, true]);
 });

@@ -22,7 +22,7 @@ const refused = (version = 3, setting = 'app', reason = 'Unknown setting.') => (
 });
 
 it.each([
-  ['a 0.6.0 shim', pi(refused(), { meta: { updates: 'shim' } }), PLAN, /Update the shim first/],
+  ['a 0.6.0 shim', pi(refused(), { meta: { updates: 'shim' } }), PLAN, /too old to run programs.*--kind pi/],
   ['updates off', pi(refused(), { meta: { updates: false } }), PLAN, /Updates are off/],
   [
     'a shim with updates off',
