@@ -8,7 +8,7 @@ const TRANSACTION = { devicesMax: 100, operationsMax: 120, detailsBytesMax: 48_0
 
 /**
  * Like `changeLabel`, for many devices. Devices that end up in one location share a transaction and an audit entry. The entry has `devices`
- * and `location`, which every release replays, and in `each` the details that `changeLabel` would have recorded for each device.
+ * and `location`, as that of a renamed location does, and in `each` the details that `changeLabel` would have recorded for each device.
  */
 export async function changeLabels(
   deps: CollectionDeps,
