@@ -157,8 +157,8 @@ export const brokerHealthSchema = z.object({
       heldBytes: count,
     })
     .optional(),
-  /** Other faults that need an operator, such as a loss from a damaged file. */
-  problems: z.array(findingSchema).optional(),
+  /** Other faults that need an operator, such as a loss from a damaged file. Those in a buffered report may have no subject. */
+  problems: z.array(findingSchema.extend({ subject: findingSchema.shape.subject.default({}) })).optional(),
   /** Absent until a gateway has used this broker's feed. */
   intake: intakeStateSchema.optional(),
   /** p99 of the last minute, ms from arrival to sync. */

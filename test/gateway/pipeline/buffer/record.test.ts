@@ -2,6 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { shardOf, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
 import { decodeRecord, encodeRecord, type Readable, recordText } from '../../../../gateway/pipeline/buffer/index.ts';
+import { brokerHealth } from '../../../dashboards/support/mesh.ts';
 
 const text = fc.string({ minLength: 1, maxLength: 20 });
 const value = fc.oneof(
@@ -57,6 +58,12 @@ describe('records of the buffer', () => {
     );
     expect(decodeRecord(encodeRecord(GAP))).toEqual(GAP);
     expect(decodeRecord(Buffer.from(recordText(GAP)))).toEqual(GAP);
+  });
+
+  it("include a broker's report from 0.3.0 to 0.5.0, whose problems have no subject", () => {
+    const problems = [{ code: 'JOURNAL_OLDER', reason: 'The journal was rolled back.' }];
+    const stored = JSON.stringify({ h: 'home', health: { ...brokerHealth('broker-1', []), problems } });
+    expect(decodeRecord(Buffer.from(stored))).toMatchObject({ type: 'health', health: { problems } });
   });
 
   it('take less than half the bytes of JSON', () => {
