@@ -16,8 +16,8 @@ export type ClaimEffect =
   | { type: 'answer'; to: string; answers: Answer[] }
   /** Admit the client. `holders` are the brokers that have a session for it. */
   | { type: 'admit'; clientId: string; connection: number; holders: string[] }
-  /** Close the connection, which may not be admitted yet. */
-  | { type: 'close'; clientId: string; connection: number; code: 'SESSION_TAKEN_OVER' | 'CLIENT_ID_TAKEN'; by: string }
+  /** Close the connection, which may not be admitted yet, since the client has connected at the broker `by`. */
+  | { type: 'close'; clientId: string; connection: number; by: string }
   /** Migrate the session from `from`, which responded only after the client was admitted. */
   | { type: 'fetch'; clientId: string; from: string }
   /** The client started a clean session at another broker. */

@@ -14,10 +14,6 @@ import { type SeenClaim, SeenClaims } from './seen-claims.ts';
  * `ahead` with its own timestamp, and after RETRY_DELAY_MS the claim is resent just above that, so each pair compares on its
  * slower clock. The latest claim is remembered after its client leaves, so a broker translates slower brokers' timestamps to its
  * own clock. After a clock correction, the affected claims are reissued.
- *
- * Two accounts share an id only if a peer does not scope client ids (session-key.ts). An admitted client then beats a pending
- * one, or anyone could displace an operator. A claim only changes from pending to live; a response names the state that it
- * judged, and `taken` for an outdated state is retried, so the two claims never both lose.
  */
 export interface ClaimMachineOptions {
   brokerId: string;
@@ -134,8 +130,7 @@ export class ClaimMachine {
       this.#waiting.delete(before);
       const pending = before.claim.isLive ? undefined : before.connections.pop();
       if (pending !== undefined) {
-        const by = this.#options.brokerId;
-        this.#effects.push({ type: 'close', clientId, connection: pending, code: 'SESSION_TAKEN_OVER', by });
+        this.#effects.push({ type: 'close', clientId, connection: pending, by: this.#options.brokerId });
       }
     }
     const entry: Entry = {
@@ -171,29 +166,22 @@ export class ClaimMachine {
     const isPlausible = this.#observe(stampMs, from);
     const isLatest = this.isCurrent(clientId, stampMs, from);
     const answer = (verdict: Answer['verdict'], hasSession: boolean): Answer => {
-      return { clientId, stampMs, isLive, verdict, hasSession, seenStampMs: this.#options.hlc.now() };
+      return { clientId, stampMs, verdict, hasSession, seenStampMs: this.#options.hlc.now() };
     };
     if (!isPlausible) return answer('ahead', false);
     if (isLatest) this.#seen.note(clientId, this.#toLocalTime(stampMs, from), from);
     if (isLatest) this.#options.onClaimed?.(clientId, from, claim.isClean);
     const entry = this.#entries.get(clientId);
     if (entry !== undefined) {
-      const isSame = entry.claim.username === username;
-      if (!this.#beats(claim, from, claimFor(entry, from))) return answer(isSame ? 'held' : 'taken', false);
-      this.#lose(entry, 'SESSION_TAKEN_OVER', from);
+      if (!isGreater(stampMs, from, claimFor(entry, from).stampMs, this.#options.brokerId))
+        return answer('held', false);
+      this.#lose(entry, from);
     }
     const session = this.#options.sessionOf(clientId);
-    if (session === undefined) return answer('free', false);
-    // Two accounts took the client id on different sides of a partition; each keeps its session.
-    if (session.username !== undefined && session.username !== username)
-      return answer(isLive ? 'free' : 'taken', false);
+    // A session that is stored under a bare client id may be another account's, and must be neither handed over nor ended.
+    if (session === undefined || (session.username ?? username) !== username) return answer('free', false);
     if (claim.isClean && isLive && isLatest) this.#effects.push({ type: 'end', clientId });
     return answer('free', true);
-  }
-
-  #beats(claim: Claim, from: string, own: Claim): boolean {
-    if (claim.username !== own.username && claim.isLive !== own.isLive) return claim.isLive;
-    return isGreater(claim.stampMs, from, own.stampMs, this.#options.brokerId);
   }
 
   #answered(answer: Answer, from: string, nowMs: number): void {
@@ -205,9 +193,8 @@ export class ClaimMachine {
       this.#restamp(entry, from, answer.seenStampMs);
       return;
     }
-    if (answer.verdict === 'taken' && answer.isLive !== isLive) return;
-    if (answer.verdict !== 'free') {
-      this.#lose(entry, answer.verdict === 'taken' ? 'CLIENT_ID_TAKEN' : 'SESSION_TAKEN_OVER', from);
+    if (answer.verdict === 'held') {
+      this.#lose(entry, from);
       return;
     }
     if (answer.hasSession && isLive && isClean) {
@@ -323,9 +310,9 @@ export class ClaimMachine {
     this.#settle(entry, nowMs);
   }
 
-  #lose(entry: Entry, code: 'SESSION_TAKEN_OVER' | 'CLIENT_ID_TAKEN', by: string): void {
+  #lose(entry: Entry, by: string): void {
     const { clientId } = entry.claim;
-    for (const connection of entry.connections) this.#effects.push({ type: 'close', clientId, connection, code, by });
+    for (const connection of entry.connections) this.#effects.push({ type: 'close', clientId, connection, by });
     this.#forget(entry);
   }
 

@@ -20,14 +20,10 @@ export interface SentClaim extends Claim {
 
 export interface Answer {
   clientId: string;
-  /** With `isLive`, identifies the claim state being answered, so that outdated responses can be detected. */
+  /** Identifies the claim being answered, so that outdated responses can be detected. */
   stampMs: number;
-  isLive: boolean;
-  /**
-   * `held`: the responder's own claim is newer. `taken`: another account uses the id there. `ahead`: the timestamp is too far
-   * ahead of the responder's clock to compare.
-   */
-  verdict: 'free' | 'held' | 'taken' | 'ahead';
+  /** `held`: the responder's own claim is newer. `ahead`: the timestamp is too far ahead of the responder's clock to compare. */
+  verdict: 'free' | 'held' | 'ahead';
   /** Whether the responder has a session for this client id and account. */
   hasSession: boolean;
   /** The responder's hybrid clock, so that the requester's next claim is newer. */
@@ -54,8 +50,7 @@ const answers = z.array(
   z.object({
     clientId,
     stampMs: stamp,
-    isLive: z.boolean(),
-    verdict: z.enum(['free', 'held', 'taken', 'ahead']),
+    verdict: z.enum(['free', 'held', 'ahead']),
     hasSession: z.boolean(),
     seenStampMs: stamp,
   }),

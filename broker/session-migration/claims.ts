@@ -70,8 +70,8 @@ export class Claims {
   }
 
   /**
-   * Resolves, once the client may connect, with the sorted brokers that have a session for it. Throws CLIENT_ID_TAKEN, or
-   * SESSION_TAKEN_OVER if a later connection has won.
+   * Resolves, once the client may connect, with the sorted brokers that have a session for it. Throws SESSION_TAKEN_OVER
+   * if a later connection has won.
    */
   claim({ clientId, connection, username, isClean }: ClaimRequest): Promise<string[]> {
     return new Promise((admit, refuse) => {
@@ -137,9 +137,9 @@ export class Claims {
         this.#waiting.delete(effect.connection);
         return;
       case 'close': {
-        const { clientId, connection, code, by } = effect;
-        const what = code === 'CLIENT_ID_TAKEN' ? 'belongs to another account' : 'has connected';
-        const error = new LatticeError(code, `"${clientIdOf(clientId)}" ${what} at the broker "${by}".`);
+        const { clientId, connection, by } = effect;
+        const detail = `"${clientIdOf(clientId)}" has connected at the broker "${by}".`;
+        const error = new LatticeError('SESSION_TAKEN_OVER', detail);
         const waiting = this.#waiting.get(connection);
         this.#waiting.delete(connection);
         if (waiting === undefined) close(clientId, connection, error);

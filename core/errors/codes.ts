@@ -214,8 +214,8 @@ export const ERROR_CODES = {
       'Close unused connections. For a broker, raise limits.connectionsMax and the open file limit, or add a broker.',
   },
   CLIENT_ID_TAKEN: {
-    what: 'The client id is too long, or another account uses it on a linked broker of an older version.',
-    remedy: 'Use a client id of at most 1,024 bytes, and upgrade every broker.',
+    what: 'The client id is too long.',
+    remedy: 'Use a client id of at most 1,024 bytes.',
   },
   SESSION_TAKEN_OVER: {
     what: 'The same client id connected to another broker, so this connection was closed.',

@@ -34,7 +34,7 @@ export interface ConnectHandlerOptions {
   roaming: Pick<Roaming, 'expectCopies' | 'noteCleanStart'>;
   switches: SwitchConnections;
   held: HeldConnections;
-  /** Claims the client id from the other brokers; throws CLIENT_ID_TAKEN or SESSION_TAKEN_OVER. */
+  /** Claims the client id from the other brokers; throws SESSION_TAKEN_OVER. */
   claim: (connection: Connection, username: string) => Promise<void>;
 }
 

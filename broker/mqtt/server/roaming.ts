@@ -246,10 +246,7 @@ export class Roaming {
     );
   }
 
-  /**
-   * Resolves, once the client may connect, with the other brokers that hold a session for it. Throws CLIENT_ID_TAKEN or
-   * SESSION_TAKEN_OVER.
-   */
+  /** Resolves, once the client may connect, with the other brokers that hold a session for it. Throws SESSION_TAKEN_OVER. */
   claim(request: ClaimRequest): Promise<string[]> {
     // Abort any session migration for an older connection, which would continue under an obsolete claim.
     this.#mover.abort(request.clientId);

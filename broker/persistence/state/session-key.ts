@@ -5,8 +5,7 @@ const SEPARATOR = '\0';
 
 /**
  * Scopes a client id to its account. After authentication, every `clientId` inside the broker (Aedes, journal, wills, claims,
- * session moves) is this key. The ids `username` and `username/…` name their account already and are their own keys, so the
- * sessions of shims and gateways also move to and from brokers that do not scope client ids.
+ * session moves) is this key. The ids `username` and `username/…` name their account already and are their own keys.
  */
 export function sessionKey(username: string, clientId: string): string {
   const namesAccount = isMeshName(username) && clientId.split('/', 1)[0] === username;

@@ -120,25 +120,24 @@ describe('claims', () => {
     expect(outcomes).toEqual(['a in', 'a SESSION_TAKEN_OVER', 'b in']);
   });
 
-  it('refuses another account while the client id is in use or persisted', async () => {
-    const { connect, survivors, place, outcomes, clock } = createMesh('accounts', ['a', 'b']);
-    place('a').kept.set('y', 'olga');
-    void connect('a', 'x', 'olga');
-    await run(clock, 100);
-    void connect('b', 'x', 'mallory');
+  it("neither hands over nor ends another account's session", async () => {
+    const { connect, place, clock } = createMesh('accounts', ['a', 'b']);
+    place('a').kept.set('x', 'olga').set('y', 'olga');
+    const holders = connect('b', 'x', 'mallory', false);
     void connect('b', 'y', 'mallory');
-    await run(clock, 100);
-    expect(survivors('x')).toEqual(['a']);
-    expect(outcomes).toEqual(['a in', 'b refused CLIENT_ID_TAKEN', 'b refused CLIENT_ID_TAKEN']);
+    await run(clock, 1_000);
+    expect(await holders).toEqual([]);
+    expect(place('b').fetched).toEqual([]);
+    expect([...place('a').kept.keys()]).toEqual(['x', 'y']);
   });
 
-  it('ends remote sessions once a clean session is admitted, but not when its CONNECT was refused', async () => {
+  it('ends remote sessions once a clean session is admitted, but not when its client left before that', async () => {
     const { connect, place, clock } = createMesh('clean', ['a', 'b', 'c']);
     place('a').kept.set('x', 'u');
     place('a').kept.set('y', 'u');
-    place('b').kept.set('y', 'other');
     void connect('c', 'x');
     void connect('c', 'y');
+    place('c').claims.gone('y', connections - 1);
     await run(clock, 1_000);
     expect([...place('a').kept.keys()]).toEqual(['y']);
   });
