@@ -114,8 +114,8 @@ export const ERROR_CODES = {
     page: 'encryption.md',
   },
   RECORD_UNREADABLE: {
-    what: 'A saved rule, label or other record is damaged, or was written by a newer version.',
-    remedy: 'Upgrade this node if others are newer. Otherwise set the record again, or restore a backup.',
+    what: 'A saved rule, label or other record is damaged.',
+    remedy: 'Set the record again, or restore a backup.',
   },
   DATA_DAMAGED: {
     what: 'A file is truncated or corrupt, and no intact copy of it was found.',
