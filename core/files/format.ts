@@ -28,10 +28,10 @@ export function checkFileFormat(path: string, check: FormatCheck): Promise<void>
   });
 }
 
-/** Checks the top-level `version` of a JSON file; a file without one has version 1. Rejects with FORMAT_UNSUPPORTED. */
+/** Checks the top-level `version` of a JSON file; a file without one is old or corrupt, and passes. Rejects with FORMAT_UNSUPPORTED. */
 export function checkJsonVersion(path: string, known: readonly unknown[] = [1]): Promise<void> {
   return onlyFormatErrors(async () => {
-    const unknown = unknownVersion(jsonFields(readMirrored(path))['version'] ?? 1, known);
+    const unknown = unknownVersion(jsonFields(readMirrored(path))['version'] ?? known[0], known);
     if (unknown !== undefined) throw unsupportedFormat(path, unknown);
   });
 }
