@@ -124,6 +124,8 @@ describe.each(firstOf(CASES))('%s of %s', (file, release) => {
   it('keeps the JSON fields', () =>
     eventually(async () => {
       const fields = await featureFields(node);
-      expect(site.fields.filter((line) => !fields.includes(line))).toEqual([]);
+      // The board's link was opened above, which unties it from its issuer.
+      const expected = site.fields.filter((line) => !/links\[\]\.(byMs|loginId)/.test(line));
+      expect(expected.filter((line) => !fields.includes(line))).toEqual([]);
     }));
 });
