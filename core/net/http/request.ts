@@ -31,7 +31,9 @@ export function httpStream(url: string | URL, { body, prepare, ...options }: Htt
     let response: IncomingMessage | undefined;
     const request = transportOf(url).request(url, options, (incoming) => {
       response = incoming;
-      resolve(incoming);
+      // Status 101 arrives here if it names no protocol, and a caller would take it for a success.
+      if (incoming.statusCode === 101) request.destroy(new Error('connection closed'));
+      else resolve(incoming);
     });
     request.on('error', (error) => {
       // Otherwise a body without a length would seem to end here.

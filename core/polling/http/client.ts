@@ -1,7 +1,7 @@
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import { unescape as percentDecoded } from 'node:querystring';
 import { pipeline } from 'node:stream';
-import { createBrotliDecompress, createUnzip } from 'node:zlib';
+import { createBrotliDecompress, createUnzip, createZstdDecompress } from 'node:zlib';
 import { codeOf, fetchFaultOf, LatticeError } from '../../errors/index.ts';
 import { httpStream, ResponseTooLarge, readBody } from '../../net/http/request.ts';
 import { READING_LIMITS, valuesOf } from '../../protocol/index.ts';
@@ -19,6 +19,12 @@ const HEADERS = {
   'accept-encoding': 'gzip',
   'user-agent': 'Lattice',
 };
+/** A user's own Accept-Encoding header, as copied from a browser, may ask for more than gzip. */
+const DECODERS = [
+  [/gzip|deflate/i, createUnzip],
+  [/^br$/i, createBrotliDecompress],
+  [/^zstd$/i, createZstdDecompress],
+] as const;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 
 export function httpConnection(clock: Clock, timeZone = () => 'UTC'): Connection<HttpSettings> {
@@ -27,8 +33,9 @@ export function httpConnection(clock: Clock, timeZone = () => 'UTC'): Connection
       const request = new AbortController();
       const late = (): void => request.abort(failure(`No complete response within ${LIMITS.timeoutMs / 1_000} s`));
       const timer = clock.setTimer(LIMITS.timeoutMs, late);
+      let payload: Buffer;
       try {
-        return pollOf(await bodyOf(await get(settings, request.signal)), clock.wallMs(), timeZone());
+        payload = await bodyOf(await get(settings, request.signal));
       } catch (error) {
         request.signal.throwIfAborted();
         if (error instanceof ResponseTooLarge) throw failure(`The response is over ${LIMITS.bodyBytesMax / 1_024} KiB`);
@@ -36,6 +43,7 @@ export function httpConnection(clock: Clock, timeZone = () => 'UTC'): Connection
       } finally {
         timer.cancel();
       }
+      return pollOf(payload, clock.wallMs(), timeZone());
     },
     close() {},
   };
@@ -43,15 +51,14 @@ export function httpConnection(clock: Clock, timeZone = () => 'UTC'): Connection
 
 async function get(settings: HttpSettings, signal: AbortSignal): Promise<IncomingMessage> {
   let url = new URL(settings.url);
-  const headers = new Headers(HEADERS);
+  const headers: Record<string, string> = { ...HEADERS };
   const login = percentDecoded(`${url.username}:${url.password}`);
-  if (login !== ':') headers.set('authorization', `Basic ${Buffer.from(login).toString('base64')}`);
-  for (const line of settings.headers) headers.set(line.slice(0, line.indexOf(':')), line.slice(line.indexOf(':') + 1));
+  if (login !== ':') headers['authorization'] = `Basic ${Buffer.from(login).toString('base64')}`;
+  // A name keeps its case, which small devices compare. Of two that differ only in case, node:http sends the later one.
+  for (const line of settings.headers)
+    headers[line.slice(0, line.indexOf(':'))] = line.slice(line.indexOf(':') + 1).trim();
   for (let redirects = 0; redirects <= LIMITS.redirectsMax; redirects++) {
-    const response = await httpStream(url.origin + url.pathname + url.search, {
-      headers: Object.fromEntries(headers),
-      signal,
-    });
+    const response = await httpStream(url.origin + url.pathname + url.search, { headers, signal });
     const { statusCode: status = 0 } = response;
     if (status < 300) return response;
     response.destroy();
@@ -67,7 +74,7 @@ async function get(settings: HttpSettings, signal: AbortSignal): Promise<Incomin
 
 function bodyOf(response: IncomingMessage): Promise<Buffer> {
   const encoding = response.headers['content-encoding'] ?? '';
-  const decoder = /gzip|deflate/i.test(encoding) ? createUnzip() : /^br$/i.test(encoding) && createBrotliDecompress();
+  const decoder = DECODERS.find(([names]) => names.test(encoding))?.[1]();
   return readBody(decoder ? pipeline(response, decoder, () => {}) : response, LIMITS.bodyBytesMax);
 }
 

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { brotliCompressSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { httpRequest, httpStream, ResponseTooLarge, readBody } from '../../../../core/net/http/request.ts';
 import { httpConnection } from '../../../../core/polling/http/client.ts';
@@ -35,10 +36,13 @@ it.each(['aborted', 'reset'])('does not take a body without a length for complet
   await expect(body).rejects.toThrow();
 });
 
-it('rejects if the server switches protocols', async () => {
-  const { url } = await answering('HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: x\r\n\r\n');
-  await expect(httpStream(url, {})).rejects.toThrow('connection closed');
-});
+it.each(['connection: upgrade\r\nupgrade: x\r\n', ''])(
+  'rejects if the server switches protocols: %j',
+  async (headers) => {
+    const { url } = await answering(`HTTP/1.1 101 Switching Protocols\r\n${headers}\r\n`);
+    await expect(httpStream(url, {})).rejects.toThrow('connection closed');
+  },
+);
 
 it('sends nothing in the clear when HTTPS is required', async () => {
   const { url, sockets } = await answering('');
@@ -50,6 +54,36 @@ it("names a webhook's port that does not speak TLS", async () => {
   const { url } = await answering('HTTP/1.1 400 Bad Request\r\n\r\n');
   const call = callUrl(url.replace('http', 'https'), { body: 'warm' }, new AbortController().signal);
   await expect(call).rejects.toThrow('does not start with TLS');
+});
+
+it("sends a poll's headers as they were written, instead of the defaults", async () => {
+  let sent: string[] = [];
+  const { url } = await serve(
+    createHttpServer((request, response) => {
+      sent = request.rawHeaders;
+      response.end('{"temperature":21}');
+    }),
+  );
+  await httpConnection(systemClock).read({ url, headers: ['X-API-Key: k', 'User-Agent: barn'] });
+  expect(sent).toEqual(expect.arrayContaining(['X-API-Key', 'k', 'User-Agent', 'barn']));
+  expect(sent).not.toContain('Lattice');
+});
+
+it.each([
+  ['gzip', gzipSync],
+  ['br', brotliCompressSync],
+  ['zstd', zstdCompressSync],
+])('polls a response in %s', async (encoding, compress) => {
+  const body = compress('{"temperature":21}');
+  const { url } = await serve(
+    createHttpServer((_request, response) => response.setHeader('content-encoding', encoding).end(body)),
+  );
+  expect((await httpConnection(systemClock).read({ url, headers: [] })).values).toEqual({ temperature: 21 });
+});
+
+it('does not blame the request for a response without readings', async () => {
+  const { url } = await answering('HTTP/1.1 204 No Content\r\n\r\n');
+  await expect(httpConnection(systemClock).read({ url, headers: [] })).rejects.toThrow(/^The payload is empty\.$/);
 });
 
 it('opens a new connection for each notification and each poll', async () => {
