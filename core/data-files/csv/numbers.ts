@@ -78,7 +78,8 @@ export function parsePlain(cell: string): NumberCell | undefined {
 }
 
 export function parseFormatted(cell: string): NumberCell | undefined {
-  if (cell.length > CELL_LENGTH_MAX) return undefined;
+  // Most cells that get here are words, so they are spared the normalization below.
+  if (cell.length > CELL_LENGTH_MAX || /^[a-z]/i.test(cell)) return undefined;
   // Reject superscripts and fractions, because Unicode normalization would turn 10² into 102.
   if (/\d\p{No}/u.test(cell)) return undefined;
   const text = cell
