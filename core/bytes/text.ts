@@ -1,7 +1,7 @@
 import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 
-/** UTF-16 without a byte order mark can pass for UTF-8, with a NUL beside each ASCII character. */
-const INTERLEAVED_NULS = /\0[^\0]\0/;
+/** UTF-16 without a byte order mark can pass for UTF-8, with a NUL beside each ASCII character. A logger's power cuts leave whole runs. */
+const INTERLEAVED_NULS = /(?<!\0)\0[^\0]\0/;
 
 /**
  * The decoder for a file that starts with `head`. As in browsers, a byte order mark decides, and otherwise `encoding`. Nothing is

@@ -1,13 +1,13 @@
-import { headOf, type TextFile } from '../text-file.ts';
+import type { TextFile } from '../text-file.ts';
 import { HEAD_LINES, separatorsOf } from './layout.ts';
-import { type CsvRecord, readRecords, sampleRecords } from './records.ts';
+import { type CsvRecord, csvHeadOf, readRecords, sampleRecords } from './records.ts';
 
 /**
  * Opens a table without times, whose header is known by the heading of its key column. `rankOf` is 0 for the likeliest such heading, and
  * negative for any other text. Undefined if no row has one.
  */
 export async function readHeadedList(file: TextFile, rankOf: (heading: string) => number) {
-  const head = (await headOf(file, HEAD_LINES)).map((line) => line.replace(/^#\s*/, ''));
+  const head = (await csvHeadOf(file, HEAD_LINES)).map((line) => line.replace(/^#\s*/, ''));
   const separators = separatorsOf(head, {}).filter((each) => each !== ' ');
   const candidates = separators
     .toReversed()

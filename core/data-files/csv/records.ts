@@ -1,7 +1,7 @@
 import Papa from 'papaparse';
 import { unmarked } from '../lines.ts';
 import type { FileReport } from '../report.ts';
-import type { LineBatches } from '../text-file.ts';
+import { headOf, type LineBatches, type TextFile } from '../text-file.ts';
 
 export interface CsvRecord {
   /** The line on which the record ends, counted from 1. */
@@ -18,6 +18,18 @@ const STRAY_QUOTES_MAX = 10;
 
 export function cellAt(cells: readonly string[], column: number | undefined): string {
   return column === undefined || column >= cells.length ? '' : (cells[column] as string);
+}
+
+/** The first lines of a CSV file. Throws FILE_INVALID for a huge one, which detection would split with every separator. */
+export async function csvHeadOf(file: TextFile, count: number): Promise<string[]> {
+  const head = await headOf(file, count);
+  for (const [at, line] of head.entries()) checkLength(line, at + 1, file.report);
+  return head;
+}
+
+function checkLength(line: string, number: number, report: FileReport): void {
+  if (line.length > RECORD_CHARACTERS_MAX && prepared(line, ',').length > RECORD_CHARACTERS_MAX)
+    throw report.error('the row exceeds the limit of 1 MiB', number);
 }
 
 /** Parses a file's first lines with this separator, skipping the records that fail. */
@@ -43,7 +55,7 @@ export async function* readRecords(
   for await (const batch of batches) {
     for (const line of batch) {
       if (++number <= headerEnd) continue;
-      if (line.length > RECORD_CHARACTERS_MAX) throw report.error('the row exceeds the limit of 1 MiB', number);
+      checkLength(line, number, report);
       open.push(prepared(line, separator));
     }
     const records: CsvRecord[] = [];
@@ -67,8 +79,9 @@ function parseInto(records: CsvRecord[], lines: string[], delimiter: string, lin
   for (let row = 0; used < lines.length; row++) {
     const cells = data[row] as string[];
     const height = isRowPerLine ? 1 : cells.join('').split('\n').length;
-    // A stray quote is harmless within a line, but must not swallow the rows below it.
-    if (height > 1 && malformed.has(row)) break;
+    // A stray quote is harmless within a cell, but must not swallow the cells beside it or the rows below it.
+    if (malformed.has(row) && (height > 1 || cells.some((cell) => cell.includes('"') && cell.includes(delimiter))))
+      break;
     used += height;
     const record = recordOf(cells, linesBefore + used);
     if (record !== null) records.push(record);

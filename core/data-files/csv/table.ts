@@ -3,7 +3,7 @@ import { HOUR_MS } from '../../time/units.ts';
 import { ColumnChoices } from '../column-choices.ts';
 import { recognize, standardUnit } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
-import { headOf, type LineBatches, passesOf, type TextFile } from '../text-file.ts';
+import { type LineBatches, passesOf, type TextFile } from '../text-file.ts';
 import { isMeterUnit } from '../units.ts';
 import { type Columns, findColumns, timeText } from './columns.ts';
 import { findDayTable, unpivotDays } from './day-rows.ts';
@@ -14,7 +14,7 @@ import { endReader, hourColumn } from './intervals.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
 import { nem12Layout } from './nem12.ts';
 import { parseNumber } from './numbers.ts';
-import { type CsvRecord, cellAt, readRecords } from './records.ts';
+import { type CsvRecord, cellAt, csvHeadOf, readRecords } from './records.ts';
 import { type Series, seriesReader } from './series.ts';
 import { SeriesFinder } from './series-finder.ts';
 import { TimeColumn, type TimeOptions } from './time-column.ts';
@@ -72,7 +72,7 @@ export interface Table {
  */
 export async function readTable(file: TextFile, options: TableOptions): Promise<Table> {
   const { report } = file;
-  const head = await headOf(file, HEAD_LINES);
+  const head = await csvHeadOf(file, HEAD_LINES);
   const pass = passesOf(file);
   const layout = await layoutOf(head, pass, options, report);
   async function* allRecords(): AsyncGenerator<CsvRecord[]> {

@@ -34,6 +34,15 @@ it.each<[string, string | Buffer, object]>([
   expect({ timesMs, values }).toEqual({ timesMs: [AT_MS], values: [expected] });
 });
 
+it('reads past the NULs that power cuts leave, however many', async () => {
+  const { values } = await read(`time,v\n\0\0\n${'\0'.repeat(2 ** 20)}${ISO},1`, {}, 2 ** 21);
+  expect(values).toEqual([{ v: 1 }]);
+});
+
+it('refuses a huge line before it looks for the header', async () => {
+  await expect(read('1,'.repeat(2 ** 20), {}, 2 ** 21)).rejects.toThrow('line 1: the row exceeds the limit');
+});
+
 describe('timestamps', () => {
   it.each([
     ...['3/14/2026 3:00 PM', '14/03/2026, 15:00', '14-Mar-26 15:00', '14. März 2026 15:00', '2026年3月14日 15:00'],
@@ -120,6 +129,7 @@ it.each([
   ['other columns', `time,a\n${ISO},1\n\ntime,b\n${ISO},2`],
   ['line 3: a quoted cell is not closed', `time,a\n${ISO},1\n${ISO},"2`],
   ['line 3: a quoted cell is not closed', `time,a\n${ISO},x\n${ISO},"big" room\n${ISO},"y"\n`],
+  ['line 3: a quoted cell is not closed', `time,a,b,c,d\n${ISO},x,1,y,2\n${ISO},"big" room,1,"y",2\n`],
   ['save the sheet as CSV', 'PK\x03\x04'],
   ['empty', ''],
   ['limit of 500 metrics', column(Array(501).fill('v').join(';'), '1')],
