@@ -31,20 +31,22 @@ export function timeRangeOf({ from, to }: Selection, timeZone: string, nowMs: nu
 
 /** Parses the time given for a command-line flag. If it is invalid, throws a USAGE error that names `flag`. */
 export function timeMsOf(subject: string | Part[], given: string, timeZone: string, nowMs: number): number {
-  const timeMs = parseTime(given.trim().toLowerCase(), timeZone, Math.floor(nowMs));
+  const timeMs = parseTime(given.trim(), timeZone, Math.floor(nowMs));
   if (timeMs !== undefined && Math.abs(timeMs) < ALL_TIME.toMs) return timeMs;
   const forms =
     '2026-03, 2026-03-29, "2026-03-29 14:30", 2026-03-29T12:30Z, today, yesterday, now, or 7d for 7 days ago';
   throw new LatticeError('USAGE', phrase`${subject} ${JSON.stringify(given)} is not a time. Write ${forms}.`);
 }
 
-function parseTime(text: string, timeZone: string, nowMs: number): number | undefined {
+function parseTime(given: string, timeZone: string, nowMs: number): number | undefined {
+  const text = given.toLowerCase();
   if (text === 'now') return nowMs;
   if (text === 'today' || text === 'yesterday') {
     const beforeMs = text === 'today' ? nowMs : (parseTime('today', timeZone, nowMs) ?? 0) - 1;
     return parseTimestamp(new Intl.DateTimeFormat('sv', { timeZone }).format(beforeMs), timeZone);
   }
-  const agoMs = parseDuration(text.replace(/^-| ago$/g, ''));
+  // The case is kept, so that Grafana's 6M for six months is refused instead of read as minutes.
+  const agoMs = parseDuration(given.replace(/^-| ago$/gi, ''));
   if (/[a-z]/.test(text) && agoMs >= 0) return nowMs - agoMs;
   if (/^\d{4}(?:-\d\d)?$/.test(text)) return parseTimestamp(`${text}-01-01`.slice(0, 10), timeZone);
   // A short number, such as 30 or 20260329, is not meant as seconds since 1970.

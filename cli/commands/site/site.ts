@@ -11,7 +11,6 @@ import { confirm, type EditOptions } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 const NODE_TIMEOUT_MS = 10_000;
-/** Days per unit of a retention period. `y` is 366, so that a retention of `1y` also covers a leap year. */
 
 type SetOptions = EditOptions &
   Partial<

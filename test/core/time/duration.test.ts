@@ -27,6 +27,11 @@ it('reads a bare number as seconds in an option, and 0 as the year 1970 in a tim
   expect([durationMs('30'), timeOf('0')]).toEqual([30_000, 0]);
 });
 
+it('does not take a capital M in a time for minutes', () => {
+  expect(() => timeOf('6M')).toThrow('is not a time');
+  expect(timeOf('7D AGO')).toBe(NOW_MS - 7 * DAY_MS);
+});
+
 it('keeps readings for whole leap years', () => {
   expect(['90d', '12w', '2y'].map(daysOf)).toEqual([90, 84, 732]);
   expect(() => daysOf('6m')).toThrow('whole days');
