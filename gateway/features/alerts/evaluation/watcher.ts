@@ -528,7 +528,10 @@ export class Watcher {
   }
 
   #entryOf(device: string): DeviceEntry | undefined {
-    return this.#entries.getOrInsertComputed(device, () => this.#options.directory.entryOf(device));
+    // A miss is looked up again, since the device's first reading may arrive before the next tick.
+    const entry = this.#entries.get(device) ?? this.#options.directory.entryOf(device);
+    this.#entries.set(device, entry);
+    return entry;
   }
 
   #check(rule: Rule, subject: string, key: string, latest: Latest, moment: Moment): void {
