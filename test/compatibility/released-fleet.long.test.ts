@@ -33,7 +33,7 @@ function suite(release: string): void {
 
   async function prepare(isBackup = false): Promise<TestMesh> {
     const clock = new FakeClock(RECORDED_MS + HOUR_MS / 12 - Date.now());
-    const node = Object.assign(await prepareNode(), { env: clock.env });
+    const node = Object.assign(await prepareNode(), { env: { ...clock.env, LATTICE_LOG_LEVEL: 'info' } });
     onTestFinished(() => node.destroy().finally(() => clock.destroy()));
     if (!isBackup) extractData(release, node.dataDir, 'fleet.tar.gz');
     else
@@ -71,7 +71,7 @@ function suite(release: string): void {
     await node.up();
     await expectWhole(node, kind === 'backup');
     await publishAs(node, site, 'soil', [['soil/bed', '2c']]);
-    await expect.poll(() => values(node, 'bed', 'moisture')).toEqual([21, 22]);
+    await expect.poll(() => values(node, 'soil.bed', 'moisture')).toEqual([21, 22]);
     for (const name of ['fr-3', 'fr-4']) await report(node, site, name, { temperature: -5, battery: 90 });
     await expect.poll(() => warm(node)).toMatchObject({ 'fr-3': 'silenced', 'fr-4': 'open' });
     await expect.poll(() => contact.notified).toContain('warm firing fr-4');

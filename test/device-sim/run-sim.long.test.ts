@@ -5,7 +5,6 @@ import type { Readable } from 'node:stream';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { RunSimOptions, Summary } from '../../device-sim/index.ts';
-import { ENTRY } from '../support/entry.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePort } from '../support/free-port.ts';
 import { PlainBroker } from '../support/plain-broker.ts';
@@ -18,11 +17,9 @@ interface Run {
 }
 
 const SCRIPT = new URL('sim-entry.ts', import.meta.url).pathname;
-/** The simulator's module, taken from the build if that is up to date. */
-const SIMULATOR = ENTRY.replace(/lattice(?=\.[jt]s$)/, 'device-sim/index');
 
 function run(options: RunSimOptions): Run {
-  const child = fork(SCRIPT, [SIMULATOR, JSON.stringify(options)], {
+  const child = fork(SCRIPT, [JSON.stringify(options)], {
     execArgv: shortLivedNode().slice(1),
     stdio: ['ignore', 'pipe', 'ignore', 'ipc'],
   });

@@ -1,9 +1,8 @@
-/* Runs the simulator of the module in the first argument, with the options in the second. */
-const [module = '', options = ''] = process.argv.slice(2);
-const { runSim }: typeof import('../../device-sim/index.ts') = await import(module);
+/* Runs the simulator with the options in the first argument. */
+import { runSim } from '../../device-sim/index.ts';
 
 try {
-  process.exitCode = await runSim(JSON.parse(options));
+  process.exitCode = await runSim(JSON.parse(process.argv[2] ?? ''));
 } catch (error) {
   process.stdout.write(String(Object(error).code));
   process.exitCode = 9;

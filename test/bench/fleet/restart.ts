@@ -119,7 +119,7 @@ function sortAlarms(notifications: AlertNotification[], dead: string | undefined
   const alarms: Recovery['alarms'] = { false: [], dead: [], other: [] };
   for (const notification of notifications) {
     const { state, device, summary } = notification;
-    const title = titleOf(notification);
+    const title = titleOf({ ...notification, facts: { kind: 'notice' } });
     const isNotice = state !== 'firing' || /^Lattice (was|may have been) off/.test(title);
     alarms[isNotice ? 'other' : device === dead ? 'dead' : 'false'].push(`${title}: ${summary}`);
   }

@@ -50,7 +50,7 @@ class Model implements MoveStore {
     if (session === undefined) return undefined;
     const subscriptions = [...session.filters].map((topic) => ({ topic, qos: 1 as const }));
     return {
-      image: { username, subscriptions, incoming: [], inflight: [], known: [] },
+      image: { username, subscriptions, incoming: [], digests: [], inflight: [], known: [] },
       deliveries: () => [...session.queue],
     };
   };
@@ -284,7 +284,7 @@ describe('a session that moves', () => {
     const collectGarbage = runInNewContext('gc') as () => void;
     // Resets the V8 flag, or later test files in this worker would miss the compile cache.
     setFlagsFromString('--no-expose-gc');
-    const image = { subscriptions: [], incoming: [], inflight: [], known: [] };
+    const image = { subscriptions: [], incoming: [], digests: [], inflight: [], known: [] };
     const exporter = new SessionExporter({
       sessionOf: () => ({ image, deliveries: () => upTo(8).map((each) => deliveryOf(each, 1_000_000)) }),
       quiesce: () => true,

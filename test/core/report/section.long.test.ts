@@ -38,7 +38,13 @@ function section(
 }
 
 async function page(readings: Reading[], more: Partial<Report> = {}, storage: Storage = {}): Promise<string> {
-  const logs = { alerts: { entries: [] }, changes: { entries: [] }, notes: { entries: [] }, warnings: [] };
+  const logs = {
+    rules: { entries: [] },
+    alerts: { entries: [] },
+    changes: { entries: [] },
+    notes: { entries: [] },
+    warnings: [],
+  };
   const sections = [await section(readings, { storage })];
   return reportHtml({
     ...OCTOBER,

@@ -101,7 +101,7 @@ describeWithNtfy('alerts through ntfy', () => {
     const facts = { id: '1', site: 'home', when: 'silent', atMs: 0, sinceMs: 0, devices: [], count: 1 };
     await sendTo(
       { channel: 'webhook', format: 'ntfy', url: ntfy.url() },
-      { ...facts, state: 'firing', rule: name, device: name, summary },
+      { ...facts, state: 'firing', rule: name, device: name, summary, facts: { kind: 'notice' } },
       new AbortController().signal,
     );
     expect(await ntfy.messages()).toMatchObject([

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { stubHttp } from '../../../support/stub-http.ts';
 import { Site } from './site.ts';
 
@@ -20,7 +20,8 @@ it.each(FILES)('reports every long gap of %s, in few messages', async (file) => 
   const site = await Site.start(['gateway-1']);
   onTestFinished(() => site.stop());
   site.store.stop();
-  onTestFinished(stubHttp(() => 200));
+  const pushed = vi.fn(() => 200);
+  onTestFinished(stubHttp(pushed));
   const destinations = [{ channel: 'webhook', format: 'ntfy', url: 'http://127.0.0.1:1/topic' } as const];
   await site.add({ when: 'any temperature > 60', destinations });
   const readings = sensors
