@@ -43,12 +43,12 @@ describe('SIGKILL while readings flow', () => {
     await flows(0);
   });
 
-  it.each([
-    ...sweep(['broker-1', 'gateway-1'], ['broker-1', 'broker-2', 'gateway-1', 'gateway-2', 'gateway-3']),
-    'store',
-    'sim',
-    'shim',
-  ])('of %s: it restarts, and readings are stored as before', async (name) => {
+  it.each(
+    sweep(
+      ['broker-1', 'gateway-1'],
+      ['broker-1', 'broker-2', 'gateway-1', 'gateway-2', 'gateway-3', 'store', 'sim', 'shim'],
+    ),
+  )('of %s: it restarts, and readings are stored as before', async (name) => {
     const pid = await pidOf(name);
     process.kill(pid, 'SIGKILL');
     await patiently(async () => expect([0, pid]).not.toContain(await pidOf(name)));

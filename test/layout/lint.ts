@@ -13,7 +13,9 @@ for (const edge of sourceImports()) {
 const LIVE_SOURCES = '{bin,broker,cli,core,dashboards,device-sim,firmware-shim,gateway,library,scripts,server,store}';
 for (const file of globSync(['lattice.ts', `${LIVE_SOURCES}/**/*.{ts,tsx,js,sh,py}`, 'scripts/deb/files/*'])) {
   for (const line of linesNamingReleases(readFileSync(file, 'utf8'))) {
-    console.error(`${file}:${line} names a release. Only migrations/ may; a versioned reader names the format's version.`);
+    console.error(
+      `${file}:${line} names a release. Only migrations/ may; a versioned reader names the format's version.`,
+    );
     process.exitCode = 1;
   }
 }

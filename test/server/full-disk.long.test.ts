@@ -10,6 +10,7 @@ import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, lattice } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
+import { firstOf } from '../support/tier.ts';
 import { connect, httpLogins, json, kill, type Login, mqttLogin, storedLevels } from './served-node.ts';
 
 const disk = mkdtempSync(join(tmpdir(), 'lattice-disk-'));
@@ -61,10 +62,12 @@ describe.skipIf(!isMounted)(
       tank = await json(served, 'device add tank');
     });
 
-    it.each([
-      ['a clean stop', false],
-      ['a kill', true],
-    ])('starts after %s, serves logins and queries, and recovers when space returns', async (_, isKilled) => {
+    it.each(
+      firstOf([
+        ['a clean stop', false],
+        ['a kill', true],
+      ]),
+    )('starts after %s, serves logins and queries, and recovers when space returns', async (_, isKilled) => {
       if (isKilled) await served.interrupt().then(() => served.spawn());
       expect(await publish()).toBe(true);
       await soon(async () => expect(await storedLevels(served)).toEqual(acknowledged));

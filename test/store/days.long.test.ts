@@ -9,6 +9,7 @@ import { EmbeddedStoreClient, repair, repairPairs } from '../../gateway/outputs/
 import { DaySummaries } from '../../store/engine/days/index.ts';
 import type { Engine } from '../../store/engine/index.ts';
 import { Points } from '../../store/engine/points.ts';
+import { firstOf } from '../support/tier.ts';
 import { contentsOf, LIMITS, openHere } from './engine/engine-support.ts';
 import { startGroup } from './group/stores.ts';
 import { ask, PASSWORD, sendLines, startEmbedded, tempFolder, USERNAME } from './servers.ts';
@@ -59,7 +60,7 @@ async function summariesOf({ days }: Engine) {
 
 const pointsIn = async (engine: Engine) => (await summariesOf(engine)).reduce((sum, { points }) => sum + points, 0);
 
-it.each([1, 2, 3])('summaries equal those of a new store with the same points, seed %i', async (seed) => {
+it.each(firstOf([1, 2, 3]))('summaries equal those of a new store with the same points, seed %i', async (seed) => {
   const random = seededRandom(seed);
   const { engine } = await open();
   const { engine: fresh } = await open();

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { firstOf } from '../../support/tier.ts';
 import type { FakeBroker } from './fake-broker.ts';
 import { drained, interestKnown, linked, linkOf, newBench, pair } from './mesh.ts';
 
@@ -31,7 +32,7 @@ describe('a link that breaks', () => {
     expect(b.duplicates).toBe(0);
   });
 
-  it.each(Array.from({ length: 5 }, (_, seed) => [seed]))(
+  it.each(firstOf(Array.from({ length: 5 }, (_, seed) => [seed])))(
     'loses, doubles and reorders nothing when it is cut mid-frame at random places (seed %i)',
     async (seed) => {
       const random = seededRandom(`cuts/${seed}`);

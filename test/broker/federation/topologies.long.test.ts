@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
+import { firstOf } from '../../support/tier.ts';
 import { drained, linkOf, Mesh, newBench } from './mesh.ts';
 
 const bench = newBench();
@@ -33,7 +34,7 @@ function numbersFrom(mesh: Mesh, at: string, origin: string): number[] {
 }
 
 describe(`${MESSAGES} messages`, () => {
-  it.each(TOPOLOGIES)(
+  it.each(firstOf(TOPOLOGIES))(
     'cross $name over TCP: one copy each to each subscriber, in order, no storm',
     async ({ edges }) => {
       const mesh = await Mesh.start(bench, { edges });
@@ -60,27 +61,30 @@ describe(`${MESSAGES} messages`, () => {
     },
   );
 
-  it.each(TOPOLOGIES)('of QoS 0 cross $name: one copy each, in order, and nothing is stored', async ({ edges }) => {
-    const mesh = await Mesh.start(bench, { edges });
-    const ids = [...mesh.brokers.keys()];
-    await mesh.subscribe('t/#');
-    for (let i = 0; i < MESSAGES; i++) {
-      const id = ids[i % ids.length] as string;
-      await mesh.broker(id).publish(`t/${id}`, `${i}`, { qos: 0 });
-      if (i % 100 === 0) await new Promise((resolve) => setImmediate(resolve));
-    }
-    await eventually(() => {
-      for (const broker of mesh.brokers.values()) expect(broker.deliveries.length).toBeGreaterThanOrEqual(MESSAGES);
-    });
-    for (const id of ids) {
-      for (const origin of ids) {
-        const numbers = Array.from({ length: MESSAGES }, (_, i) => i).filter((i) => ids[i % ids.length] === origin);
-        expect(numbersFrom(mesh, id, origin), `${origin} at ${id}`).toEqual(numbers);
+  it.each(firstOf(TOPOLOGIES))(
+    'of QoS 0 cross $name: one copy each, in order, and nothing is stored',
+    async ({ edges }) => {
+      const mesh = await Mesh.start(bench, { edges });
+      const ids = [...mesh.brokers.keys()];
+      await mesh.subscribe('t/#');
+      for (let i = 0; i < MESSAGES; i++) {
+        const id = ids[i % ids.length] as string;
+        await mesh.broker(id).publish(`t/${id}`, `${i}`, { qos: 0 });
+        if (i % 100 === 0) await new Promise((resolve) => setImmediate(resolve));
       }
-      expect(mesh.broker(id).journal.nextPosition).toBe(0);
-    }
-    expect(crossings(mesh)).toBe(MESSAGES * (ids.length - 1));
-  });
+      await eventually(() => {
+        for (const broker of mesh.brokers.values()) expect(broker.deliveries.length).toBeGreaterThanOrEqual(MESSAGES);
+      });
+      for (const id of ids) {
+        for (const origin of ids) {
+          const numbers = Array.from({ length: MESSAGES }, (_, i) => i).filter((i) => ids[i % ids.length] === origin);
+          expect(numbersFrom(mesh, id, origin), `${origin} at ${id}`).toEqual(numbers);
+        }
+        expect(mesh.broker(id).journal.nextPosition).toBe(0);
+      }
+      expect(crossings(mesh)).toBe(MESSAGES * (ids.length - 1));
+    },
+  );
 });
 
 /** Publishes numbers at broker a. stop() resolves with the number acknowledged. */

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/free-port.ts';
 import { describeWithPeers } from '../../support/peers.ts';
+import { firstOf } from '../../support/tier.ts';
 import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench, portOf } from './mesh.ts';
 
 const bench = newBench();
@@ -29,11 +30,13 @@ async function certificate() {
 }
 
 describeWithPeers('a link over', ['openssl'], () => {
-  it.each([
-    ['TLS', { isTls: true }],
-    ['WebSocket', { isWebSocket: true }],
-    ['WebSocket with TLS', { isTls: true, isWebSocket: true }],
-  ])('%s carries streams both ways, large messages too, and comes back after a break', async (_name, scheme) => {
+  it.each(
+    firstOf([
+      ['TLS', { isTls: true }],
+      ['WebSocket', { isWebSocket: true }],
+      ['WebSocket with TLS', { isTls: true, isWebSocket: true }],
+    ]),
+  )('%s carries streams both ways, large messages too, and comes back after a break', async (_name, scheme) => {
     const tls = 'isTls' in scheme ? await certificate() : undefined;
     const [a, b] = [await bench.broker('a'), await bench.broker('b')];
     const listen = at(await freePort(), scheme);

@@ -5,6 +5,7 @@ import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
 import { acknowledgeDamage, damageProblems } from '../../../core/files/index.ts';
 import { eventually as within } from '../../support/eventually.ts';
+import { firstOf } from '../../support/tier.ts';
 import { connect, credentials, type TestBroker } from '../support/harness.ts';
 import { copyFolder, Site } from './site.ts';
 
@@ -90,11 +91,13 @@ it.each([1, 60])('a rolled-back broker keeps %i queued alone, also across a rest
   await eventually(() => expect(near.payloads()).toEqual([...alone, 'end']));
 });
 
-it.each([
-  { name: 'a power cut keeps the queues', lost: 0, queued: ['ON'] },
-  { name: 'a power cut that loses synced records keeps the queues', lost: 200, queued: ['ON'] },
-  { name: 'an image of a running broker drops its old commands', lost: 10_200, queued: [] },
-])('$name', async ({ lost, queued }) => {
+it.each(
+  firstOf([
+    { name: 'a power cut keeps the queues', lost: 0, queued: ['ON'] },
+    { name: 'a power cut that loses synced records keeps the queues', lost: 200, queued: ['ON'] },
+    { name: 'an image of a running broker drops its old commands', lost: 10_200, queued: [] },
+  ]),
+)('$name', async ({ lost, queued }) => {
   const site = await Site.start(['a', 'b']);
   const { dataDir } = site.at('a');
   await subscribeAndLeave(site.at('a'), 'near');

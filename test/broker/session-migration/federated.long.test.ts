@@ -1,6 +1,7 @@
 import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
+import { firstOf } from '../../support/tier.ts';
 import { startLinked } from '../support/federated.ts';
 import { connect, type TestBroker, type TestClient } from '../support/harness.ts';
 
@@ -11,7 +12,7 @@ const numbers = (count: number): string[] => Array.from({ length: count }, (_, e
 const portOf = (brokers: TestBroker[], index: number): number => (brokers[index % brokers.length] as TestBroker).port;
 
 describe('a client that roams a mesh of three brokers', () => {
-  it.each([1, 2] as const)(
+  it.each(firstOf([1, 2] as const))(
     'gets every message of QoS %i that is published meanwhile, in order, once after each move',
     async (qos) => {
       const brokers = await startLinked(['a', 'b', 'c']);

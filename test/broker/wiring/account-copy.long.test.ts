@@ -6,6 +6,7 @@ import { readRetained } from '../../../core/accounts/index.ts';
 import type { LatticeError } from '../../../core/errors/index.ts';
 import { damageProblems } from '../../../core/files/index.ts';
 import { newKeyFile } from '../../support/encryption.ts';
+import { firstOf } from '../../support/tier.ts';
 import { accountWriter, removeDevice } from '../support/accounts.ts';
 import { connect, credentials, startBroker, startChain, type TestBroker } from '../support/harness.ts';
 import { newFolder } from '../support/store.ts';
@@ -71,26 +72,29 @@ async function expectRevoked({ port }: TestBroker, what = ''): Promise<void> {
 const setpointAt = async ({ port }: TestBroker) =>
   (await readRetained((await connect(port)).mqtt, ['setpoint'])).get('setpoint')?.toString();
 
-describe.each([false, true])('a damaged file (encrypted: %s)', (isEncrypted) => {
+describe.each(firstOf([false, true]))('a damaged file (encrypted: %s)', (isEncrypted) => {
   const settingsOf = () => ({ ...JOURNAL, ...(isEncrypted && { encryptionKeyFile: newKeyFile() }) });
 
-  it.each(['checkpoint', 'checkpoint.mirror', 'accounts.json'])('costs nothing, and is repaired: %s', async (name) => {
-    const settings = settingsOf();
-    const folder = await crashedFolder(settings);
-    for (const [what, damage] of Object.entries(DAMAGE)) {
-      const dataDir = await copyOf(folder);
-      damage(join(dataDir, name));
-      const broker = await startBroker(settings, {}, dataDir);
-      expect(readFileSync(join(dataDir, name)).length, what).toBe(readFileSync(join(folder, name)).length);
-      expect(readFileSync(join(dataDir, 'checkpoint'))).toEqual(readFileSync(join(dataDir, 'checkpoint.mirror')));
-      await expectRevoked(broker, what);
-      expect(await setpointAt(broker)).toBe('4');
-      const logger = await connect(broker.port, SESSION);
-      await expect.poll(() => logger.payloads()).toEqual(['one']);
-      expect(damageProblems(dataDir), what).toEqual([]);
-      await broker.stop();
-    }
-  });
+  it.each(firstOf(['checkpoint', 'checkpoint.mirror', 'accounts.json']))(
+    'costs nothing, and is repaired: %s',
+    async (name) => {
+      const settings = settingsOf();
+      const folder = await crashedFolder(settings);
+      for (const [what, damage] of Object.entries(DAMAGE)) {
+        const dataDir = await copyOf(folder);
+        damage(join(dataDir, name));
+        const broker = await startBroker(settings, {}, dataDir);
+        expect(readFileSync(join(dataDir, name)).length, what).toBe(readFileSync(join(folder, name)).length);
+        expect(readFileSync(join(dataDir, 'checkpoint'))).toEqual(readFileSync(join(dataDir, 'checkpoint.mirror')));
+        await expectRevoked(broker, what);
+        expect(await setpointAt(broker)).toBe('4');
+        const logger = await connect(broker.port, SESSION);
+        await expect.poll(() => logger.payloads()).toEqual(['one']);
+        expect(damageProblems(dataDir), what).toEqual([]);
+        await broker.stop();
+      }
+    },
+  );
 
   it('undoes no revocation if it is the segment with the latest one, and is reported', async () => {
     const settings = settingsOf();

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../../support/eventually.ts';
 import { TestClock } from '../../support/in-process/index.ts';
+import { firstOf } from '../../support/tier.ts';
 import { Site } from '../session-failover/site.ts';
 import { connect } from '../support/harness.ts';
 
@@ -62,17 +63,19 @@ async function expectQueued(atA: string[], atB = atA): Promise<void> {
   expect(await received('a')).toEqual(atA);
 }
 
-it.each([
-  { name: 'a running broker', isRunning: true },
-  { name: 'a broker that later lost power', isCut: true },
-  { name: 'a broker that had met no peer', isUnlinked: true, seconds: 0 },
-  {
-    name: 'a running broker that had met no peer and later lost power',
-    isRunning: true,
-    isUnlinked: true,
-    isCut: true,
-  },
-])('drops the old commands in an image of $name', async ({ isRunning = false, isCut, isUnlinked, seconds = 140 }) => {
+it.each(
+  firstOf([
+    { name: 'a running broker', isRunning: true },
+    { name: 'a broker that later lost power', isCut: true },
+    { name: 'a broker that had met no peer', isUnlinked: true, seconds: 0 },
+    {
+      name: 'a running broker that had met no peer and later lost power',
+      isRunning: true,
+      isUnlinked: true,
+      isCut: true,
+    },
+  ]),
+)('drops the old commands in an image of $name', async ({ isRunning = false, isCut, isUnlinked, seconds = 140 }) => {
   if (isUnlinked) {
     for (const id of ['a', 'b']) await site.at(id).stop();
     await site.boot('a');

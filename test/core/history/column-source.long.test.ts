@@ -12,6 +12,7 @@ import { createReader, type EngineReader, type ReadScan, storeTargetSchema } fro
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { startGroup } from '../../store/group/stores.ts';
 import { PASSWORD, sendLines, startEmbedded, type TestServer, USERNAME } from '../../store/servers.ts';
+import { firstOf } from '../../support/tier.ts';
 import { collect } from './collect.ts';
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
@@ -36,7 +37,7 @@ function history(seed: number): string[] {
   return lines;
 }
 
-describe.each([1, 3])('reading columns from %i stores', (stores) => {
+describe.each(firstOf([1, 3]))('reading columns from %i stores', (stores) => {
   let servers: TestServer[];
   let reader: EngineReader;
   let [plain, fast]: Source[] = [];

@@ -190,6 +190,7 @@ test('says where only rollups are left', async () => {
 test('a month before the history is one gap, and claims nothing', async () => {
   const short = { entries: [], caveat: 'Too old.' };
   const html = await page(steady(OCTOBER.toMs + DAY_MS, DAY_MS, STEP_MS, 4), {
+    rules: short,
     alerts: short,
     changes: short,
     notes: short,

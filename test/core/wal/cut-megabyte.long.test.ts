@@ -4,7 +4,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
 import { KEYS } from '../../support/encryption.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
-import { sweep } from '../../support/tier.ts';
+import { firstOf, sweep } from '../../support/tier.ts';
 import { endOfFrames, payloadOf, readAll } from './support.ts';
 
 /*
@@ -20,7 +20,7 @@ const FRAME_HEADER_BYTES = 20;
 const open = (fs: PowerCutFs): Promise<SegmentedLog> =>
   openLog({ directory: '/log', segmentBytes: SEGMENT_BYTES }, { clock: new VirtualClock(), fs });
 
-it.each(KEYS)('keeps what lies before the cut ($mode)', { timeout: 1_800_000 }, async ({ key }) => {
+it.each(firstOf(KEYS))('keeps what lies before the cut ($mode)', { timeout: 1_800_000 }, async ({ key }) => {
   const fs = new PowerCutFs(key);
   const log = await open(fs);
   const texts: string[] = [];

@@ -7,7 +7,7 @@ import { encodeFrame } from '../../../core/wal/frame.ts';
 import { openLog, type SegmentedLog } from '../../../core/wal/index.ts';
 import { KEYS } from '../../support/encryption.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../support/power-cut-fs.ts';
-import { sweep } from '../../support/tier.ts';
+import { firstOf, sweep } from '../../support/tier.ts';
 import { endOfFrames, payloadOf, positionsOf, readAll } from './support.ts';
 
 const SEGMENT_HEADER_BYTES = 32;
@@ -54,7 +54,7 @@ const textOf = (position: number) => payloadOf(position, 10 + (position % 7) * 9
 const FLIPS = Number(process.env['LATTICE_BIT_FLIPS'] ?? sweep(150, 1500));
 const MS_PER_FLIP_MAX = 50;
 
-describe.each(KEYS)('recovery, $mode', ({ key }) => {
+describe.each(firstOf(KEYS))('recovery, $mode', ({ key }) => {
   it('keeps exactly the whole frames when the last segment is cut at any byte', async () => {
     const original = await written(key, 1500);
     const path = original.pathsLike(SEGMENT_PATH).at(-1)!;

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
 import { releasedDashboards, releases } from '../../compatibility/releases.ts';
 import { describeWithPeers, isInstalled } from '../../support/peers.ts';
-import { IS_FULL, sweep } from '../../support/tier.ts';
+import { firstOf, IS_FULL, sweep } from '../../support/tier.ts';
 import { DashboardView, gapsOf, type Line, type Range, shortTitle, shown } from '../support/grafana-view.ts';
 import { PANEL_CHECKS } from '../support/panel-checks.ts';
 import {
@@ -182,11 +182,11 @@ function suite(site: SeededSite): void {
 
   it('has no dashboard without checks', () => expect(names).toEqual([...Object.keys(PANEL_CHECKS), ...NODE_BOARDS]));
 
-  it.each(FLEET_CASES)('Fleet shows the exported figures over %s, for %s', (span, metric) =>
+  it.each(firstOf(FLEET_CASES))('Fleet shows the exported figures over %s, for %s', (span, metric) =>
     compare('fleet', RANGES[span], { metric }),
   );
 
-  it.each(DEVICE_CASES)('Device shows the exported figures over %s, for %s %s', (span, device, metric) =>
+  it.each(firstOf(DEVICE_CASES))('Device shows the exported figures over %s, for %s %s', (span, device, metric) =>
     compare('device', RANGES[span], { device, metric }),
   );
 

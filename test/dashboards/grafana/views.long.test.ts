@@ -3,6 +3,7 @@ import { DASHBOARDS } from '../../../dashboards/grafana/index.ts';
 import { connect } from '../../server/served-node.ts';
 import { TestNode, TestSite } from '../../support/in-process/index.ts';
 import { patiently } from '../../support/patiently.ts';
+import { firstOf } from '../../support/tier.ts';
 import { DashboardView, type Store } from '../support/grafana-view.ts';
 import type { Exported } from '../support/seeded-site.ts';
 
@@ -80,12 +81,14 @@ afterAll(async () => {
   await site?.destroy();
 });
 
-describe.each([
-  ['a site', 'owner', ['home'], ['room', 'vault']],
-  ['a user with a scope', 'grower', ['home'], ['room']],
-  ['a hub', 'head', ['home', 'shop'], ['room', 'vault']],
-  ["a hub's user of one site", 'keeper', ['shop'], ['room', 'vault']],
-])('the dashboards of %s', (_, account, sites, devices) => {
+describe.each(
+  firstOf([
+    ['a site', 'owner', ['home'], ['room', 'vault']],
+    ['a user with a scope', 'grower', ['home'], ['room']],
+    ['a hub', 'head', ['home', 'shop'], ['room', 'vault']],
+    ["a hub's user of one site", 'keeper', ['shop'], ['room', 'vault']],
+  ]),
+)('the dashboards of %s', (_, account, sites, devices) => {
   async function exported(line: string, { from, to } = AUTUMN): Promise<Exported[]> {
     const text = await site.node.cli(`data ${line} --from ${from} --to ${to} --format ndjson`);
     const rows: Exported[] = text

@@ -8,6 +8,7 @@ import { systemClock } from '../../../core/time/index.ts';
 import { AppProcess } from '../../../firmware-shim/app/app-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ENTRY } from '../../support/mesh.ts';
+import { firstOf } from '../../support/tier.ts';
 
 /** The body of `start` is on line 2. */
 function write(body: string) {
@@ -49,25 +50,27 @@ function isRunning(pid: string): boolean {
 }
 
 const READ = 'return { read: () => ({ n: n++ }) };';
-it.each([
-  ['throw new Error("No bus");', 'failed at main.ts:2: No bus', {}],
-  ['let 1;', /^failed at main\.ts:2: /, {}],
-  [`setTimeout(() => Promise.reject(new Error("Late")), 50); ${READ}`, 'failed at main.ts:2: Late', {}],
-  ['return { read: () => ({ m: 1 }) };', 'failed at main.ts: read() returned "m", which is not in metrics', {}],
-  ['process.exit(0);', 'exited with code 0', {}],
-  ['await new Promise(() => {});', 'did not start in 1 s', { startMs: 1_000 }],
-  ['return { read() { for (;;); } };', 'did not respond for 0.5 s, at main.ts:2', { hangMs: 500 }],
-  [
-    `const all = []; setInterval(() => all.push(Buffer.alloc(1e7, 1)), 10); ${READ}`,
-    /^used more than 300 MiB/,
-    { memoryMib: 300 },
-  ],
-  [
-    `const all = []; setInterval(() => all.push(Array(1e6).fill(0.5)), 30); ${READ}`,
-    /^used more than 300 MiB/,
-    { memoryMib: 300 },
-  ],
-])('reports the failure of: %s', async (body, how, limits) => {
+it.each(
+  firstOf([
+    ['throw new Error("No bus");', 'failed at main.ts:2: No bus', {}],
+    ['let 1;', /^failed at main\.ts:2: /, {}],
+    [`setTimeout(() => Promise.reject(new Error("Late")), 50); ${READ}`, 'failed at main.ts:2: Late', {}],
+    ['return { read: () => ({ m: 1 }) };', 'failed at main.ts: read() returned "m", which is not in metrics', {}],
+    ['process.exit(0);', 'exited with code 0', {}],
+    ['await new Promise(() => {});', 'did not start in 1 s', { startMs: 1_000 }],
+    ['return { read() { for (;;); } };', 'did not respond for 0.5 s, at main.ts:2', { hangMs: 500 }],
+    [
+      `const all = []; setInterval(() => all.push(Buffer.alloc(1e7, 1)), 10); ${READ}`,
+      /^used more than 300 MiB/,
+      { memoryMib: 300 },
+    ],
+    [
+      `const all = []; setInterval(() => all.push(Array(1e6).fill(0.5)), 30); ${READ}`,
+      /^used more than 300 MiB/,
+      { memoryMib: 300 },
+    ],
+  ]),
+)('reports the failure of: %s', async (body, how, limits) => {
   expect(await run(body, { limits }).child.failed).toMatch(how);
 });
 

@@ -13,6 +13,7 @@ import { openApp } from '../../../firmware-shim/app/index.ts';
 import { SensorNames } from '../../../firmware-shim/sensor-names.ts';
 import { STABLE_MS } from '../../../firmware-shim/updates/index.ts';
 import { eventually } from '../../support/eventually.ts';
+import { firstOf } from '../../support/tier.ts';
 
 const KEY = siteArtifactKey('a site key for the supervisor test');
 /** It needs the file `usb`, as a real one needs its adapter. */
@@ -136,10 +137,12 @@ it('does not show the last state of a switch whose program is lost', async () =>
   await eventually(() => expect(pi.values).toMatchObject({ n: null, valve: null }));
 });
 
-it.each([
-  ['is lost', 'releases/a'],
-  ['cannot start', 'program/main.mjs'],
-])('warns of a switch whose program %s after the shim was killed, but not after a clean stop', async (_case, path) => {
+it.each(
+  firstOf([
+    ['is lost', 'releases/a'],
+    ['cannot start', 'program/main.mjs'],
+  ]),
+)('warns of a switch whose program %s after the shim was killed, but not after a clean stop', async (_case, path) => {
   const pi = await runningPi();
   const whileRunning = await readFile(pi.path('state.json'));
   pi.runLong();

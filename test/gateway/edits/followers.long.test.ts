@@ -139,4 +139,4 @@ it('gives a replaced sensor and its successor each its own calibration during a 
   await soon(stored).toMatchObject([{ values: [[0, sent, 1, 1]] }]);
 });
 
-describe('after every kind of change of name', () => testNameChanges(() => node));
+describe('after every kind of change of name [full]', () => testNameChanges(() => node));

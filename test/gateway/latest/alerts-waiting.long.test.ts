@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../core/random/index.ts';
 import { savedSchema } from '../../../gateway/features/alerts/engine/fallback.ts';
+import { firstOf } from '../../support/tier.ts';
 import { Site } from '../features/alerts/site.ts';
 
 const S = 1_000;
@@ -299,7 +300,7 @@ describe('a waiting value', () => {
     }
   });
 
-  it.each([1, 2, 3, 4])('gives an alert for each device whose last value breaches, seed %i', async (seed) => {
+  it.each(firstOf([1, 2, 3, 4]))('gives an alert for each device whose last value breaches, seed %i', async (seed) => {
     const random = seededRandom(`waiting-${seed}`);
     await site.kill(TWO);
     await add();

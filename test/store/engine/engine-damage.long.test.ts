@@ -13,7 +13,7 @@ import { newKeyFile } from '../../support/encryption.ts';
 import { eventually } from '../../support/eventually.ts';
 import { PowerCutFs } from '../../support/power-cut-fs.ts';
 import { SEED } from '../../support/seed.ts';
-import { sweep } from '../../support/tier.ts';
+import { firstOf, sweep } from '../../support/tier.ts';
 import { tempFolder } from '../servers.ts';
 import { contentsOf, type Model, openHere } from './engine-support.ts';
 
@@ -59,7 +59,7 @@ function numbersIn(model: Model): Set<number> {
 }
 
 describe('a store whose files were damaged', () => {
-  test.each([false, true])(
+  test.each(firstOf([false, true]))(
     `loses nothing to a flipped bit in any file (encrypted: %s, seed ${SEED})`,
     {
       timeout: 60_000 + FLIPS * MS_PER_FLIP_MAX,

@@ -8,6 +8,7 @@ import { StoreGroup } from '../../../store/group/store-group.ts';
 import { type StoreService, startStore } from '../../../store/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { freePort } from '../../support/free-port.ts';
+import { firstOf } from '../../support/tier.ts';
 import { chunkFiles, editFile, spoilFirstChunk } from '../damage-support.ts';
 import { ask, PASSWORD, SITE_KEY, sendLines, storeConfig, tempFolder, USERNAME } from '../servers.ts';
 
@@ -118,11 +119,13 @@ test('a damaged store does not hand out the older values that its lost chunk had
   await expectHealed(0);
 });
 
-test.each([
-  ['before a file vanished', true, rmSync],
-  ['after a file vanished', false, rmSync],
-  ['after unnoticed damage', false, spoilFirstChunk],
-])('stores that joined %s end the loss: %s', async (_when, isJoinedFirst, damage) => {
+test.each(
+  firstOf([
+    ['before a file vanished', true, rmSync],
+    ['after a file vanished', false, rmSync],
+    ['after unnoticed damage', false, spoilFirstChunk],
+  ]),
+)('stores that joined %s end the loss: %s', async (_when, isJoinedFirst, damage) => {
   const noteComplete = async () => {
     const login = ownLogin({ siteKey: SITE_KEY }, 'gateway', 'gateway-1');
     for (const at of ALL) expect(await call(at, 'POST', '/store/group/complete', login)).toEqual({});

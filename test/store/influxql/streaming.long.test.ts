@@ -41,13 +41,15 @@ describe.each(firstOf(['one store', 'a group']))('results that do not fit into m
   }
   const last = ({ values }: Series): string => values.map((row) => row.at(-1)).join();
 
-  test.each([
-    ['SELECT * FROM m', TIMES],
-    ['SELECT * FROM m ORDER BY time DESC', TIMES.toReversed()],
-    ['SELECT v FROM m WHERE v % 7 != 0 AND time > 40000', TIMES.filter((time) => time % 7 !== 0 && time > 40_000)],
-    ['SELECT v FROM m LIMIT 40000 OFFSET 45000', TIMES.slice(45_000, 85_000)],
-    ["SELECT v FROM m WHERE device = 'dense' ORDER BY time DESC", timesOf('dense').toReversed()],
-  ])('%s', async (q, expected) => {
+  test.each(
+    firstOf([
+      ['SELECT * FROM m', TIMES],
+      ['SELECT * FROM m ORDER BY time DESC', TIMES.toReversed()],
+      ['SELECT v FROM m WHERE v % 7 != 0 AND time > 40000', TIMES.filter((time) => time % 7 !== 0 && time > 40_000)],
+      ['SELECT v FROM m LIMIT 40000 OFFSET 45000', TIMES.slice(45_000, 85_000)],
+      ["SELECT v FROM m WHERE device = 'dense' ORDER BY time DESC", timesOf('dense').toReversed()],
+    ]),
+  )('%s', async (q, expected) => {
     expect((await seriesOf(q)).map(last)).toEqual([expected.join()]);
   });
 
@@ -76,14 +78,16 @@ describe.each(firstOf(['one store', 'a group']))('results that do not fit into m
     expect(series.map(last)).toEqual(DEVICES.slice(1).map((device) => differences(timesOf(device)).join()));
   });
 
-  test.each([
-    ['SELECT count(v) FROM (SELECT * FROM m)', 90_000],
-    ["SELECT count(d) FROM (SELECT difference(v) AS d FROM m WHERE device != 'dense' GROUP BY device)", 60_000 - 200],
-    [
-      'SELECT sum(n) FROM (SELECT count(v) AS n FROM m WHERE time >= 0 AND time <= 90000 GROUP BY time(180ns), device)',
-      90_000,
-    ],
-  ])('%s', async (q, expected) => {
+  test.each(
+    firstOf([
+      ['SELECT count(v) FROM (SELECT * FROM m)', 90_000],
+      ["SELECT count(d) FROM (SELECT difference(v) AS d FROM m WHERE device != 'dense' GROUP BY device)", 60_000 - 200],
+      [
+        'SELECT sum(n) FROM (SELECT count(v) AS n FROM m WHERE time >= 0 AND time <= 90000 GROUP BY time(180ns), device)',
+        90_000,
+      ],
+    ]),
+  )('%s', async (q, expected) => {
     expect((await seriesOf(q)).map(last)).toEqual([String(expected)]);
   });
 

@@ -5,6 +5,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { executeStatement, parseQuery, RunningQueries, type Statement } from '../../../store/influxql/index.ts';
 import { RollupChecker } from '../../../store/rollups/checker.ts';
+import { firstOf } from '../../support/tier.ts';
 import { openHere } from '../engine/engine-support.ts';
 import { tempFolder } from '../servers.ts';
 
@@ -55,7 +56,7 @@ afterAll(async () => {
   folder.remove();
 });
 
-test.each(['Europe/Berlin', 'America/Santiago', 'Australia/Lord_Howe', 'Asia/Kolkata', 'Atlantic/Azores'])(
+test.each(firstOf(['Europe/Berlin', 'America/Santiago', 'Australia/Lord_Howe', 'Asia/Kolkata', 'Atlantic/Azores']))(
   'windows in %s have the values of their readings',
   async (zone) => {
     for (const interval of ['1d', '1w', '30d', '1h', '5h', '1d, 6h', '10m']) {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sweep } from '../../../support/tier.ts';
+import { firstOf, sweep } from '../../../support/tier.ts';
 import { SimMesh } from './sim-mesh.ts';
 
 /** Set this to replay a failed seed. */
@@ -107,7 +107,7 @@ async function faultyMinute(seed: string, name: string): Promise<void> {
 }
 
 describe('links that break, fall silent and come back, brokers that are killed', () => {
-  it.each(Object.keys(TOPOLOGIES))(
+  it.each(firstOf(Object.keys(TOPOLOGIES)))(
     `lose nothing that was acknowledged, double nothing, keep the order: ${SEEDS} seeds of a %s`,
     async (name) => {
       for (let i = 0; i < SEEDS; i++) {

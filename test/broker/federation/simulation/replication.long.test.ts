@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sweep } from '../../../support/tier.ts';
+import { firstOf, sweep } from '../../../support/tier.ts';
 import { SimReplication } from './sim-replication.ts';
 
 /** Set this to replay a failed seed. */
@@ -81,7 +81,7 @@ async function faultyRun(seed: string, count: number): Promise<void> {
 }
 
 describe('replication under crashes, wipes, restores, partitions, full disks and frame loss', () => {
-  it.each([2, 3, 4])(
+  it.each(firstOf([2, 3, 4]))(
     `keeps every acknowledged record on two disks, unless the broker reports one copy: ${SEEDS} seeds of %i brokers`,
     async (count) => {
       for (let i = 0; i < SEEDS; i++) {

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { firstOf } from '../../../support/tier.ts';
 import { SimMesh } from './sim-mesh.ts';
 
 function ring(ids: string[]): [string, string][] {
@@ -37,7 +38,7 @@ const TOPOLOGIES: { name: string; edges: [string, string][]; leaves?: string[] }
 const MESSAGES = 10_000;
 
 describe('10,000 messages', () => {
-  it.each(TOPOLOGIES)('cross $name: one copy each, in order, no storm', async ({ edges, leaves = [] }) => {
+  it.each(firstOf(TOPOLOGIES))('cross $name: one copy each, in order, no storm', async ({ edges, leaves = [] }) => {
     const mesh = await SimMesh.start({ seed: 'topology', edges, leaves, jitterMs: 2 });
     const ids = [...mesh.brokers.keys()];
     for (const broker of mesh.brokers.values()) broker.subscribe('t/#');

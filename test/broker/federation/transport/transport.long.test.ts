@@ -19,6 +19,7 @@ import { encodeFrame, type Frame } from '../../../../broker/federation/wire/inde
 import type { LatticeError } from '../../../../core/errors/index.ts';
 import { systemClock as clock } from '../../../../core/time/index.ts';
 import { describeWithPeers, isInstalled } from '../../../support/peers.ts';
+import { firstOf } from '../../../support/tier.ts';
 
 let folder = '';
 /** `a` and `b` share a CA; `other` has a different one. */
@@ -96,9 +97,9 @@ const ended = (connection: Connection): Promise<LatticeError> =>
     connection.onClose = resolve;
   });
 
-describe.each(['lattice', 'ws'])('a link over %s', linkTests);
+describe.each(firstOf(['lattice', 'ws']))('a link over %s', linkTests);
 describeWithPeers('with TLS', ['openssl'], () => {
-  describe.each(['lattices', 'wss'])('a link over %s', linkTests);
+  describe.each(firstOf(['lattices', 'wss']))('a link over %s', linkTests);
   describe.each(['lattices', 'wss'])('certificates over %s', certificateTests);
 });
 

@@ -4,6 +4,7 @@ import { type Grants, hashPassword, mergeGrants } from '../../../../core/auth/in
 import { seededRandom } from '../../../../core/random/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { SEED } from '../../../support/seed.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { accountWriter } from '../../support/accounts.ts';
 import { connect, credentials, startChain, type TestClient } from '../../support/harness.ts';
 
@@ -136,7 +137,7 @@ async function setUp(seed: number) {
 
 const seeds = Array.from({ length: RUNS }, (_, run) => SEED + run);
 
-it.each(seeds)('delivers exactly the readable retained, live and queued messages (seed %i)', async (seed) => {
+it.each(firstOf(seeds))('delivers exactly the readable retained, live and queued messages (seed %i)', async (seed) => {
   const { pick, ports, may, allowed, join, regrant, publishAll, subscribe } = await setUp(seed);
   const port = pick(ports);
   const witness = await connect(port);
@@ -167,7 +168,7 @@ it.each(seeds)('delivers exactly the readable retained, live and queued messages
   );
 });
 
-it.each(seeds)('accepts exactly the allowed publishes and wills (seed %i)', async (seed) => {
+it.each(firstOf(seeds))('accepts exactly the allowed publishes and wills (seed %i)', async (seed) => {
   const { pick, ports, operator, may, allowed, join, regrant, subscribe } = await setUp(seed);
   await subscribe(operator, '#');
   const port = pick(ports);
@@ -201,7 +202,7 @@ it.each(seeds)('accepts exactly the allowed publishes and wills (seed %i)', asyn
   expect(await endBatch('will')).toEqual(fired.sort());
 });
 
-it.each(seeds)('admits a shared subscriber only if it may read all of its share (seed %i)', async (seed) => {
+it.each(firstOf(seeds))('admits a shared subscriber only if it may read all of its share (seed %i)', async (seed) => {
   const { role, may, join, publishAll, subscribe } = await setUp(seed);
   const client = await join();
   const expected: string[] = [];

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { tempFolder } from '../../../store/servers.ts';
 import { freePortBase } from '../../../support/free-port.ts';
 import { ENTRY, lattice } from '../../../support/mesh.ts';
+import { firstOf } from '../../../support/tier.ts';
 
 async function prepare(name: string) {
   const { path, remove } = tempFolder();
@@ -34,13 +35,16 @@ test("--json distinguishes the nodes' reports from the drill's actions [full]", 
   expectNothingLeft();
 });
 
-test.each(['start broker-1', 'restart the store'])('Ctrl-C at "%s" leaves no process or file', async (step) => {
-  const { args, expectNothingLeft } = await prepare('buffering');
-  const child = spawn(process.execPath, [ENTRY, ...args]);
-  createInterface(child.stdout).on('line', (line) => line.includes(step) && child.kill('SIGINT'));
-  expect(await once(child, 'close')).toEqual([130, null]);
-  expectNothingLeft();
-});
+test.each(firstOf(['start broker-1', 'restart the store']))(
+  'Ctrl-C at "%s" leaves no process or file',
+  async (step) => {
+    const { args, expectNothingLeft } = await prepare('buffering');
+    const child = spawn(process.execPath, [ENTRY, ...args]);
+    createInterface(child.stdout).on('line', (line) => line.includes(step) && child.kill('SIGINT'));
+    expect(await once(child, 'close')).toEqual([130, null]);
+    expectNothingLeft();
+  },
+);
 
 test.each(['nothing', 'election --model', 'election --faults 3'])('--show %s is a usage error', async (line) => {
   expect(await lattice('chaos', '--show', ...line.split(' '))).toMatchObject({ code: 2 });

@@ -1,12 +1,13 @@
 import { expect, test } from 'vitest';
 import { SEED } from '../../../support/seed.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { KINDS, meterOf } from './meters.ts';
 import { consumption, DAY_MS, START_MS } from './site.ts';
 
 const [DAYS, METERS] = [20, 12];
 const CASES = KINDS.flatMap((kind) => ['set', 'guessed'].map((how) => [kind, how] as const));
 
-test.each(CASES)(
+test.each(firstOf(CASES))(
   `each day of a faulty %s meter is right or flagged, with its kind %s (seed ${SEED})`,
   async (kind, how) => {
     const tally = { days: 0, right: 0, flagged: 0 };

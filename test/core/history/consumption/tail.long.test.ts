@@ -17,7 +17,7 @@ import {
 } from '../../../../core/history/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
-import { sweep } from '../../../support/tier.ts';
+import { firstOf, sweep } from '../../../support/tier.ts';
 import { KINDS, meterOf } from './meters.ts';
 import { DAY_MS, type Reading, START_MS } from './site.ts';
 
@@ -100,7 +100,7 @@ function erratic(kind: Kind, seed: string): Reading[] {
   });
 }
 
-describe.each(KINDS)(`the stored steps of a meter of kind %s (seed ${SEED})`, (kind) => {
+describe.each(firstOf(KINDS))(`the stored steps of a meter of kind %s (seed ${SEED})`, (kind) => {
   it('give the figures, notes and costs of a computation from scratch after each batch', async () => {
     for (let round = 0; round < sweep(2, 30); round++) {
       const seed = `${SEED} ${kind} ${round}`;

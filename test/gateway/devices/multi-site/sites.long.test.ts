@@ -130,13 +130,15 @@ describe.each(firstOf(['two-phase', 'paxos'] as const))(
       if (!outcomes.includes('TRANSACTION_IN_DOUBT')) expect(version).toBe(done.length);
     });
 
-    test.each([
-      ['a', 'prepared'],
-      ['b', 'prepared'],
-      ['a', decision === 'paxos' ? 'paxos' : 'decision'],
-      ['a', 'done'],
-      ['b', 'done'],
-    ])('leave nothing in doubt when their gateway dies after %s has %s', async (site, record) => {
+    test.each(
+      firstOf([
+        ['a', 'prepared'],
+        ['b', 'prepared'],
+        ['a', decision === 'paxos' ? 'paxos' : 'decision'],
+        ['a', 'done'],
+        ['b', 'done'],
+      ]),
+    )('leave nothing in doubt when their gateway dies after %s has %s', async (site, record) => {
       const at = await start(['a', 'b'], decision);
       const dead = Promise.withResolvers<void>();
       at.onWrite(site, 'gateway-2', `lattice/txn/${record}/`, () => void at.kill('a', 'gateway-1').then(dead.resolve));
@@ -172,7 +174,7 @@ describe.each(firstOf(['two-phase', 'paxos'] as const))(
 );
 
 describe("when the coordinator's whole site is gone", () => {
-  test.each(['prepared', 'paxos', 'done'])('paxos settles it among the others, after %s', async (record) => {
+  test.each(firstOf(['prepared', 'paxos', 'done']))('paxos settles it among the others, after %s', async (record) => {
     const at = await start(['a', 'b', 'c'], 'paxos');
     const dead = Promise.withResolvers<unknown>();
     at.onWrite('a', 'gateway-2', `lattice/txn/${record}/`, () => dead.resolve(at.killSite('a')));

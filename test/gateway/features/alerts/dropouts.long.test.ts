@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { firstOf } from '../../../support/tier.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import { Site } from './site.ts';
 
@@ -117,18 +118,20 @@ describe('a sensor that keeps dropping out', () => {
   });
 });
 
-it.each([
-  ['a cold room', WARM, cold, ['firing', 'resolved', 'firing']],
-  ['a cold room with a power meter', WARM, () => ({ ...cold(), power: 80 }), ['firing', 'resolved', 'firing']],
-  ['a tank with a pump', 'tank_level < 1', () => ({ tank_level: 50, power: 80 }), ['firing', 'resolved', 'firing']],
-  ['an inverter', 'power > 9000', () => ({ power: 80 + readings++ }), ['firing', 'resolved', 'firing', 'resolved']],
-  [
-    'an inverter with a thermometer',
-    WARM,
-    () => ({ ...cold(), power: 80, yield_day: 1 }),
-    ['firing', 'resolved', 'firing', 'resolved'],
-  ],
-])('the silent nights of %s, under %s', async (_, when, values, states) => {
+it.each(
+  firstOf([
+    ['a cold room', WARM, cold, ['firing', 'resolved', 'firing']],
+    ['a cold room with a power meter', WARM, () => ({ ...cold(), power: 80 }), ['firing', 'resolved', 'firing']],
+    ['a tank with a pump', 'tank_level < 1', () => ({ tank_level: 50, power: 80 }), ['firing', 'resolved', 'firing']],
+    ['an inverter', 'power > 9000', () => ({ power: 80 + readings++ }), ['firing', 'resolved', 'firing', 'resolved']],
+    [
+      'an inverter with a thermometer',
+      WARM,
+      () => ({ ...cold(), power: 80, yield_day: 1 }),
+      ['firing', 'resolved', 'firing', 'resolved'],
+    ],
+  ]),
+)('the silent nights of %s, under %s', async (_, when, values, states) => {
   await site.add({ when });
   for (let day = 0; day < 7; day++) {
     await report('a', 14 * HOUR, values);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
-import { sweep } from '../../../support/tier.ts';
+import { firstOf, sweep } from '../../../support/tier.ts';
 import { Site } from './site.ts';
 
 /*
@@ -44,7 +44,7 @@ const SEEDS = Array.from(
   (_, at) => FIRST_SEED + at,
 );
 
-test.each(SEEDS)('a switch is on only while fresh inputs justify it (seed %i)', async (seed) => {
+test.each(firstOf(SEEDS))('a switch is on only while fresh inputs justify it (seed %i)', async (seed) => {
   const random = seededRandom(`heater-${seed}`);
   const chance = (perSecond: number) => random.next() < perSecond;
   const { rule, starts, holds } = RULES[seed % RULES.length] as (typeof RULES)[number];

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { Site } from './site.ts';
 
 const RULE = { minOnMs: 20_000, minOffMs: 30_000, maxRunMs: 90_000, staleMs: 40_000 };
@@ -103,5 +104,5 @@ async function simulate(seed: number): Promise<void> {
 }
 
 describe('with lost commands, a flapping relay, a dead sensor, crashes, stalls, partitions, clock steps and backfill', () => {
-  test.each(SEEDS)('the timers hold and no command is late (seed %i)', simulate);
+  test.each(firstOf(SEEDS))('the timers hold and no command is late (seed %i)', simulate);
 });

@@ -8,7 +8,7 @@ import { balanceOf } from '../../../../gateway/features/energy/balance.ts';
 import { METER_LIST } from '../../../../gateway/features/energy/collection.ts';
 import { windowsOf } from '../../../../gateway/features/energy/windows.ts';
 import { SEED } from '../../../support/seed.ts';
-import { sweep } from '../../../support/tier.ts';
+import { firstOf, sweep } from '../../../support/tier.ts';
 
 const HOUR_MS = 3_600_000;
 const key = (device: string) => meterKeyOf(`${device}:total`);
@@ -81,7 +81,7 @@ const amountsOf = ({ sections }: Balance) =>
     sections.flatMap(({ lines }) => lines.map(({ kind, device = '', amount }) => [`${kind} ${device}`.trim(), amount])),
   );
 
-it.each(Array.from({ length: sweep(9, 120) }, (_, at) => SEED + at))(
+it.each(firstOf(Array.from({ length: sweep(9, 120) }, (_, at) => SEED + at)))(
   'agrees with a model of the flows, seed %i',
   async (seed) => {
     const random = seededRandom(seed);

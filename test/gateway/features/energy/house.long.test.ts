@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
-import { sweep } from '../../../support/tier.ts';
+import { firstOf, sweep } from '../../../support/tier.ts';
 import { houseOf, priceOf, type Spec } from './house.ts';
 
 const near = (amount: number) => expect.closeTo(amount, 3);
@@ -372,7 +372,7 @@ describe.each(['total', 'amount', 'power'] as const)('an inverter of the kind %s
   });
 });
 
-it.each(Array.from({ length: sweep(16, 300) }, (_, at) => SEED + at))(
+it.each(firstOf(Array.from({ length: sweep(16, 300) }, (_, at) => SEED + at)))(
   "finds a house's true use and bill, or names the missing meter, seed %i",
   async (seed) => {
     const random = seededRandom(seed);

@@ -6,6 +6,7 @@ import { deviceId, shardOf } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { useFastClock } from '../../../support/fast-clock.ts';
+import { firstOf } from '../../../support/tier.ts';
 import { SHARD, TestOrigin, type TestPipeline, testSite } from './support.ts';
 
 useFastClock();
@@ -291,21 +292,24 @@ describe('losses', () => {
     expect(gap!.fromMs).toBeLessThan(gap!.toMs);
   });
 
-  it.each(['reject', 'drop-oldest', 'thin'])('counts exactly with a full buffer and the policy %s', async (atBound) => {
-    const { origin, store, points, start } = testSite({ syncMs: 1_000 });
-    store.isUp = false;
-    origin.publish(plain(5_000, { text: 'x'.repeat(200) }));
-    const gateway = await start({ buffer: { bytesMax: 1024 * 1024, atBound } });
-    const { readings } = gateway;
-    if (atBound === 'reject') await eventually(() => expect(readings.fault).toMatchObject({ code: 'LOG_FULL' }));
-    else await eventually(() => expect(readings.givenUp).toBeGreaterThan(0));
-    store.isUp = true;
-    await eventually(() => expect(origin.cursor.offset).toBe(5_000));
-    const dropped = 5_000 - points().length;
-    expect(dropped === 0).toBe(atBound === 'reject');
-    await counted(gateway, { received: 5_000, stored: 5_000 - dropped, dropped });
-    expect(await readings.delivery.gaps()).toMatchObject(
-      dropped === 0 ? [] : [{ count: dropped, devices: ['home/d1'] }],
-    );
-  });
+  it.each(firstOf(['reject', 'drop-oldest', 'thin']))(
+    'counts exactly with a full buffer and the policy %s',
+    async (atBound) => {
+      const { origin, store, points, start } = testSite({ syncMs: 1_000 });
+      store.isUp = false;
+      origin.publish(plain(5_000, { text: 'x'.repeat(200) }));
+      const gateway = await start({ buffer: { bytesMax: 1024 * 1024, atBound } });
+      const { readings } = gateway;
+      if (atBound === 'reject') await eventually(() => expect(readings.fault).toMatchObject({ code: 'LOG_FULL' }));
+      else await eventually(() => expect(readings.givenUp).toBeGreaterThan(0));
+      store.isUp = true;
+      await eventually(() => expect(origin.cursor.offset).toBe(5_000));
+      const dropped = 5_000 - points().length;
+      expect(dropped === 0).toBe(atBound === 'reject');
+      await counted(gateway, { received: 5_000, stored: 5_000 - dropped, dropped });
+      expect(await readings.delivery.gaps()).toMatchObject(
+        dropped === 0 ? [] : [{ count: dropped, devices: ['home/d1'] }],
+      );
+    },
+  );
 });

@@ -3,6 +3,7 @@ import { codeOf } from '../../../../../core/errors/index.ts';
 import { type Random, seededRandom } from '../../../../../core/random/index.ts';
 import type { RaftStorage } from '../../../../../gateway/cluster/consensus/storage/index.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../../../support/power-cut-fs.ts';
+import { firstOf } from '../../../../support/tier.ts';
 import { confirmedBy, entryAt, lostOf, nothingConfirmed, openOn, ScriptedMember, snapshotAt } from './script.ts';
 
 const SEEDS = Number(process.env['TEST_SEEDS'] ?? 24);
@@ -33,7 +34,7 @@ function patient(storage: RaftStorage, fs: PowerCutFs, random: Random): Pick<Raf
 }
 
 describe('a disk that is full now and then', () => {
-  test.each(Array.from({ length: SEEDS }, (_, nth) => `${process.env['TEST_SEED'] ?? 'full disk'} ${nth}`))(
+  test.each(firstOf(Array.from({ length: SEEDS }, (_, nth) => `${process.env['TEST_SEED'] ?? 'full disk'} ${nth}`)))(
     'keeps what was confirmed, through power cuts in turn: seed %s',
     async (seed) => {
       const random = seededRandom(seed);

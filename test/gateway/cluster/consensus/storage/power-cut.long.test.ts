@@ -3,14 +3,14 @@ import { describe, expect, test } from 'vitest';
 import { codeOf } from '../../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
-import { sweep } from '../../../../support/tier.ts';
+import { firstOf, sweep } from '../../../../support/tier.ts';
 import { type Confirmed, entryAt, lostOf, nothingConfirmed, openOn, ScriptedMember, snapshotAt } from './script.ts';
 
 const SEEDS = Number(process.env['TEST_SEEDS'] ?? sweep(3, 12));
 const ROUNDS = 24;
 
 describe('a power cut', () => {
-  test.each(Array.from({ length: SEEDS }, (_, nth) => `${process.env['TEST_SEED'] ?? 'raft storage'} ${nth}`))(
+  test.each(firstOf(Array.from({ length: SEEDS }, (_, nth) => `${process.env['TEST_SEED'] ?? 'raft storage'} ${nth}`)))(
     'at any step leaves what was confirmed: seed %s',
     async (seed) => {
       const random = seededRandom(seed);
@@ -98,16 +98,18 @@ describe('entries of many MiB go as several records, and none claims more or les
   const large = 'x'.repeat(700_000);
   const inTerm = (term: number, ...indexes: number[]) => indexes.map((index) => entryAt(index, term, large));
 
-  test.each([
-    ['in one go', inTerm(2, 2, 3, 4, 5), 5, { '2/2': 2, '3/2': 3, '4/2': 4, '5/2': 5 }],
-    // The term 2 entries after index 2 were never committed.
-    [
-      'with some that take the place of others',
-      [...inTerm(2, 2, 3, 4), ...inTerm(3, 3, 4)],
-      4,
-      { '2/2': 2, '3/2': 2, '4/2': 2, '3/3': 3, '4/3': 4 },
-    ],
-  ])('%s', async (_, entries, commit, commitAt) => {
+  test.each(
+    firstOf([
+      ['in one go', inTerm(2, 2, 3, 4, 5), 5, { '2/2': 2, '3/2': 3, '4/2': 4, '5/2': 5 }],
+      // The term 2 entries after index 2 were never committed.
+      [
+        'with some that take the place of others',
+        [...inTerm(2, 2, 3, 4), ...inTerm(3, 3, 4)],
+        4,
+        { '2/2': 2, '3/2': 2, '4/2': 2, '3/3': 3, '4/3': 4 },
+      ],
+    ]),
+  )('%s', async (_, entries, commit, commitAt) => {
     const fs = new PowerCutFs();
     const storage = await openOn(fs);
     await storage.persist({ snapshot: snapshotAt(1, 1), hardState: { term: 1, vote: 0, commit: 1 }, entries: [] });
