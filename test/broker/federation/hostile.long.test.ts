@@ -194,7 +194,12 @@ describe('an unauthenticated link connection', () => {
       /c is already linked with another incarnation/,
     ],
     ['an id that nobody has', { ...HELLO, node: 'x' }, 'LINK_REFUSED', 'x is not a peer of b.'],
-    ['another version of the protocol', { ...HELLO, node: 'a', protocol: 9 }, 'LINK_PROTOCOL', /protocol version \d+, not 9/],
+    [
+      'another version of the protocol',
+      { ...HELLO, node: 'a', protocol: 9 },
+      'LINK_PROTOCOL',
+      /protocol version \d+, not 9/,
+    ],
   ])('that claims %s is refused with the reason', async (_name, hello, code, reason) => {
     const all = await scene();
     const { socket, closed, received } = dial(all.fb);
