@@ -21,8 +21,8 @@ import {
 import { io } from '../../core/command/io.ts';
 import { TerminalPrompter } from '../../core/command/prompter.ts';
 import { loadConfig } from '../../core/config/index.ts';
-import { EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { callGateways, checkVersion, gatewayRequest } from '../../core/gateway-client/index.ts';
 import {
   accountsOf,
   type Endpoints,
@@ -156,7 +156,12 @@ export class AccountAdmin extends AccountEditor {
     this.clients = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
     this.disconnects = this.clients.map(connectionLost);
     for (const { reason } of results.filter((result) => result.status === 'rejected')) {
-      if (this.clients.length === 0) throw reason;
+      if (this.clients.length === 0) {
+        // A broker that is too old refuses the admin's login as if its password were wrong.
+        if (codeOf(reason) === 'AUTH_FAILED')
+          await Promise.all(endpoints.gateways.map(({ http }) => refuseIfTooOld(http)));
+        throw reason;
+      }
       io().stderr.write(`A broker is offline and gets account changes when its link is back. ${messageOf(reason)}\n`);
     }
   }
@@ -177,6 +182,11 @@ export class AccountAdmin extends AccountEditor {
     for (const [name, record] of records) this.directory.setRecord(name, record);
     for (const [device, issuedSince] of lockOuts) this.directory.setLockOut(device, issuedSince);
   }
+}
+
+/** Rejects with VERSION_MISMATCH. A gateway that does not respond proves nothing. */
+function refuseIfTooOld(gateway: string): Promise<void> {
+  return gatewayRequest(`${gateway}/health`, { timeoutMs: 5_000 }).then(checkVersion, () => {});
 }
 
 /** The users in the brokers' configuration. `serve` writes no configuration files. */

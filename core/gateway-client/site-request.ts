@@ -12,7 +12,7 @@ const isCurrent = ({ headers }: Response): boolean => protocolIn(headers.get(PRO
 /** Throws VERSION_MISMATCH if the response is from a gateway that is too old. A proxy's error page is not JSON, and proves nothing. */
 export function checkVersion(response: Response): void {
   if (isCurrent(response) || !response.headers.get('content-type')?.includes('json')) return;
-  const detail = `${new URL(response.url).origin} runs a version of Lattice that is too old for this one (${VERSION}). Upgrade it.`;
+  const detail = `${new URL(response.url).origin} runs a version of Lattice that is too old for this one (${VERSION}).`;
   throw new LatticeError('VERSION_MISMATCH', detail);
 }
 

@@ -84,8 +84,10 @@ describe.runIf(hasCommit(SITE_RELEASE) && hasCommit(SHIM_RELEASE))(`a site of ${
       const stops = fleets.flatMap((fleet) => nodes.map((_, broker) => keepPublishing(fleet, broker)));
       onTestFinished(async () => void (await Promise.all(fleets.map((fleet) => fleet.close()))));
 
-      const refused = await lattice('kv', 'put', 'a', 'b', '--data', first.dataDir);
-      expect(refused).toMatchObject({ code: 3, stderr: expect.stringContaining('too old') });
+      for (const line of ['kv put a b', 'user list', 'device list']) {
+        const refused = await lattice(...line.split(' '), '--data', first.dataDir);
+        expect(refused, line).toMatchObject({ code: 3, stderr: expect.stringContaining('too old') });
+      }
 
       for (const [index, node] of nodes.entries()) {
         expect(await node.interrupt()).toBe(0);
