@@ -46,6 +46,9 @@ export {
   deviceLabelsSchema,
   deviceSettingsSchema,
   lineOfText,
+  looksLikeSecret,
+  secretAttributes,
+  secretText,
   whereQuerySchema,
   whereSchema,
 } from './devices/device-labels.ts';

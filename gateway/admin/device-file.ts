@@ -3,7 +3,7 @@ import { parseNumber, readHeadedList, type TextFile } from '../../core/data-file
 import { LatticeError } from '../../core/errors/index.ts';
 import { unguarded } from '../../core/history/text-formats.ts';
 import { type BatchRow, type DeviceFile, deviceRowSchema } from '../../core/operations/device-batches.ts';
-import { attributeKeySchema } from '../../core/protocol/index.ts';
+import { attributeKeySchema, looksLikeSecret, secretText } from '../../core/protocol/index.ts';
 import { grantsOfRow } from './device-kinds.ts';
 
 const ROWS_MAX = 200_000;
@@ -31,13 +31,10 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
   const list = await readHeadedList(file, rankOf);
   if (list === undefined) throw deviceFileError(file, 'no header row with a column named "device" was found');
   const { header, keyColumn, separator } = list;
-  const keys = header.cells.map(keyOf).with(keyColumn, 'device');
-  if (keys.includes('password'))
-    throw deviceFileError(
-      file,
-      'the column "password" would become an attribute that every user can read; delete it',
-      header.line,
-    );
+  const isSecret = header.cells.map((heading) => looksLikeSecret(heading) || looksLikeSecret(keyOf(heading)));
+  const keys = header.cells.map((heading, at) => (isSecret[at] ? '' : keyOf(heading))).with(keyColumn, 'device');
+  for (const heading of header.cells.filter((_, at) => isSecret[at]))
+    report.warn(`left out a column: ${secretText(heading)}`, header.line);
   for (const [at, key] of keys.entries()) {
     const fault = FIELDS.includes(key) ? undefined : attributeKeySchema.safeParse(key).error?.issues[0]?.message;
     const reason = keys.indexOf(key) < at ? 'occurs twice' : fault;
@@ -58,7 +55,7 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
   const found = new Map<string, { row: BatchRow; line: number }>();
   const problems: DeviceFile['problems'] = [];
   const read = (cells: string[], line: number, width: number): string | undefined => {
-    const stray = cells.find((cell, at) => cell !== '' && !keys[at]);
+    const stray = cells.find((cell, at) => cell !== '' && !keys[at] && !isSecret[at]);
     if (stray !== undefined) return `${JSON.stringify(stray)} is in a column without a heading.`;
     const named = keys.flatMap((key, at) => (key ? [[key, unguarded(cells[at] ?? '', separator)] as const] : []));
     const { kind, ...fields } = Object.fromEntries(named.filter(([key]) => FIELDS.includes(key)));
@@ -75,7 +72,7 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
         .map(({ path, message }) => `${String(path.at(-1))} ${cellOf(path.at(-1))} ${message}.`)
         .join(' ');
     if (!kind && /^(?:totals?|sum)$/i.test(row.device)) return 'This looks like a total. Delete it, or give it a kind.';
-    const odd = cells.find((cell) => /[^\S ]| {2}/.test(cell));
+    const odd = cells.find((cell, at) => keys[at] && /[^\S ]| {2}/.test(cell));
     if (odd) report.warn('kept a no-break, double or special space, which a typed selector will not match', line, odd);
     if (keys.slice(width).some(Boolean))
       report.warn('the row ends early; its missing cells count as empty, which removes their values', line, row.device);

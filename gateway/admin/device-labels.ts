@@ -7,6 +7,8 @@ import {
   type DeviceLabels,
   type DeviceSettings,
   deviceSettingsSchema,
+  secretAttributes,
+  secretText,
 } from '../../core/protocol/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
 import type { Operation } from '../cluster/coordination/index.ts';
@@ -92,6 +94,8 @@ export function labelChange(
   change: DeviceSettings,
   writesOfMove: WritesOfMove,
 ) {
+  const [secret] = secretAttributes(change.attributes);
+  if (secret !== undefined) throw new LatticeError('USAGE', `${secretText(secret)}.`);
   const after = withChange(known, change);
   const limit = change.silentAfterMs !== undefined && { silentAfterMs: change.silentAfterMs ?? 'auto' };
   const [from, to] = [factsIn(known), factsIn(after)];

@@ -14,6 +14,8 @@ import {
   type DeviceLabel,
   type DeviceSettings,
   deviceSettingsSchema,
+  secretAttributes,
+  secretText,
 } from '../../../core/protocol/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
@@ -69,6 +71,8 @@ export function settingsIn(options: SetOptions): DeviceSettings {
     const fault = attributeKeySchema.safeParse(key).error?.issues[0];
     if (fault) throw new LatticeError('USAGE', `The attribute name ${JSON.stringify(key)} ${fault.message}.`);
   }
+  const [secret] = secretAttributes(attributes);
+  if (secret !== undefined) throw new LatticeError('USAGE', `${secretText(secret)}.`);
   const body: DeviceSettings = { label, location, attributes };
   if (silentAfter !== undefined) body.silentAfterMs = silentAfter === 'auto' ? null : durationMs(silentAfter);
   const issue = deviceSettingsSchema.safeParse(body).error?.issues[0];

@@ -23,6 +23,22 @@ export const attributeKeySchema = z
 /** In an update, an absent attribute is kept and an empty one is removed. A number is kept as text. */
 export const attributesSchema = z.record(attributeKeySchema, z.union([text, z.number().transform(String).pipe(text)]));
 
+const SECRET_NAMES = [
+  /pass_?(?:word|wort|wd|phrase|code|key)|secret(?!ar)|token|credential|connection_?string|kennwort|contraseña|mot_de_passe/,
+  /(?:^|_)(?:pass|pwd?|psk|puk|sas|jwt|bearer|auth|authorization|(?:sim_?pin|(?:pin|auth|access|claim|setup|install)_?code))\d*(?:_|$)/,
+  /(?<!mon|tur|hoc|hot|whis|don)keys?(?:_?(?:\d+|hex|b64|base64|value))?_?$/,
+];
+/** Whether a column's heading or an attribute's name suggests a password, token or key, such as `AppKey` or `Access token`. */
+export function looksLikeSecret(name: string): boolean {
+  const words = name.normalize().replace(/(?<=\p{Ll})(?=\p{Lu})|[^\p{L}\p{N}]+/gu, '_');
+  return SECRET_NAMES.some((pattern) => pattern.test(words.toLowerCase()));
+}
+
+/** The attributes that a change may not set, since every user can read attributes. It may remove them. */
+export const secretAttributes = (attributes: Record<string, string> = {}): string[] =>
+  Object.keys(attributes).filter((key) => attributes[key] !== '' && looksLikeSecret(key));
+export const secretText = (name: string): string => `"${name}" looks like a secret, and every user can read attributes`;
+
 const term = lineOfText(200).refine((text) => !termFault(text), { error: ({ input }) => termFault(String(input)) });
 export const whereSchema = z
   .array(term)

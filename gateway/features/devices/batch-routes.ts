@@ -6,7 +6,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICE_BATCHES, type DeviceLogin, type RowKind } from '../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import type { DeviceLabel, DeviceSettings } from '../../../core/protocol/index.ts';
+import { type DeviceLabel, type DeviceSettings, secretAttributes, secretText } from '../../../core/protocol/index.ts';
 import { chunksOf } from '../../../core/structures/index.ts';
 import {
   brokerAddresses,
@@ -81,6 +81,11 @@ export function batchRoutes(app: FastifyInstance, parts: Site, writesOfMove: Wri
 
   route(DEVICE_BATCHES.apply, async ({ body: { rows, dryRun, loginsOnly, ...body } }, request) => {
     const names = rows.map(({ device }) => device);
+    const leftOut = rows.map(({ attributes = {} }) => {
+      const secrets = secretAttributes(attributes);
+      for (const key of secrets) delete attributes[key];
+      return secrets.map((key) => `left out: ${secretText(key)}`);
+    });
     const nowS = Math.floor(clock.wallMs() / 1_000);
     const issue = Math.min(body.issue ?? nowS, nowS);
     const apply = async (editor?: AccountEditor) => {
@@ -95,7 +100,9 @@ export function batchRoutes(app: FastifyInstance, parts: Site, writesOfMove: Wri
           return { outcome: { device: row.device, action: 'invalid', changes: [], note: error.message } };
         }
       });
-      const outcomes = plans.map(({ outcome }) => outcome);
+      const outcomes = plans.map(({ outcome }, at) =>
+        leftOut[at]?.length ? { ...outcome, note: [outcome.note ?? [], leftOut[at]].flat().join('; ') } : outcome,
+      );
       if (dryRun) return { outcomes, logins: [], issue };
       const invalid = outcomes.find(({ action }) => action === 'invalid');
       if (invalid) throw new LatticeError('USAGE', `${invalid.device}: ${invalid.note}`);

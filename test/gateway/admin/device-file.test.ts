@@ -29,13 +29,27 @@ it.each([
   ['device,type,max\na,freezer,\nb,freezer', 'line 3: the row ends early'],
   ['device;imei\na;8,61235E+14', 'line 2: a spreadsheet may have rounded'],
   ['device,max\na,1\nTotal,1', 'looks like a total'],
-  ['device,password\na,secret', 'every user can read'],
   ['device,max,MAX\na,1,2', 'occurs twice'],
   ['device,model\na,x', 'is reserved'],
   ['device,kind\nhub,zigbee2mqtt\nhub.lamp,tasmota', 'is behind hub'],
 ])('names what is doubtful in %j', async (text, message) => {
   expect(await read(text).then(JSON.stringify, String)).toContain(message);
 });
+
+it.each([
+  ...['password', 'app_key', 'AppKey', 'APPKEY', 'NwkSKey', 'root_keys.app_key.key', 'Access token', 'accessToken'],
+  ...['MQTT Password', 'client-secret', 'primaryKey', 'Connection String', 'psk', 'wifi_pass', 'API key (hex)'],
+])('leaves out the column %s, and names it', async (heading) => {
+  const file = await read(`device,${heading},type\na,S3CRET  ${'0'.repeat(200)},freezer`);
+  expect(file).toMatchObject({ problems: [], warnings: [expect.stringContaining(`"${heading}"`)] });
+  expect(file.rows.map(({ attributes }) => attributes)).toEqual([{ type: 'freezer' }]);
+  expect(JSON.stringify(file)).not.toContain('S3CRET');
+});
+
+it.each(['dev_eui', 'key_holder', 'keypad', 'bypass', 'passage', 'turkey', 'author', 'gpio_pin'])(
+  'keeps the column %s',
+  async (key) => expect((await read(`device,${key}\na,x`)).rows[0]?.attributes).toEqual({ [key]: 'x' }),
+);
 
 it('reads back every text that an export writes', async () => {
   const texts = ['=1+1', "'=1", "''+x", "'", '-15', '-1e3', '- x', '@a', 'a;=b', 'a,"b"', '1,5', '# é', 'sep=;'];
