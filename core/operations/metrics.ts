@@ -14,7 +14,7 @@ const metricViewSchema = z.object({
   isUnitAssumed: z.boolean().optional().describe("Only the metric's name implies its unit."),
   settings: metricSettingSchema,
   sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
-  outOfRange: z.int().describe('Values that were outside the valid range.'),
+  outOfRange: z.int().describe('Values that were outside the valid range, error values, or flagged as invalid.'),
   imported: z.boolean().optional().describe('The device has only stored history, and so no latest value.'),
   problem: z.string().optional().describe('Why a formula gives no value.'),
 });
@@ -25,7 +25,7 @@ export const metricChangedSchema = metricViewSchema.extend({
 });
 export type MetricChanged = z.output<typeof metricChangedSchema>;
 
-const { scale, offset, min, max, unit, label, states, counter, kind, optional } = metricSettingSchema.shape;
+const { scale, offset, min, max, unit, label, states, counter, kind, optional, verbatim } = metricSettingSchema.shape;
 const setRequestSchema = z.strictObject({
   metric: z.string().min(1).max(256),
   scale: scale.nullable(),
@@ -38,6 +38,7 @@ const setRequestSchema = z.strictObject({
   counter: counter.nullable(),
   kind: kind.nullable(),
   optional: optional.nullable(),
+  verbatim: verbatim.nullable(),
 });
 export type SetRequest = z.output<typeof setRequestSchema>;
 

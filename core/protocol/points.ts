@@ -103,14 +103,16 @@ const NS_PER_MS = 1_000_000;
 /** Starts the key of a string that is stored beside the number parsed from it. No metric name contains it. */
 const TEXT_MARK = '"';
 
-/** A reading's metrics, plus its original strings and unavailable list, for the store. */
+/** A reading's metrics, plus its error values, original strings and unavailable list, for the store. */
 export function storedMetrics({
   metrics,
   unavailable,
   texts,
-}: Pick<NormalReading, 'metrics' | 'unavailable' | 'texts'>): Reading['metrics'] {
+  raws,
+}: Pick<NormalReading, 'metrics' | 'unavailable' | 'texts' | 'raws'>): Reading['metrics'] {
   if (unavailable === undefined && texts === undefined) return metrics;
   const stored = { ...metrics };
+  for (const [name, raw] of Object.entries(raws ?? {})) stored[rawFieldOf(name)] = raw;
   for (const [name, text] of Object.entries(texts ?? {})) stored[TEXT_MARK + name] = text;
   if (unavailable !== undefined)
     stored[Object.hasOwn(metrics, 'unavailable') ? `${TEXT_MARK}unavailable` : 'unavailable'] = unavailable.join(' ');

@@ -65,8 +65,8 @@ export class Calibration implements Stage {
   }
 
   keepsMarker(key: string, metric: string, atMs: number): boolean {
-    const { min, scale } = this.#settings()?.at(key, atMs)?.settings.get(metric) ?? {};
-    return min !== undefined || rescalesMarker(scale);
+    const { min, scale, verbatim } = this.#settings()?.at(key, atMs)?.settings.get(metric) ?? {};
+    return min !== undefined || verbatim === true || rescalesMarker(scale);
   }
 
   apply(batch: ReadingBatch, index: number, atMs: number, formerKey?: string): void {
@@ -139,19 +139,21 @@ function variantOf(shape: Shape, steps: readonly Step[]): Variant {
   return { reshape, fields: interned(steps.map(({ metric }) => reshape?.fieldOf(metric) ?? NONE)) };
 }
 
-/** Visits the out-of-range values of buffered readings, except those that were counted before. */
+/** Visits the invalid and out-of-range values of buffered readings, except those that were counted before. */
 export function forEachOutOfRange(
   batch: ReadingBatch,
   from: number,
   to: number,
-  visit: (key: string, metric: string, raw: number, receivedMs: number) => void,
+  visit: (key: string, metric: string, raw: number, receivedMs: number, reason?: string) => void,
 ): void {
   for (let index = from; index < to; index++) {
-    const { device, unavailable, rawOf, metricCount } = batch.shapes[index] as Shape;
+    const { device, unavailable, rawOf, reasons, metricCount } = batch.shapes[index] as Shape;
     if (rawOf === undefined || unavailable === undefined || batch.has(index, FLAGS.known | FLAGS.removed)) continue;
     for (const [at, metric] of rawOf.entries()) {
-      if (unavailable.includes(metric))
-        visit(device.key, metric, batch.value(index, metricCount + at) as number, batch.receivedMs[index] as number);
+      const reason = reasons?.get(metric);
+      if (!unavailable.includes(metric) || reason === '') continue;
+      const raw = batch.value(index, metricCount + at) as number;
+      visit(device.key, metric, raw, batch.receivedMs[index] as number, reason);
     }
   }
 }

@@ -22,6 +22,7 @@ export interface ShapeChange {
   unavailable?: readonly string[];
   /** Metrics whose present values are kept in their raw fields. */
   raw?: readonly string[];
+  reasons?: ReadonlyMap<string, string>;
 }
 
 const SAMPLES = { number: 0, boolean: false, string: '' } as const;
@@ -43,7 +44,7 @@ export class Reshape {
   readonly #sources: readonly number[];
   readonly #unavailableText: string | undefined;
 
-  constructor(from: Shape, { added = [], unavailable: lost = [], raw = [] }: ShapeChange) {
+  constructor(from: Shape, { added = [], unavailable: lost = [], raw = [], reasons }: ShapeChange) {
     const names = from.series.map(({ name }) => name);
     const fields = names.map((name, field): [string, MetricValue] => [name, SAMPLES[from.kinds[field] ?? 'number']]);
     const metrics = fields.slice(0, from.metricCount).filter(([name]) => !lost.includes(name));
@@ -57,6 +58,7 @@ export class Reshape {
     this.shape = new Shape(from.device, stored, metrics.length, unavailable);
     this.shape.source = from.source ?? from;
     this.shape.rawOf = raw.length === 0 ? from.rawOf : [...raw, ...(from.rawOf ?? [])];
+    this.shape.reasons = reasons ? new Map([...(from.reasons ?? []), ...reasons]) : from.reasons;
     this.#sources = interned(
       this.shape.series.map(({ name }) => names.indexOf(raw.find((metric) => rawFieldOf(metric) === name) ?? name)),
     );

@@ -80,6 +80,8 @@ export class Shape implements Row {
   units: Record<string, string> | undefined;
   /** The metrics whose raw values follow the metrics, in that order. */
   rawOf: readonly string[] | undefined;
+  /** Why metrics with a raw value are unavailable, unless that is their valid range. Empty if decoding has reported it. */
+  reasons: ReadonlyMap<string, string> | undefined;
   /** The decoded shape, if a stage has derived this one from it. */
   source: Shape | undefined;
 

@@ -96,7 +96,7 @@ describe("a new user's first month on three nodes", () => {
 
   it("corrects a sensor that reads 0.7 °C high, and ignores a DS18B20's -127", async () => {
     await publish(leader, 'cellar', cellar(20.7));
-    await publish(leader, 'freezer', probe(-18, 85, -18.5));
+    await publish(leader, 'freezer', probe(-18, 61, -18.5));
     // Half a kWh each hour for three days. For six hours of the second, the meter reports 0.
     const meter = Array.from({ length: 73 }, (_, hour) => ({
       ts: todayMs - 3 * DAY_MS + hour * HOUR_MS,
@@ -137,22 +137,22 @@ describe("a new user's first month on three nodes", () => {
   });
 
   it('deletes a spike', async () => {
-    const command = 'data delete --device freezer --metric temperature --value 85';
-    expect(await documented(survivor, command, '--dry-run')).toContain('85');
-    expect(await stored(survivor, 'freezer')).toEqual([-18, 85, -18.5]);
+    const command = 'data delete --device freezer --metric temperature --value 61';
+    expect(await documented(survivor, command, '--dry-run')).toContain('61');
+    expect(await stored(survivor, 'freezer')).toEqual([-18, 61, -18.5]);
     await documented(survivor, command, '--yes');
     expect(await stored(survivor, 'freezer')).toEqual([-18, -18.5]);
     // The deletion waits for the dead node, and will run again.
     const file = join(survivor.dataDir, 'freezer.csv');
-    writeFileSync(file, `time,device,temperature\n${new Date(todayMs - DAY_MS).toISOString()},freezer,85\n`);
+    writeFileSync(file, `time,device,temperature\n${new Date(todayMs - DAY_MS).toISOString()},freezer,61\n`);
     expect(await lattice('store', 'import', file, '--data', survivor.dataDir)).toMatchObject({ code: 0 });
-    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([85, -18, -18.5]));
+    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([61, -18, -18.5]));
   });
 
   it('replaces a sensor and keeps its history', async () => {
     await documented(survivor, `device merge freezer ${NEW_SENSOR} --keep old`, '--yes');
     await publish(survivor, NEW_SENSOR, probe(-20));
-    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([85, -18, -18.5, -19, -20]));
+    await settled(async () => expect(await stored(survivor, 'freezer')).toEqual([61, -18, -18.5, -19, -20]));
     expect(await stored(survivor, NEW_SENSOR)).toEqual([]);
   });
 
@@ -170,7 +170,7 @@ describe("a new user's first month on three nodes", () => {
     const rows = parse<Record<string, string>>(readFileSync(file), { columns: true, bom: true });
     const valuesOf = (device: string, metric: string): number[] =>
       rows.filter((row) => row['device'] === device && row['metric'] === metric).map((row) => Number(row['value']));
-    expect(valuesOf('freezer', 'temperature')).toEqual([85, -18, -18.5, -19, -20]);
+    expect(valuesOf('freezer', 'temperature')).toEqual([61, -18, -18.5, -19, -20]);
     expect(valuesOf('cellar', 'temperature~raw')).toEqual([21.7, -127, 22.7, 85]);
     expect(valuesOf('heater', 'energy')).toHaveLength(73);
     expect(rows.find((row) => row['device'] === 'heater')?.['time']).toMatch(/^\d{4}-\d\d-\d\d 00:00:00$/);
@@ -179,7 +179,7 @@ describe("a new user's first month on three nodes", () => {
   it('has sent every reading to a script', async () => {
     await eventually(async () => expect(streamed.size).toBe(sent));
     expect(streamedOf('cellar')).toEqual([20.7, 21, null, 22, null]);
-    expect(streamedOf('freezer')).toEqual([-18, 85, -18.5, -20]);
+    expect(streamedOf('freezer')).toEqual([-18, 61, -18.5, -20]);
     expect(streamedOf(NEW_SENSOR)).toEqual([-19]);
     expect(streamedOf('heater', 'energy')).toHaveLength(73);
   });
@@ -190,7 +190,7 @@ describe("a new user's first month on three nodes", () => {
       const { code, stdout } = await lattice('status', '--data', leader.dataDir);
       expect(code, stdout).toBe(0);
       expect(await documented(leader, 'data edits')).not.toMatch(/waiting/i);
-      expect(await stored(leader, 'freezer')).toEqual([85, -18, -18.5, -19, -20]);
+      expect(await stored(leader, 'freezer')).toEqual([61, -18, -18.5, -19, -20]);
       expect(await stored(leader, NEW_SENSOR)).toEqual([]);
     });
   });

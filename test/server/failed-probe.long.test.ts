@@ -40,15 +40,14 @@ it('a failed probe ends no alarm, turns the heater off, and leaves a gap in the 
     expect(heater.toggles.at(-1), `at ${code}`).toBe('OFF');
   }
   expect(alarms()).toEqual(['frost firing', 'margin firing', 'thaw firing']);
-  expect(sent().at(-1).summary).toContain('probe has probably failed');
+  expect(sent().at(-1).summary).toContain('its probe may have failed');
 
   await report(4);
   await eventually(() => expect(alarms()).toEqual(expect.arrayContaining(['frost resolved', 'margin resolved'])));
   await eventually(async () => {
     const { sections } = await node.json('data report --device barn --metric temperature --month 2031-03');
-    const [{ days, gaps, caveats }] = sections;
+    const [{ days, gaps }] = sections;
     expect(days.find(({ figures }) => figures).figures).toMatchObject({ min: 1, max: 4.5, count: 8 });
     expect(gaps.map(({ fromMs, toMs }) => Math.round((toMs - fromMs) / 60_000))).toContain(12);
-    expect(caveats.join()).toContain('error value');
   });
 });

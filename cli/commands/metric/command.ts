@@ -33,6 +33,7 @@ export function addMetricCommands(program: Command): void {
     .addOption(new Option('--counter', 'like --kind total, or daily for a name such as energy_today'))
     .addOption(new Option('--no-counter', 'like --kind measurement'))
     .option('--optional', 'do not alert when it is missing, as for a probe that was removed')
+    .option('--verbatim', 'store error values, such as a sudden 85 °C, and values flagged as invalid')
     .details(`
 The value is raw × scale + offset, in the metric's stored unit; the range applies to the result. Options that you do not name are
 kept. The change applies to readings that arrive after it, and their raw values are stored as METRIC~raw.

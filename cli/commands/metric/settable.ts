@@ -10,4 +10,5 @@ export const SETTABLE = [
   'counter',
   'kind',
   'optional',
+  'verbatim',
 ] as const;

@@ -21,6 +21,7 @@ export const metricSettingSchema = z
       .enum(NUMBER_KINDS)
       .describe('What the numbers mean. It replaces `counter`. Default: from the device or the name.'),
     optional: z.boolean().describe('Alert rules do not report the metric as missing.'),
+    verbatim: z.boolean().describe('Error values, and values that a field flags as invalid, are stored as readings.'),
     formula: z.string(),
     maxAgeMs: z
       .int()

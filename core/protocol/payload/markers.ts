@@ -8,15 +8,17 @@ import { convertUnit } from './units.ts';
  * does not respond, and many firmwares pass that on as a measurement.
  */
 
+/** The highest values of a 16-bit register, in tenths. No probe survives such a temperature. */
+const FULL = [3276.7, 3276.8, 6553.5];
 /** That value, absolute zero, the lowest values of a 16-bit register, and loggers' placeholders. */
-const SENT_AS_CEL = [-127, -273.15, -327.67, -327.68, -3276.7, -3276.8, -32767, -32768, -999, -999.9, -9999];
+const SENT_AS_CEL = [-127, -273.15, -327.67, -327.68, -3276.7, -3276.8, -32767, -32768, -999, -999.9, -9999, ...FULL];
 /** The unplugged-probe values as devices send them, also in °F and in whole °F. */
 const SENT = [...SENT_AS_CEL, -196.6, -197, -459.67];
 const CONVERTED = SENT.map((value) => ((value - 32) * 5) / 9);
 /** How far a value may differ from a marker and still match, to allow for rounding to a 32-bit float. */
 const TOLERANCE = 2e-4;
-/** No marker is above this value, so that most values skip the other checks. */
-const MARKER_MAX = -88;
+/** No marker lies between these, not even after a conversion from °F, so that most values skip the other checks. */
+const PLAIN = { above: -88, below: 1_800 };
 /** A calibration scale below this means that the device sends fractions of a degree, so that -127 is a freezer's -12.7 °C. */
 const SCALE_MIN = 0.5;
 const TEMPERATURE = /(?<!at)temp|tmp|ds18|dallas|(?:probe|(?:^|[._])t[cf]?)[\d._]*$|^t[cf]?\d*[._]/i;
@@ -31,7 +33,7 @@ const TEMPERATURE_LAST = /(?:temp(?:eratur[ae]?)?|tmp)_?[cf]?[\d._]*$/i;
 
 /** Whether a number, as it was sent, may be the marker of an unplugged probe, such as -127. */
 export function isMarkerNumber(value: number): boolean {
-  return value <= MARKER_MAX && isAmong(value, SENT);
+  return value <= PLAIN.above ? isAmong(value, SENT) : value >= PLAIN.below && isAmong(value, FULL);
 }
 
 function isAmong(value: number, markers: readonly number[]): boolean {
@@ -44,7 +46,7 @@ function isTemperatureName(name: string): boolean {
 
 /** Whether the value means that a probe is unplugged. `unit` is the one that it was sent in. */
 export function isProbeMarker(name: string, value: unknown, unit?: string, isConverted = false): boolean {
-  if (typeof value !== 'number' || value > MARKER_MAX) return false;
+  if (typeof value !== 'number' || (value > PLAIN.above && value < PLAIN.below)) return false;
   const metric = metricOf(name);
   const zeroCel = unit === undefined ? undefined : convertUnit('temperature', 0, unit);
   const isNamed = metric ? metric.unit === 'Cel' : isTemperatureName(name);
@@ -60,13 +62,14 @@ export function rescalesMarker(scale = 1): boolean {
   return Math.abs(scale) < SCALE_MIN;
 }
 
-/** Marks each field that holds an unplugged-probe value as unavailable, and records why. Skips the fields for which `isKept` is true. */
+/** Marks each field that holds an unplugged-probe value as unavailable, keeps the value as raw, and records why. Skips the fields for which `isKept` is true. */
 export function removeMarkers(reading: NormalReading, isKept: (field: string) => boolean | undefined): void {
   const { metrics, units, convertedFrom } = reading;
   for (const field in metrics) {
     const from = convertedFrom?.[field];
     if (!isProbeMarker(field, metrics[field], from ?? units?.[field], from !== undefined) || isKept(field)) continue;
     const sent = from === undefined ? metrics[field] : 'such as -127 °C';
+    reading.raws = { ...reading.raws, [field]: metrics[field] as number };
     delete metrics[field];
     delete reading.texts?.[field];
     reading.unavailable = [...(reading.unavailable ?? []), field];

@@ -156,6 +156,8 @@ export interface NormalReading extends Reading {
   isListed?: true;
   /** Whether the payload was flat JSON that any subscriber can use as it is. */
   isCanonical: boolean;
+  /** The error values of unavailable metrics. */
+  raws?: Record<string, number> | undefined;
   /** Original strings that are stored beside the values parsed from them. */
   texts?: Record<string, string> | undefined;
   /** The units of the metrics that are not in the metric table. */

@@ -86,13 +86,13 @@ export class FieldNotes {
     return typeof unit === 'string' ? unit : undefined;
   }
 
-  noteOutOfRange(key: string, field: string, raw: number, lastMs: number): void {
+  noteOutOfRange(key: string, field: string, raw: number, lastMs: number, why = 'was outside its valid range'): void {
     this.issueCount++;
     const counts = this.#outOfRange.get(key) ?? new Map<string, CountedIssue>();
     const leaf = OUT_OF_RANGE_PREFIX + field;
     const known = counts.get(field) ?? outOfRangeOf(this.#leaves.get(key, leaf));
     if (known && !counts.has(field) && this.#leaves.isInherited(key, leaf) && this.#includes(known, lastMs)) return;
-    const reason = `was outside its valid range (raw value ${raw}), so it is unavailable`;
+    const reason = `${why} (raw value ${raw}), so it is unavailable`;
     this.#outOfRange.set(key, counts.set(field, { field, reason, count: (known?.count ?? 0) + 1, lastMs }));
   }
 

@@ -288,8 +288,8 @@ export class FleetState {
     this.#lastValues.flushSoon();
   }
 
-  noteOutOfRange(key: string, metric: string, raw: number, seenMs: number): void {
-    this.#fieldNotes.noteOutOfRange(key, metric, raw, seenMs);
+  noteOutOfRange(key: string, metric: string, raw: number, seenMs: number, reason?: string): void {
+    this.#fieldNotes.noteOutOfRange(key, metric, raw, seenMs, reason);
     this.#lastValues.flushSoon();
   }
 

@@ -264,6 +264,12 @@ export class LiveDevice {
     return slot >= 0 && (this.#cells[WIDTH * slot] as number) & LISTED ? this.#valueAt(slot) : undefined;
   }
 
+  /** Like `get`, but an unavailable metric has the value that it had before. */
+  lastValue(name: string): MetricValue | undefined {
+    const slot = this.#names.indexOf(name);
+    return slot >= 0 && (this.#cells[WIDTH * slot] as number) & HAS_VALUE ? this.#sampleAt(slot) : undefined;
+  }
+
   values(): Values {
     return this.#collect(LISTED, (slot) => this.#valueAt(slot));
   }

@@ -2,6 +2,7 @@ import { deviceMetaSchema } from '../../../core/protocol/index.ts';
 import { fieldsOf, storedMetric } from '../../history/index.ts';
 import { Calibration, FormulaStage, FormulaTasks, forEachOutOfRange } from '../../metrics/index.ts';
 import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
+import { InvalidValues } from './invalid-values.ts';
 import { metricRoutes } from './routes.ts';
 import { SiteFormulas } from './site-formulas.ts';
 import { SiteMetrics } from './site-metrics.ts';
@@ -56,7 +57,12 @@ function start(parts: Site): RunningMetrics {
       state.noteMeta(site, name, deviceMetaSchema.parse({ name, manufacturer: 'Lattice', model: 'Virtual device' })),
     forget: (removed) => tasks.forget(removed),
   });
-  readings.stages.push(new Calibration(() => settings), new FormulaStage(() => state));
+  const invalid = new InvalidValues({
+    settings,
+    entryOf: devices.entryIn,
+    lastValue: (ofSite, device, metric) => registry.find(ofSite, device)?.lastValue(metric),
+  });
+  readings.stages.push(new Calibration(() => settings), invalid, new FormulaStage(() => state));
   return {
     metrics,
     routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas }, admin),

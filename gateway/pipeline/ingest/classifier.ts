@@ -1,4 +1,10 @@
-import { isProbeMarker, type StampedReading, TIME_QUALITIES, type TimeQuality } from '../../../core/protocol/index.ts';
+import {
+  isProbeMarker,
+  isRawField,
+  type StampedReading,
+  TIME_QUALITIES,
+  type TimeQuality,
+} from '../../../core/protocol/index.ts';
 import {
   Column,
   DeviceRow,
@@ -66,6 +72,7 @@ class Cursor {
   get metrics(): StampedReading['metrics'] {
     const fields = decodedFields(this.batch, this.index);
     for (const name in fields) {
+      if (isRawField(name)) delete fields[name];
       if (!isProbeMarker(name, fields[name])) continue;
       delete fields[name];
       fields['unavailable'] = `${fields['unavailable'] ?? ''} ${name}`.trim();

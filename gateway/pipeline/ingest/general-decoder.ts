@@ -251,6 +251,10 @@ export class GeneralDecoder {
     const row = this.#options.table.rowOf(site, device);
     const shape = row.shapeOf(reading.metrics, Object.keys(parsed.metrics).length, parsed.unavailable);
     shape.units = parsed.units;
+    if (parsed.raws !== undefined) {
+      shape.rawOf = Object.keys(parsed.raws);
+      shape.reasons = new Map(shape.rawOf.map((name) => [name, '']));
+    }
     const flags =
       (isHistory || parsed.timing === 'history' ? FLAGS.history : arrival.isLive ? FLAGS.live : 0) |
       (parsed.timing === 'unheard' ? FLAGS.unheard : 0) |

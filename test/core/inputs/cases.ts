@@ -71,7 +71,9 @@ export function checkCase({ id, account: [account], expect: wanted }: Case, outc
   const about = `${id} stored ${JSON.stringify(points)}`;
   const fieldsWith = (value: number | string) =>
     points.flatMap(({ device, fields }) =>
-      Object.keys(fields).flatMap((name) => (fields[name] === value ? `${device} ${name}` : [])),
+      Object.keys(fields).flatMap((name) =>
+        fields[name] === value && !name.endsWith('~raw') ? `${device} ${name}` : [],
+      ),
     );
   const { fields = {}, ageS = 0, values = [], sameField = [], ownFields = [], once = [], absent = [] } = wanted;
   const timely = points.filter(({ timeMs }) => {

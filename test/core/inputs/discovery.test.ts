@@ -184,3 +184,12 @@ test.each(['hub/contact', 'shed/binary_sensor/contact/state'])('takes the words 
     states: { 'binary_sensor.contact': 'open/closed' },
   });
 });
+
+test('makes a measurement unavailable when its own availability topic says so', () => {
+  const { send, announce } = account();
+  const entity = { stat_t: 'hub/tank/state', avty_t: 'hub/tank/status', unit_of_meas: 'cm', dev: { ids: 'b1' } };
+  announce('sensor/n/tank', entity);
+  expect(summary(send('hub/tank/state', '40'))).toEqual([['b1', { tank: 40 }]]);
+  expect(summary(send('hub/tank/status', 'offline'))).toEqual([['b1', { tank: null }]]);
+  expect(send('hub/tank/status', 'online')).toEqual([]);
+});

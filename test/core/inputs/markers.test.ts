@@ -8,7 +8,7 @@ const rules = [
 ] as const;
 
 test.each<[string, unknown]>([
-  ...[-127, -273.15, -327.68, Math.fround(-3276.8), -999, -9999].map((temperature): [string, unknown] => [
+  ...[-127, -273.15, -327.68, Math.fround(-3276.8), -999, -9999, 3276.7].map((temperature): [string, unknown] => [
     STATE,
     { temperature },
   ]),
@@ -64,4 +64,9 @@ test('other quantities, cold freezers and tenths of a degree are values', () => 
   expect(summary(decode(STATE, values))).toEqual([['d', values]]);
   expect(summary(decode(STATE, { temperature: '-196.6 °C' }))).toEqual([['d', { temperature: -196.6 }]]);
   expect(summary(decode('tenths', { temperature: -127 }))).toEqual([['d', { temperature: -12.7 }]]);
+});
+
+test("a Shelly's value is unavailable while it is not valid", () => {
+  const status = { tmp: { value: 0, units: 'C', is_valid: false }, bat: 80 };
+  expect(summary(decoder()('shellies/d/status', status))).toMatchObject([['d', { temperature: null, battery: 80 }]]);
 });

@@ -24,6 +24,8 @@ export interface Reader {
   type?: 'number' | 'text' | undefined;
   role?: FieldRole | undefined;
   offDelayMs?: number | undefined;
+  /** Whether this reader gives the availability of its field, and not its value. */
+  isValidity?: true;
   /** Whether the device is online only while all of its availability topics say so. */
   needsAll?: boolean | undefined;
 }
@@ -35,6 +37,8 @@ export interface Entity {
   deviceClass: string;
   state: Reader;
   availability: [topic: string, Reader][];
+  /** The availability topics of this entity alone. */
+  validity: [topic: string, Reader][];
   meta: Report['meta'];
 }
 
@@ -94,9 +98,10 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
     const topic = topicOf(config['state_topic'], config);
     const isRemoved = isDevice && Object.keys(asObject(own)).length === 1;
     if (isRemoved || topic === undefined || !PLATFORMS.includes(config['platform'] as string)) return [];
-    // Ignore availability topics that belong to a single entity, since they say nothing about the whole device.
-    const availability = availabilityOf(config, name).filter(
-      ([other]) => other !== topic && !(node && object !== node && other.includes(`/${object}/`)),
+    // An availability topic that belongs to a single entity says nothing about the whole device.
+    const { shared: availability = [], own: validity = [] } = Object.groupBy(
+      availabilityOf(config, name).filter(([other]) => other !== topic),
+      ([other]) => (node && object !== node && other.includes(`/${object}/`) ? 'own' : 'shared'),
     );
     const deviceClass = asText(config['device_class']) ?? '';
     const uniqueId = asText(config['unique_id']);
@@ -107,6 +112,7 @@ export function entitiesOf(path: string, json: JsonObject, account: string): Ent
       deviceClass,
       state: stateOf(config, name, object, deviceClass),
       availability,
+      validity,
       meta,
     };
   });

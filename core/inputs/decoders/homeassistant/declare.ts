@@ -44,7 +44,7 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
     if (!slots.at(-1)?.field) slots.pop();
     slots.push(JSON.parse(json));
   };
-  for (const { topic, node: given = '', uniqueId, deviceClass, state, availability, meta } of entities) {
+  for (const { topic, node: given = '', uniqueId, deviceClass, state, availability, validity, meta } of entities) {
     if (isTaken(topic, state, deviceClass)) continue;
     // A node that is part of either id cannot change without it.
     const unique = uniqueId && !`${uniqueId} ${state.device}`.includes(given) && `unique/${uniqueId}/${state.device}`;
@@ -61,6 +61,9 @@ export function declareEntities({ key, path, payload, declared }: RoutedMessage,
     const field = state.field && (declared.get(owner) === node ? state.field : `${node}.${state.field}`);
     add(topic, { ...state, field });
     for (const [other, reader] of availability) if (reader.steps !== null) add(other, reader);
+    // Only a measurement, since a state may not be sent again when its entity is back.
+    for (const [other, { steps, states }] of state.unit === undefined ? [] : validity)
+      if (steps !== null) add(other, { ...state, field, steps, states, isValidity: true });
     if (meta !== undefined)
       declared.set(`meta/${state.device}`, { ...declared.get<object>(`meta/${state.device}`), ...meta });
     const sole = `quantity/${state.quantity}/${state.device}`;

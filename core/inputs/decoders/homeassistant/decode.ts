@@ -30,7 +30,8 @@ export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
       const { steps, field, unit, quantity, role, label, offDelayMs } = slot;
       const raw = steps === null ? null : extract(steps, text, json);
       if (raw === undefined) continue;
-      const value = raw === null ? null : typedValue(raw, slot);
+      if (slot.isValidity && !(stateText(raw) === slot.states?.[1] && declared.get(`seen/${device}`))) continue;
+      const value = raw === null || slot.isValidity ? null : typedValue(raw, slot);
       // Ignore an unrecognized payload for a sensor with an off delay. Such a sensor may be behind an RF bridge, which publishes the codes
       // of all its sensors on one topic, so the payload may be another sensor's code.
       if (value === undefined && offDelayMs !== undefined) continue;

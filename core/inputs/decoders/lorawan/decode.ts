@@ -10,7 +10,7 @@ import {
   type Unpacked,
 } from '../../decoder.ts';
 import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
-import { measure, readingsOf, withoutSentinel } from './measurements.ts';
+import { measure, readingsOf } from './measurements.ts';
 import { isRepeated } from './repeats.ts';
 
 /* Decodes the uplinks of LoRaWAN network servers, with the fields from the server's codec or from a rule's. */
@@ -118,7 +118,7 @@ function uplinkReport(
     .sort(([one], [other]) => rank(one) - rank(other) || one - other)
     .flatMap(([time, fields]) => {
       const entry: Report = { device: report.device, time, timing: history.has(time) ? 'history' : undefined };
-      return reportOf(time === uplinkMs ? { ...report, issues } : entry, fields.map(withoutSentinel).map(identified));
+      return reportOf(time === uplinkMs ? { ...report, issues } : entry, fields.map(identified));
     });
   return [...others, ...reports];
 }

@@ -168,13 +168,7 @@ export function readingsOf(result: Unpacked, receivedMs: number): { time: unknow
   const ownMs = parseTimestamp(result.time, 'UTC') ?? receivedMs;
   return [...measure([result], ownMs).byTime]
     .sort(([one], [other]) => one - other)
-    .map(([time, fields]) => ({ time: time === ownMs ? result.time : time, fields: fields.map(withoutSentinel) }));
-}
-
-/** Dragino's devices send 0x7FFF, which their codecs turn into 327.67 °C, for a probe that is unplugged. */
-export function withoutSentinel(field: Field): Field {
-  const isUnplugged = (field.value === 327.67 || field.value === '327.67') && /temp|^DATALOG\./i.test(field.source);
-  return isUnplugged ? { ...field, value: null } : field;
+    .map(([time, fields]) => ({ time: time === ownMs ? result.time : time, fields }));
 }
 
 /** Dragino's codecs write a log as text, `[21.5,22.1,40,2026-01-01 10:00:00],[…],`, in columns that depend on the model. */

@@ -64,7 +64,10 @@ export function decodeShellyGen1({ key: device, path, payload, declared }: Route
     path === 'info'
       ? mapFields(leavesOf(json), INFO).filter(({ name }) => name !== undefined)
       : leavesOf(isDisconnected ? null : value, path.replaceAll('/', '.')).map(channelField);
+  const invalid = leavesOf(json).filter((leaf) => leaf.value === false && leaf.source.endsWith('.is_valid'));
   for (const field of fields) {
+    // The value gets another name than its flag, so a gateway could not pair them later.
+    if (invalid.some(({ source }) => field.source.endsWith(source.replace(/is_valid$/, 'value')))) field.value = null;
     const hasScale = /^sensor\.temperature$|\.(tmp|target_t)\.value$/.test(field.source);
     if (hasScale && declared.get('scale') === 'F') field.unit = '°F';
   }

@@ -9,7 +9,9 @@ const SCHEMA = `
   syntax = "proto2";
   message Payload { optional uint64 timestamp = 1; repeated Metric metrics = 2; optional bytes body = 5; }
   message Template { repeated Metric metrics = 2; optional bool isDefinition = 5; }
-  message Property { optional string text = 8; }
+  message Property {
+    optional bool isNull = 2; optional uint32 int = 3; optional uint64 long = 4; optional string text = 8;
+  }
   message Properties { repeated string keys = 1; repeated Property values = 2; }
   message Metric {
     optional string name = 1; optional uint64 alias = 2; optional uint64 timestamp = 3; optional uint32 datatype = 4;
@@ -26,7 +28,7 @@ export interface Metric {
   datatype?: number;
   isTransient?: boolean;
   isNull?: boolean;
-  properties?: { keys: string[]; values: { text?: string }[] };
+  properties?: { keys: string[]; values: { isNull?: boolean; int?: number; long?: string; text?: string }[] };
   int?: number;
   long?: string;
   float?: number;
@@ -56,12 +58,23 @@ export function parseSparkplug<Name extends keyof Messages>(name: Name, bytes: U
   }
 }
 
+/**
+ * Sparkplug's `Quality` is 192 (good), 0 (bad) or 500 (stale). Some senders pass on OPC's codes, where 192 to 255 are good, or a word.
+ * An encoder may omit a 0.
+ */
+function isGood({ properties }: Metric): boolean {
+  const quality = properties?.values[properties.keys.findIndex((key) => key.toLowerCase() === 'quality')];
+  if (quality === undefined || quality.isNull) return true;
+  const code = Number(quality.int ?? quality.long ?? quality.text ?? 0);
+  return Number.isNaN(code) ? !/bad|stale|uncertain|error/i.test(quality.text ?? '') : code >= 192 && code <= 255;
+}
+
 /** The bit width of each signed datatype, Int8 to Int64, which are sent as unsigned integers. */
 const SIGNED_BITS = [undefined, 8, 16, 32, 64];
 
 /** The metric's value, or why it cannot be stored. `datatype` is 0 if unknown. */
 export function metricValue(metric: Metric, datatype: number): { value: unknown } | { reason: string } {
-  if (metric.isNull) return { value: null };
+  if (metric.isNull || !isGood(metric)) return { value: null };
   const integer = metric.int ?? metric.long;
   if (integer !== undefined) {
     const unsigned = BigInt(integer);

@@ -1,3 +1,4 @@
+export { isErrorValue, measuredBy } from '../../../devices/registry/error-values.ts';
 export {
   isHeldState,
   isInVolts,
@@ -21,7 +22,6 @@ export {
   clarifiedWhen,
   parseCondition,
 } from './condition.ts';
-export { isErrorValue, measuredBy } from './error-values.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export { ALERTS_PER_RULE_MAX, type Alert, type Alerts, detect, type Observation } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';

@@ -1,8 +1,8 @@
 import { type Reference, referencesOf } from '../../../../core/expression/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../../core/time/index.ts';
+import { isErrorValue, type Measured, measuredBy } from '../../../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { own } from '../../../devices/registry/quantity.ts';
-import { isErrorValue, type Measured, measuredBy } from './error-values.ts';
 
 /**
  * A value is stuck once it has stayed the same `times` as long as it ever did, within these limits. Healthy sensors were flat for a day at

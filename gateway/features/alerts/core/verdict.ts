@@ -1,10 +1,10 @@
 import { evaluate } from '../../../../core/expression/index.ts';
 import { isSameText, isUnit, type MetricValue, storedName } from '../../../../core/protocol/index.ts';
+import { isErrorValue, measuredBy } from '../../../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isOptional, own, quantityOf } from '../../../devices/registry/quantity.ts';
 import { gaugeOf, isFlaggedGood } from './battery.ts';
 import { comparable, type Level, levelOf } from './comparison.ts';
-import { isErrorValue, measuredBy } from './error-values.ts';
 import { fitsAll, takesHysteresis } from './hysteresis.ts';
 import { type Check, type Input, isBatteryLow, isSameInput, type Test, type Threshold } from './threshold.ts';
 

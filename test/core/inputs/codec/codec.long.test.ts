@@ -76,7 +76,7 @@ describe('a codec', () => {
   });
 
   it("keeps its rule's options under a narrower rule, and the uplink whole if it returns the uplink's time", () => {
-    const codec = body('return { time: input.recvTime, data: { temperature: 50, probe_temp: 327.67 } };');
+    const codec = body('return { time: input.recvTime, data: { temperature: 50, probe_temp: 3276.7 } };');
     const rules = [
       { topic: TTN, format: 'refine', offset: { temperature: 1 } },
       { topic: 'v3/#', format: 'refine', codec, units: { temperature: '°F' } },
@@ -87,7 +87,7 @@ describe('a codec', () => {
   });
 
   it('gives a bare frame the fields and times of the same frame in an uplink', () => {
-    const codec = body(`return { data: { TempC_SHT: 4, TempC_DS: 327.67, mode: 'off', depth: { value: 3, unit: 'cm' },
+    const codec = body(`return { data: { TempC_SHT: 4, TempC_DS: 3276.7, mode: 'off', depth: { value: 3, unit: 'cm' },
       messages: [{ measurementId: 4098, measurementValue: 55 }], history: [{ timestamp: ${NOW_MS / 1_000 - 600}, co2: 500 }] } };`);
     const expected = { temperature: 4, TempC_DS: null, mode: 'off', depth: 3, humidity: 55 };
     expect(summary(withCodec(codec)('lora/a', FRAME))).toEqual([

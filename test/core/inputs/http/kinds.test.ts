@@ -123,13 +123,13 @@ describe('LoRaWAN webhooks', () => {
 
   it.each([
     [-18.5, -18.5],
-    [327.67, null],
-    ['327.67', null],
+    [3276.7, null],
+    ['3276.7', null],
   ])("reads a Dragino probe's %j as %j", async (sent, stored) => {
-    const object = { TempC_SHT: 4.5, TempC_DS: sent, energy: 327.67 };
+    const object = { TempC_SHT: 4.5, TempC_DS: sent, energy: 3276.7 };
     const uplink_message = { decoded_payload: object };
     const { readings } = await upload('ttn-webhook', JSON.stringify({ end_device_ids: ids('north'), uplink_message }));
-    expect(readings).toMatchObject([{ values: { temperature: 4.5, TempC_DS: stored, energy: 327.67 } }]);
+    expect(readings).toMatchObject([{ values: { temperature: 4.5, TempC_DS: stored, energy: 3276.7 } }]);
   });
 
   it.each([

@@ -1,9 +1,9 @@
-import { isProbeMarker } from '../../../../core/protocol/index.ts';
-import { isMeasurement, own, quantityOf } from '../../../devices/registry/quantity.ts';
+import { isProbeMarker } from '../../../core/protocol/index.ts';
+import { isMeasurement, own, quantityOf } from './quantity.ts';
 
 /*
  * A failed probe often sends a number. Decoding drops those that cannot be true (core/protocol/payload/markers.ts). Others can: a DS18B20
- * powers up with 85 °C, which a boiler also passes. They are stored, and count as an error only if the reading jumped to them.
+ * powers up with 85 °C, which a boiler also passes. They count as an error only if the reading jumped to them.
  */
 
 /** Full 16-bit registers in hundredths and tenths, and the placeholders of displays and loggers. Each also occurs negated. */
@@ -45,6 +45,20 @@ export function measuredBy(field: string, notes: Parameters<typeof quantityOf>[1
 }
 
 /**
+ * A cheap test for the path of every reading: whether a number is, or is close to, a code. It leaves out the open ranges that
+ * `isErrorValue` also doubts, such as any temperature below -273 °C, since a sensor that sends hundredths can stay there for days.
+ */
+export function mayBeErrorValue(measured: Measured, value: number): boolean {
+  if (value > 0 && value < 85) return false;
+  const [name = '', code] = [measured?.name, hundredths(value)];
+  if (name === 'humidity') return value === 0 || CODES[name]!.has(code);
+  if (name !== 'temperature') return OTHER_CODES.has(code) || (name === '' && CODES['temperature']!.has(code));
+  return CODES[name]!.has(code) || RANGE_ENDS.has(code) || isNearCode(value);
+}
+
+const isNearCode = (cel: number): boolean => NEAR_CEL.codes.some((code) => Math.abs(cel - code) <= NEAR_CEL.within);
+
+/**
  * Whether a field's value looks like a failed probe's. `raw` is that value before calibration. `trusted` is the last value that did not;
  * without one, every error code counts.
  */
@@ -61,7 +75,7 @@ export function isErrorValue(measured: Measured, value: number, raw = value, tru
     return before > 0 && before <= 100 && (now < -5 || now > before + 100 || (now === 0 && before > LEAP.least));
   if (measured.name !== 'temperature') return false;
   const leap = Math.abs(now - before);
-  if (leap > NEAR_CEL.leap && NEAR_CEL.codes.some((code) => Math.abs(now - code) <= NEAR_CEL.within)) return true;
+  if (leap > NEAR_CEL.leap && isNearCode(now)) return true;
   // A sensor that has been below absolute zero all along sends other units, such as hundredths.
   if (now <= -273) return before > -100 && leap > LEAP.least;
   return leap > LEAP.least && (now < 0 ? now < before : before <= LEAP.airCelMax) && isIn(RANGE_ENDS);
