@@ -6,7 +6,7 @@ export { epochUnit } from './csv/time-column.ts';
 export { mapSeries } from './influx-series.ts';
 export { unmarked } from './lines.ts';
 export { type FileOptions, NS_PER_UNIT, type Precision } from './options.ts';
-export { quantityOf, standardUnit } from './quantities.ts';
+export { quantityOf } from './quantities.ts';
 export { FileReport, printWarning } from './report.ts';
 export { firstSpellings } from './spellings.ts';
 export { headOf, openTextFile, passesOf, type TextFile } from './text-file.ts';

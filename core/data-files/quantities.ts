@@ -1,4 +1,4 @@
-import { converterOf, isUnit } from '../protocol/index.ts';
+import { converterOf, isUnit, standardUnit } from '../protocol/index.ts';
 
 /** A heading's quantity in the metric table. */
 export interface Quantity {
@@ -45,30 +45,9 @@ const DIFFERENCE = / (?:delta|diff\w*|std\w*|dev|deviation|range|spread|offset|c
 const LOGGER_NOTE = /^Ch: ?(\d+) ?- ?|\(LGR S\/N:.*?(?:(?:SEN S\/N|LBL): ([^,]*))?\)$/;
 const TRAILING_UNIT =
   /^(.+?)(?:(?:,| in| en| \/)?[ _]+|(?=[°%℃℉])|(?<=[a-z])(?=[CF]$)|(?<=^temp)(?=[cf]$))((?:[Dd]eg ?)?[^ _]+)$/;
-// biome-ignore format: a table
-const SPELLINGS = Object.entries({
-  '°C': '(?:[°º˚*?]|deg(?:rees?)?|grad)[ _]?c(?:elsius)?|celsius', '°F': '(?:[°º˚*?]|deg(?:rees?)?)[ _]?f(?:ahrenheit)?|fahrenheit',
-  '%RH': '% ?(?:r\\.?[hf]\\.?|hr)|rh ?%', '%': 'pct|percent', V: 'volts?', A: 'amps?|amperes?', W: 'watts?', deg: 'deg(?:rees?)?|grad',
-  hPa: 'hpa|mbar|millibars?', kPa: 'kpa', inHg: 'in ?hg', mmHg: 'mm ?hg', kW: 'k ?w', kWh: 'k ?w[ ·⋅.-]?h(?:rs?)?', Wh: 'w[ ·⋅.-]?h(?:rs?)?', ppm: 'ppm', lx: 'lux',
-  'm/s': 'm/s|met(?:er|re)s/sec(?:ond)?|mps', 'km/h': 'km/?hr?|kph', mph: 'mph', kn: 'knots?|kts?', in: 'in|inch(?:es)?', mm: 'mm',
-  'mm/h': 'mm/hr?', 'in/h': 'in/hr?', 'ug/m3': '[uμ]g/m\\^?3',
-}).map(([unit, spelling]) => ({ unit, pattern: new RegExp(`^(?:${spelling})\\.?$`, 'i') }));
 /** A heading that ends in the letter of a phase or a channel, which is no unit. */
 const LETTERED = /(?:phase|fase|(?<![a-z])(?:ph|leg|line|ch|channel|circuit))[ _.-]?[A-F]$/i;
 const HEADING_LENGTH_MAX = 200;
-const SPELLED_MAX = 256;
-const spelled = new Map<string, string>();
-
-/** Returns the unit's standard spelling: `Deg C` becomes `°C`. Other text only gets Unicode normalization. */
-export function standardUnit(text: string): string {
-  // Results are cached, because a unit column repeats a few spellings in every row.
-  const known = spelled.get(text);
-  if (known !== undefined) return known;
-  const plain = text.replace(/[º˚]/, '°').normalize('NFKC');
-  const unit = isUnit(text) ? text : (SPELLINGS.find(({ pattern }) => pattern.test(plain))?.unit ?? plain);
-  if (spelled.size < SPELLED_MAX && text.length < HEADING_LENGTH_MAX) spelled.set(text, unit);
-  return unit;
-}
 
 /**
  * Recognizes a heading such as `Indoor Temperature(℉)`. `stated` is a unit from elsewhere, such as a row of units.

@@ -30,6 +30,8 @@ export interface RoutedMessage extends Pick<InputMessage, 'slice' | 'arrivedMs' 
   id?: number | undefined;
   /** Runs a rule's codec on a LoRaWAN uplink's frame. Its result replaces that of the network server's codec. */
   unpack?: (() => Unpacked[]) | undefined;
+  /** The names of a device's stored fields, and those that the options of the topic's rules mention. */
+  namesInUse?: (device: string) => string[];
   /** Reports the payload's keys that nothing reads. */
   onUnreadKeys?: ((keys: string[]) => void) | undefined;
   /** Decoder state that is replicated between gateways, for facts that rarely change, such as units. */

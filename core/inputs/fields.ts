@@ -1,5 +1,5 @@
 import { LatticeError } from '../errors/index.ts';
-import { type FieldRole, fieldName, PAYLOAD_LIMITS } from '../protocol/index.ts';
+import { converterOf, type FieldRole, fieldName, PAYLOAD_LIMITS, standardUnit } from '../protocol/index.ts';
 import type { Report } from './decoder.ts';
 
 export interface Field {
@@ -28,8 +28,8 @@ export interface Field {
   /** Stores a string as text, even if it looks like a number or on/off. */
   isText?: true | undefined;
   /**
-   * Set on the separate `x.value` and `x.unit` fields of a `{value, unit}` object, which one field `x` replaces. They are stored only for a
-   * device that already has them.
+   * Set on a field that another replaces, as one field `x` replaces the separate `x.value` and `x.unit` of a `{value, unit}` object. It is
+   * stored only for a device that already has it, or if a rule names it.
    */
   isSuperseded?: true | undefined;
 }
@@ -56,6 +56,7 @@ export function leavesOf(value: unknown, source = '', leaves: Field[] = [], dept
 }
 
 const UNIT_LEAF = /\.(?:units?|uom|unit_of_measurement)$/i;
+const LABEL_LEAF = /\.display_?name$/i;
 const VALUE_LEAF = /\.val(?:ue)?$/i;
 
 /** Whether a payload is itself a `{value, unit}` object. */
@@ -64,23 +65,45 @@ export function statesUnit(value: unknown): boolean {
   return [UNIT_LEAF, VALUE_LEAF].every((leaf) => keys.some((key) => leaf.test(`.${key}`)));
 }
 
-/** Adds one field, with its unit, for each `{value, unit}` object among the leaves. `map` lets the decoder rename each added field. */
+/**
+ * Adds one field for each `{value, unit, displayName}` object among the leaves, which needs only one of the last two. `map` lets the decoder
+ * rename each added field.
+ */
 export function withStatedUnits(fields: readonly Field[], map = (field: Field): Field => field): readonly Field[] {
   const stated = fields.filter(
-    (each) => typeof each.value === 'string' && !each.isSuperseded && UNIT_LEAF.test(each.source),
+    ({ value, source, isSuperseded }) =>
+      typeof value === 'string' && !isSuperseded && (UNIT_LEAF.test(source) || LABEL_LEAF.test(source)),
   );
   if (stated.length === 0) return fields;
-  const units = new Map(stated.map((leaf) => [leaf.source.replace(UNIT_LEAF, ''), leaf]));
-  const parts = new Set<Field>();
+  const [units, labels] = [UNIT_LEAF, LABEL_LEAF].map(
+    (end) => new Map(stated.flatMap((leaf) => (end.test(leaf.source) ? [[leaf.source.replace(end, ''), leaf]] : []))),
+  );
+  const parts = new Set<Field | undefined>();
   const joined = fields.flatMap((leaf) => {
     const source = leaf.source.replace(VALUE_LEAF, '');
-    const unit = VALUE_LEAF.test(leaf.name ?? leaf.source) && units.get(source);
-    if (!unit) return [];
-    parts.add(leaf).add(unit);
+    const [unit, label] = [units?.get(source), labels?.get(source)];
+    if (!VALUE_LEAF.test(leaf.name ?? leaf.source) || !(unit ?? label)) return [];
+    parts.add(leaf).add(unit).add(label);
     const name = leaf.name?.replace(VALUE_LEAF, '');
-    return map({ source, name, value: leaf.value, unit: String(unit.value).trim() });
+    return map({
+      source,
+      name,
+      value: leaf.value,
+      unit: unit && String(unit.value).trim(),
+      label: label && String(label.value),
+    });
   });
   return [...joined, ...fields.map((leaf): Field => (parts.has(leaf) ? { ...leaf, isSuperseded: true } : leaf))];
+}
+
+/** Adds `wind_speed (m⋅s⁻¹)` beside a `wind_speed` whose unit has an unusual spelling, so that a series of that name continues. */
+export function withSpelledNames(fields: readonly Field[]): readonly Field[] {
+  const spelled = fields.flatMap(({ source, name = source, value, unit }): Field | [] =>
+    unit && standardUnit(unit) !== unit && converterOf(name, unit)
+      ? { source: `${name} (${unit})`, value, unit, isSuperseded: true }
+      : [],
+  );
+  return spelled.length === 0 ? fields : [...fields, ...spelled];
 }
 
 export function mapFields(fields: readonly Field[], table: Quantities): Field[] {

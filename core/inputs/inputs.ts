@@ -15,11 +15,11 @@ import { endOffTimers } from './decoders/homeassistant/off-delay.ts';
 import { DECODERS, descriptorOf } from './decoders/index.ts';
 import { decodeInfluxPoints } from './decoders/influxdb/decode.ts';
 import { createDiscovery, isShared, type OnUnread } from './discovery.ts';
-import { storeFields, withStatedUnits } from './fields.ts';
+import { storeFields, withSpelledNames, withStatedUnits } from './fields.ts';
 import { assignNames, hasNames } from './names.ts';
 import { refine, refinementFinder } from './refine.ts';
 import { createInputRouter, type InputRoute } from './router.ts';
-import { decodeByRule } from './rule.ts';
+import { decodeByRule, optionNames } from './rule.ts';
 
 /** Each decoder's rules for cached decoding plans. A decoder without rules decodes every message in full. */
 export const PAYLOAD_RULES: ReadonlyMap<string | undefined, PayloadRules | undefined> = new Map(
@@ -64,15 +64,21 @@ function createDecoder(
       const { site = '', device } = storedAs(report);
       return deviceKey(site, device);
     };
+    const namedByRules = (): string[] =>
+      [route?.input === 'rule' ? route.rule : refinementOf(topic), codecRuleOf(topic)].flatMap((rule) =>
+        rule ? optionNames(rule) : [],
+      );
     const observe = ({ fields: leaves, ...report }: Report, input: string, ofTopic = topic): Observation => {
       if (leaves !== undefined) {
         spend(report.device.length + (typeof report.time === 'string' ? report.time.length : 0), 'readings');
         for (const { source, name = '', label = '', unit = '' } of leaves)
           spend((source.length + name.length + label.length + unit.length) / 4, 'field names');
         const deviceOf = (): string => keyOf(report);
-        const fields = (input === 'rule' ? leaves : withStatedUnits(leaves)).filter(
+        const fields = withSpelledNames(input === 'rule' ? leaves : withStatedUnits(leaves)).filter(
           ({ isSuperseded, source, name = source }) =>
-            !isSuperseded || store.changedMs?.(deviceOf(), fieldName(name)) !== undefined,
+            !isSuperseded ||
+            store.changedMs?.(deviceOf(), fieldName(name)) !== undefined ||
+            namedByRules().includes(source),
         );
         report.issues = [...(report.issues ?? [])];
         storeFields(report, fields, assignNames(fields, deviceOf, access, report.issues));
@@ -104,6 +110,7 @@ function createDecoder(
         isUndated: message.isUndated,
         declaredFor,
         slice: message.slice,
+        namesInUse: (device) => [...namedByRules(), ...(fieldsOf?.({ device }) ?? [])],
         unpack: codecRule && (() => unpack(codecRule, routed)),
         ...scopeOf(input, key),
       };

@@ -15,6 +15,7 @@ import {
   isProbeMarker,
   isStationUpload,
   isValueKey,
+  keyedById,
   limitHumidity,
   metricOf,
   PAYLOAD_LIMITS,
@@ -114,14 +115,14 @@ function unpackedRows(rule: InputRule, message: RoutedMessage, fieldsOf?: Fields
     if (isSenml(data)) return senmlRows(data, message, issues).map((row) => ({ ...row, device }));
     // A codec's fields get the same names as in a network server's uplink.
     if (rule.codec && rule.time === undefined) {
-      const rows = readingsOf(result, message.receivedMs);
+      const names = (): string[] =>
+        message.namesInUse?.(device ?? fillTemplate(rule.device, (name) => message.captures[name] ?? name)) ?? [];
+      const rows = readingsOf(result, message.receivedMs, names);
       return (rows.length > 0 ? rows : [{ time, fields: [] }]).map(({ time, fields }): Row => {
         const isOnly = ({ name }: Field): boolean =>
           fields.filter((each) => (each.name ?? each.source) === name).length === 1;
         spend(fields.length ** 2 / 8, 'field names');
-        const named = fields.flatMap((field) =>
-          field.isSuperseded ? [] : { ...field, source: (isOnly(field) && field.name) || field.source },
-        );
+        const named = fields.map((field) => ({ ...field, source: (isOnly(field) && field.name) || field.source }));
         return { device, time, fields: named, issues: issues.splice(0) };
       });
     }
@@ -159,7 +160,8 @@ function jsonRows(
   const items = isFolded
     ? foldNamedValues(optionNames(rule).length > 0 ? list : fromCollectd(list, key))
     : (list ?? samplesOf(rule, sent, placeholders, receivedMs, stored, issues));
-  return items.map((item) => {
+  return items.map((entry) => {
+    const item = keyedById(entry, () => [...optionNames(rule), ...rowKeys, ...stored()]);
     const stated = isObject(item) && (!isLiteral || sent !== json) ? readStatedUnits(item) : undefined;
     const leaves = leavesOf(stated?.values ?? item).map((leaf) => ({ ...leaf, unit: stated?.units[leaf.source] }));
     issues.push(...(stated?.issues ?? []));
@@ -169,13 +171,13 @@ function jsonRows(
     const whole = time || timeKey === undefined ? undefined : asObject(item)[timeKey];
     const wrapped = parseTimestamp(whole, 'UTC') ? whole : undefined;
     if (rule.time !== undefined && !(time ?? wrapped)) issues.push({ field: rule.time, reason: 'is missing' });
-    const isPart = ({ source }: Field) => wrapped !== undefined && isListed(item) && source.startsWith(`${timeKey}.`);
+    const isPart = ({ source }: Field) => wrapped !== undefined && isListed(entry) && source.startsWith(`${timeKey}.`);
     const fields = leaves.filter((leaf) => leaf !== time && !isPart(leaf));
-    return { time: time ? time.value : wrapped, isListed: isListed(item), fields, issues: issues.splice(0) };
+    return { time: time ? time.value : wrapped, isListed: isListed(entry), fields, issues: issues.splice(0) };
   });
 }
 
-function optionNames({ pick = [], rename, units, scale, offset }: InputRule): string[] {
+export function optionNames({ pick = [], rename, units, scale, offset }: InputRule): string[] {
   return [...pick, ...Object.keys({ ...rename, ...units, ...scale, ...offset })];
 }
 
@@ -324,7 +326,7 @@ function prefixed(prefix: string, source: string): string {
 export function transform(
   rule: InputRule,
   prefix: string,
-  { source: local, value, unit, isText }: Field,
+  { source: local, value, unit, isText, label, isSuperseded }: Field,
   issues: FieldIssue[],
 ): Field[] {
   const source = prefixed(prefix, local);
@@ -334,7 +336,7 @@ export function transform(
   const option = <T>(table: Record<string, T>): T | undefined =>
     optionOf(table, source) ?? optionOf(table, local || 'value');
   const name = optionOf(rule.rename, source) ?? prefixed(prefix, option(rule.rename) ?? local);
-  const field = { source, value, name, isText, unit: option(rule.units) ?? unit };
+  const field = { source, value, name, isText, label, isSuperseded, unit: option(rule.units) ?? unit };
   const [scale, offset] = [option(rule.scale), option(rule.offset)];
   if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
   // Leave a probe's error value, such as -127, unchanged: with an offset added, it would pass for a reading.

@@ -198,7 +198,7 @@ export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/deco
 export { addIssue } from './payload/fields.ts';
 export { declarationOf, declaring } from './payload/flat.ts';
 export { isHumidity, isMarkerNumber, isProbeMarker, limitHumidity, rescalesMarker } from './payload/markers.ts';
-export { foldNamedValues, isHeaderKey, isValueKey } from './payload/named-values.ts';
+export { foldNamedValues, isHeaderKey, isValueKey, keyedById } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
 export { isUnixMs, sampleTime } from './payload/normalise.ts';
 export { decodeState } from './payload/own-topics.ts';
@@ -222,7 +222,15 @@ export {
   PAYLOAD_LIMITS,
   type PayloadRules,
 } from './payload/types.ts';
-export { type Converter, convertBetween, converterOf, convertUnit, isConvertible, isUnit } from './payload/units.ts';
+export {
+  type Converter,
+  convertBetween,
+  converterOf,
+  convertUnit,
+  isConvertible,
+  isUnit,
+  standardUnit,
+} from './payload/units.ts';
 export { parseValue } from './payload/values.ts';
 export { fromStation, isStationUpload, stationReading } from './payload/weather.ts';
 export {

@@ -1,5 +1,6 @@
+import { standardUnit } from '../../protocol/index.ts';
 import type { FileOptions } from '../options.ts';
-import { isQuantity, standardUnit } from '../quantities.ts';
+import { isQuantity } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
 import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport, keyOf, namedColumn } from './headings.ts';

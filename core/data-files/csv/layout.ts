@@ -1,5 +1,6 @@
+import { standardUnit } from '../../protocol/index.ts';
 import type { FileOptions } from '../options.ts';
-import { recognize, standardUnit } from '../quantities.ts';
+import { recognize } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isClock, parseDate } from './dates.ts';
 import { findColumn, HEADINGS, isAnnotation, namedColumn } from './headings.ts';

@@ -1,6 +1,6 @@
 import { shellQuote } from '../../command/shell-quote.ts';
-import { converterOf } from '../../protocol/index.ts';
-import { isQuantity, recognize, standardUnit } from '../quantities.ts';
+import { converterOf, standardUnit } from '../../protocol/index.ts';
+import { isQuantity, recognize } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import type { Columns } from './columns.ts';
 import { isClock, parseDate } from './dates.ts';

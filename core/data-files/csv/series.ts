@@ -1,5 +1,6 @@
+import { standardUnit } from '../../protocol/index.ts';
 import { mapSeries } from '../influx-series.ts';
-import { recognize, standardUnit } from '../quantities.ts';
+import { recognize } from '../quantities.ts';
 import { firstSpellings } from '../spellings.ts';
 import type { Columns } from './columns.ts';
 import { cellAt } from './records.ts';

@@ -1,7 +1,7 @@
-import { isProbeMarker, type MetricValue } from '../../protocol/index.ts';
+import { isProbeMarker, type MetricValue, standardUnit } from '../../protocol/index.ts';
 import { HOUR_MS } from '../../time/units.ts';
 import { ColumnChoices } from '../column-choices.ts';
-import { recognize, standardUnit } from '../quantities.ts';
+import { recognize } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { type LineBatches, passesOf, type TextFile } from '../text-file.ts';
 import { isMeterUnit } from '../units.ts';

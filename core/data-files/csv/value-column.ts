@@ -1,7 +1,14 @@
-import { type Converter, converterOf, type MetricValue, metricOf, parseValue } from '../../protocol/index.ts';
+import {
+  type Converter,
+  converterOf,
+  type MetricValue,
+  metricOf,
+  parseValue,
+  standardUnit,
+} from '../../protocol/index.ts';
 import type { ColumnChoice } from '../column-choices.ts';
 import type { DecimalMark } from '../options.ts';
-import { type Quantity, quantityOf, recognize, standardUnit } from '../quantities.ts';
+import { type Quantity, quantityOf, recognize } from '../quantities.ts';
 import type { FileReport } from '../report.ts';
 import { isMeterUnit } from '../units.ts';
 import { splitUnit } from './headings.ts';

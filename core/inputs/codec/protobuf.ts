@@ -9,16 +9,29 @@ const LENGTH_DELIMITED = 2;
 /** Parses a .proto file, and returns a function that converts its message to JSON values. Only Google's common types can be imported. */
 export function protobufReader({ source, name }: Program): (bytes: Uint8Array) => unknown {
   const { root, imports = [] } = protobuf.parse(source, { keepCase: true });
+  // Custom options do not affect what is sent, so their definitions are dropped. The types of their values are no payloads.
+  const options = optionsIn(root);
+  const ofOptions = options.map(({ parent, type }) => parent?.lookup(type));
+  for (const option of options) option.parent?.remove(option);
   const types = typesIn(root);
   for (const file of imports) root.addJSON(protobuf.common.get(file)?.nested ?? {});
   root.resolveAll();
   for (const { fieldsArray } of typesIn(root)) fieldsArray.forEach(keepWhatIsSent);
   const isPart = (type: protobuf.Type): boolean =>
+    ofOptions.includes(type) ||
     types.some((other) => other !== type && other.fieldsArray.some(({ resolvedType }) => resolvedType === type));
   const [type, ...others] = types.filter((each) => (name === '' ? !isPart(each) : each.fullName.endsWith(`.${name}`)));
   if (type !== undefined && others.length === 0)
     return (bytes) => messageOf(type, type.decode(checked(type, bytes)) as never);
   throw new Error(`choose a message type with --message: ${types.map(({ fullName }) => fullName.slice(1)).join(', ')}`);
+}
+
+/** The fields that extend one of Google's option messages, such as `FieldOptions`. */
+function optionsIn({ nestedArray }: protobuf.NamespaceBase): protobuf.Field[] {
+  return nestedArray.flatMap((each) => {
+    if (each instanceof protobuf.Namespace) return optionsIn(each);
+    return each instanceof protobuf.Field && /\bprotobuf\.\w+Options$/.test(each.extend ?? '') ? [each] : [];
+  });
 }
 
 function typesIn({ nestedArray }: protobuf.NamespaceBase): protobuf.Type[] {

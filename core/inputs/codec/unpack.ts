@@ -48,6 +48,7 @@ export function unpack(rule: InputRule, { id, topic, payload, receivedMs, captur
   if (json === undefined) throw failure(error);
   const sender = uplink && rule.format === 'codec' ? senderOf(rule, captures, uplink.json) : undefined;
   return readingsOf(JSON.parse(json), program.name).map((reading) => {
+    if (program.format === 'codec') assertNoError(reading.data, program.name);
     return { ...reading, device: reading.device ?? sender, time: reading.time ?? uplink?.time };
   });
 }
@@ -79,6 +80,14 @@ function programOf(rule: InputRule): Program {
 
 const failure = (cause = ''): LatticeError =>
   new LatticeError('CODEC_FAILED', `Decoding failed: ${cause.replace(/\.$/, '')}.`);
+
+/** Throws CODEC_FAILED for fields that are only an error text. The older kinds of codec have no other way to report a failure. */
+export function assertNoError(data: unknown, codec: string): void {
+  const [[key, value] = [''], ...others] = Object.entries(asObject(data));
+  const text = others.length === 0 && /^err(?:ors?)?(?:_?(?:msg|message))?$/i.test(key) && [value].flat()[0];
+  if (typeof text === 'string' && !/^(?:|ok|none|no.?errors?)$/i.test(text))
+    throw failure(`${codec} reports: ${text.slice(0, 300)}`);
+}
 
 /** The frame in a message of The Things Stack or ChirpStack. Both omit a port of 0 and an empty frame. */
 function uplinkOf(payload: Uint8Array): { json: JsonObject; frame: string; port: number; time: unknown } | undefined {

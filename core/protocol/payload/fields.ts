@@ -4,7 +4,7 @@ import { fieldName } from './names.ts';
 import { UNIT_SUFFIX } from './stated-units.ts';
 import { timeKeyRank } from './timestamps.ts';
 import { type FieldRole, type NormalReading, PAYLOAD_LIMITS, type Sample } from './types.ts';
-import { converterOf, convertUnit } from './units.ts';
+import { converterOf, convertUnit, isConvertible, standardUnit } from './units.ts';
 import { mayHaveThousands, parseQuantity, parseValue } from './values.ts';
 
 /** Field names that are reserved, because the store gives them another type or meaning. */
@@ -146,7 +146,8 @@ export class Fields {
       if (unit !== '%' || value >= 5 || Number.isInteger(value) || metricOf(name) !== METRICS.battery) return;
     }
     this.#reading.units ??= {};
-    this.#reading.units[stored] = unit.slice(0, UNIT_LENGTH_MAX);
+    const standard = isConvertible(unit) ? unit : standardUnit(unit);
+    this.#reading.units[stored] = (isConvertible(standard) ? standard : unit).slice(0, UNIT_LENGTH_MAX);
   }
 
   /** Returns the field name used. */

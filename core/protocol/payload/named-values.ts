@@ -1,7 +1,7 @@
 import { metricOf } from '../metrics.ts';
 import { spend } from './budget.ts';
 import { timeKeyRank, timeOf } from './timestamps.ts';
-import type { FieldIssue } from './types.ts';
+import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';
 import { isObject } from './values.ts';
 
 type Json = Record<string, unknown>;
@@ -12,6 +12,10 @@ const withCapitals = (keys: string): string[] =>
 const NAME_KEYS = withCapitals('name metric key variable parameter measurement value_type type label tag sensor id');
 const VALUE_KEYS = withCapitals('value val');
 const UNIT_KEYS = withCapitals('unit units uom unit_of_measurement');
+/** The keys that may identify a sensor in a list, in order of preference. */
+const ID_KEYS = withCapitals('id ID sensor_id sensorId probe_id probeId serial address channel ch sensor probe name');
+/** The path of a list whose ids number events. Each would get fields of its own, without end. */
+const EVENTS = /(?:histor\w*|(?<!ana)logs?|events|alarms|alerts|errors|messages|detections|objects)\.$/i;
 
 export function isValueKey(key: string): boolean {
   return VALUE_KEYS.includes(key);
@@ -58,6 +62,43 @@ export function foldNamedValues(items: readonly unknown[]): unknown[] {
     for (const [key, value] of named) open.json[key] = value;
   }
   return folded;
+}
+
+/**
+ * Replaces each nested list whose entries have an id by an object with the ids as keys, since an entry's position changes when another is
+ * absent. A numeric id gets its key as a prefix, as in `channel2`, to tell it from a position. If `namesInUse` has a field of the list by
+ * position, the positions are kept too. A list is left alone if `isDescribed` holds for an entry, since those name their own fields.
+ */
+export function keyedById(
+  json: unknown,
+  namesInUse: () => readonly string[],
+  isDescribed = (entry: Json): boolean => namedFields(entry) !== undefined,
+): unknown {
+  const visit = (value: unknown, path: string, depth: number): unknown => {
+    if (depth >= PAYLOAD_LIMITS.depthMax || path.length > PAYLOAD_LIMITS.nameLengthMax) return value;
+    if (!isObject(value)) return Array.isArray(value) && path ? visitList(value, path, depth) : value;
+    let copy: Json | undefined;
+    for (const key in value) {
+      const child = typeof value[key] === 'object' ? visit(value[key], `${path}${key}.`, depth + 1) : value[key];
+      if (child !== value[key]) copy = Object.assign(copy ?? { ...value }, { [key]: child });
+    }
+    return copy ?? value;
+  };
+  const visitList = (list: unknown[], path: string, depth: number): unknown => {
+    if (!list.every(isObject) || EVENTS.test(path) || list.some(isDescribed)) return list;
+    const isId = (id: unknown): boolean => Number.isInteger(id) || (typeof id === 'string' && id !== '');
+    const idKey = ID_KEYS.find(
+      (key) => list.every((entry) => isId(entry[key])) && new Set(list.map((entry) => entry[key])).size === list.length,
+    );
+    if (idKey === undefined || list.every((entry) => Object.keys(entry).length === 1)) return list;
+    const entries = list.map(({ [idKey]: id, ...rest }) => {
+      const key = /^\d+$/.test(String(id)) ? idKey + id : String(id);
+      return [key, visit(rest, `${path}${key}.`, depth + 1)];
+    });
+    const isByPosition = (name: string): boolean => /^\d+(?:\.|$)/.test(`.${name}`.split(`.${path}`)[1] ?? '');
+    return { ...(namesInUse().some(isByPosition) && list), ...Object.fromEntries(entries) };
+  };
+  return visit(json, '', 0);
 }
 
 /** Reports a list whose first objects seem to be different sensors with the same fields. */

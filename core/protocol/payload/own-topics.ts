@@ -3,7 +3,7 @@ import { READING_LIMITS } from '../reading.ts';
 import { pause, spend } from './budget.ts';
 import { fromCollectd, parseTimedValues } from './collectd.ts';
 import { readDeclared } from './declared.ts';
-import { foldNamedValues, isHeaderKey, mergeIssues } from './named-values.ts';
+import { foldNamedValues, isHeaderKey, keyedById, mergeIssues } from './named-values.ts';
 import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
 import { parsePairs } from './pairs.ts';
 import { parsePayload } from './parse.ts';
@@ -181,7 +181,8 @@ function decodeParts(
   return parts.map((part) => {
     const toPayload = (): string => statePayload(part.json, part.units);
     try {
-      const stated = (part.units ?? part.issues) ? undefined : (readDeclared(part.json) ?? readStatedUnits(part.json));
+      const keyed = (): Json => keyedById(part.json, () => context.fieldsOf?.({ site, device }) ?? []) as Json;
+      const stated = (part.units ?? part.issues) ? undefined : (readDeclared(part.json) ?? readStatedUnits(keyed()));
       const reading = normaliseObject(stated?.values ?? part.json, context, stated ?? part);
       if (issues.length > 0) reading.issues = [...issues.splice(0), ...(reading.issues ?? [])];
       if (part.sharesTime || times.has(reading.tsMs)) reading.isKeyedByTime = false;

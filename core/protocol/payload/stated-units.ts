@@ -74,7 +74,7 @@ function unwrap(values: Json, key: string, child: Json, prefix: string, { units 
   for (const [name, value] of Object.entries(child)) {
     if (name === valueKey) values[key] = value;
     else if (name === unitKey) units[prefix + key] = String(value).trim();
-    else putUnique(values, `${key}.${name}`, value);
+    else if (!/^display_?name$/i.test(name)) putUnique(values, `${key}.${name}`, value);
   }
   return true;
 }

@@ -48,6 +48,39 @@ const SCALES = ALL_SCALES.slice(0, DIMENSIONS.length);
 /** Converted values are rounded to this many significant digits, to hide floating-point error. */
 const DIGITS = 12;
 
+// biome-ignore format: a table
+const SPELLINGS = Object.entries({
+  '°C': '(?:[°º˚*?]|deg(?:rees?)?|grad)[ _]?c(?:elsius)?|celsius', '°F': '(?:[°º˚*?]|deg(?:rees?)?)[ _]?f(?:ahrenheit)?|fahrenheit',
+  '%RH': '% ?(?:r\\.?[hf]\\.?|hr)|rh ?%', '%': 'pct|percent', V: 'volts?', A: 'amps?|amperes?', W: 'watts?', deg: 'deg(?:rees?)?|grad',
+  hPa: 'hpa|mbar|millibars?', kPa: 'kpa', inHg: 'in ?hg', mmHg: 'mm ?hg', kW: 'k ?w|kilowatts?', kWh: 'k ?w[ ·⋅.-]?h(?:rs?|s)?|kilowatt.?hours?', Wh: 'w[ ·⋅.-]?h(?:rs?|s)?|watt.?hours?',
+  mV: 'millivolts?', mA: 'milliamp(?:ere)?s?', ppm: 'ppm', lx: 'lux',
+  'm/s': 'm/s|met(?:er|re)s/sec(?:ond)?|mps', 'km/h': 'km/?hr?|kph', mph: 'mph', kn: 'knots?|kts?', in: 'in|inch(?:es)?', mm: 'mm',
+  'mm/h': 'mm/hr?', 'in/h': 'in/hr?', 'ug/m3': '[uμ]g/m\\^?3',
+}).map(([unit, spelling]) => ({ unit, pattern: new RegExp(`^(?:${spelling})\\.?$`, 'i') }));
+/** A factor with a negative exponent, as in `m⋅s⁻¹` and `ug m-3`, once superscripts are normalized. */
+const DIVISOR = /(^|[ ·⋅.*])(\p{L}+)\^?[−-]([123])$/u;
+const SPELLED = { countMax: 256, lengthMax: 200 };
+const spelled = new Map<string, string>();
+
+/** Returns the unit's standard spelling: `Deg C` becomes `°C`, and `m⋅s⁻¹` becomes `m/s`. Other text only gets Unicode normalization. */
+export function standardUnit(text: string): string {
+  // Results are cached, because a device or a column repeats a few spellings in every reading.
+  const known = isUnit(text) || text.length > SPELLED.lengthMax ? text : spelled.get(text);
+  if (known !== undefined) return known;
+  const plain = text
+    .replace(/[º˚]|^o(?= ?[CF]$)/, '°')
+    .normalize('NFKC')
+    .trim();
+  const symbols = plain
+    .replace(DIVISOR, (_, times, unit, power) => `${times ? '' : 1}/${unit}${power === '1' ? '' : power}`)
+    .replace(/(?<=W)[ ·⋅*](?=h$)/, '');
+  const unit =
+    SPELLINGS.find(({ pattern }) => pattern.test(symbols))?.unit ?? (isConvertible(symbols) ? symbols : plain);
+  if (spelled.size >= SPELLED.countMax) spelled.clear();
+  spelled.set(text, unit);
+  return unit;
+}
+
 export function isUnit(text: string): boolean {
   return SCALES.some((scales) => scales.has(text));
 }
@@ -62,13 +95,13 @@ export function converterOf(metric: string, unit: string): Converter | undefined
   const target = metricOf(metric);
   if (target === undefined) return undefined;
   if (unit === target.unit || unit === target.symbol || unit === target.senmlUnit) return unchanged;
-  return converterIn(SCALES, unit, target.unit);
+  return converterIn(SCALES, standardUnit(unit), target.unit);
 }
 
 export const isConvertible = (unit: string): boolean => ALL_SCALES.some((scales) => scales.has(unit));
 
 export function convertBetween(value: number, from: string, to: string): number | undefined {
-  return converterIn(ALL_SCALES, from, to)?.(value);
+  return (converterIn(ALL_SCALES, from, to) ?? converterIn(ALL_SCALES, standardUnit(from), standardUnit(to)))?.(value);
 }
 
 function converterIn(dimensions: typeof SCALES, unit: string, target: string): Converter | undefined {

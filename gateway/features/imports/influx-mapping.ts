@@ -5,7 +5,6 @@ import {
   firstSpellings,
   mapSeries,
   quantityOf,
-  standardUnit,
 } from '../../../core/data-files/index.ts';
 import { BOOKKEEPING } from '../../../core/history/export.ts';
 import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
@@ -18,6 +17,7 @@ import {
   MEASUREMENTS,
   metricOf,
   ROLLUP_BUCKET_MS,
+  standardUnit,
   textField,
 } from '../../../core/protocol/index.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';

@@ -1,9 +1,9 @@
 /* Converts Lattice's own exports to line protocol. Unlike in other files, no name is recognized and no value converted, unless the user asks. */
 
 import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { ColumnChoices, type FileReport, parseNumber, standardUnit } from '../../../core/data-files/index.ts';
+import { ColumnChoices, type FileReport, parseNumber } from '../../../core/data-files/index.ts';
 import type { MetricUnit } from '../../../core/data-files/units.ts';
-import { converterOf, deviceId, fieldName, metricOf, textField } from '../../../core/protocol/index.ts';
+import { converterOf, deviceId, fieldName, metricOf, standardUnit, textField } from '../../../core/protocol/index.ts';
 import { pathOf } from '../../../core/protocol/payload/fields.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
 import { MINUTE_MS } from '../../../core/time/index.ts';

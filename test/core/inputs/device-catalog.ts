@@ -56,7 +56,9 @@ function faultOf(source: string, name: string, examples): string | undefined {
       { topic: TOPIC, payload, account: '', receivedMs: timeMs, isTrial: true },
       decoding,
     );
-    const isRefusal = result?.errors?.length > 0;
+    const isOnlyError =
+      /^err(?:ors?)?$/i.test(Object.keys(dataOf(output) ?? {}).join()) && error?.code === 'CODEC_FAILED';
+    const isRefusal = result?.errors?.length > 0 || isOnlyError;
     if (frame.length > 0 && fPort > 0 && (outcome === 'accepted') === isRefusal)
       return `is ${outcome}: ${(error ?? devices.find((each) => each.error)?.error)?.message}`;
   }

@@ -33,7 +33,6 @@ it.each<[string, unknown]>([
 // biome-ignore format: a table
 it.each([
   { forecast: [{ ts: B, x: 1 }, { ts: B + 7_200, x: 2 }] },
-  { probes: [{ id: 1, ts: A, x: 1 }, { id: 2, ts: B, x: 2 }] },
   { phases: [{ ts: A, x: 1 }, { ts: A, x: 2 }] },
   { phases: [{ ts: A, x: 1 }, { ts: A, x: 2 }, { ts: B, x: 3 }, { ts: B, x: 4 }] },
   { plan: [{ ts: B, x: 1 }, { ts: B + 7_200, x: 2 }, { ts: B + 9_000, x: 3 }] },
@@ -41,6 +40,11 @@ it.each([
   { steps: [{ t: 21, x: 1 }, { t: 22, x: 2 }] },
 ])('keeps the indexes of %j', (payload) => {
   expect(read(STATE, payload)).toMatchObject([[undefined, { [`${Object.keys(payload)}.1.x`]: 2 }]]);
+});
+
+it('does not take the timestamps of different sensors for a series', () => {
+  const probes = [1, 2].map((id) => ({ id, ts: 1_767_225_480 + id, x: id }));
+  expect(read(STATE, { probes })).toMatchObject([[undefined, { 'probes.id1.x': 1, 'probes.id2.x': 2 }]]);
 });
 
 it('keeps a list that a rule addresses, and names the device from beside the list', () => {

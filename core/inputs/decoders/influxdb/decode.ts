@@ -1,6 +1,14 @@
 import { mapSeries, UNIT_TAG } from '../../../data-files/influx-series.ts';
-import { quantityOf, standardUnit } from '../../../data-files/quantities.ts';
-import { converterOf, fieldName, fnv1a, isConvertible, metricOf, spend } from '../../../protocol/index.ts';
+import { quantityOf } from '../../../data-files/quantities.ts';
+import {
+  converterOf,
+  fieldName,
+  fnv1a,
+  isConvertible,
+  metricOf,
+  spend,
+  standardUnit,
+} from '../../../protocol/index.ts';
 import { asObject, asText, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
 import { type Field, reportOf } from '../../fields.ts';
 import { type EntityField, entityField } from './entity.ts';

@@ -1,5 +1,4 @@
-import { standardUnit } from '../../../data-files/quantities.ts';
-import { converterOf, isConvertible, isUnitSymbol, metricOf } from '../../../protocol/index.ts';
+import { converterOf, isConvertible, isUnitSymbol, metricOf, standardUnit } from '../../../protocol/index.ts';
 
 type Tags = ReadonlyMap<string, string>;
 

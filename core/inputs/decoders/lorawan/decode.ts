@@ -1,5 +1,6 @@
 import { LatticeError } from '../../../errors/index.ts';
 import { isObject, metricOf, parsePayload, parseTimestamp } from '../../../protocol/index.ts';
+import { assertNoError } from '../../codec/unpack.ts';
 import {
   asObject,
   asText,
@@ -15,7 +16,7 @@ import { isRepeated } from './repeats.ts';
 
 /* Decodes the uplinks of LoRaWAN network servers, with the fields from the server's codec or from a rule's. */
 
-const STATUS = quantities({ batteryLevel: ['battery'], margin: ['margin', 'dB'] });
+const STATUS = quantities({ batteryLevel: ['battery', '%'], margin: ['margin', 'dB'] });
 
 interface Uplink {
   decoded: unknown;
@@ -80,7 +81,10 @@ function uplinkReport(
   const unpacked = message.unpack?.();
   const isUplink = ({ device = report.device, time = report.time }: Unpacked): boolean =>
     device === report.device && (time === report.time || parseTimestamp(time, 'UTC') === uplinkMs);
-  const measurements = measure(unpacked?.filter(isUplink) ?? [{ data: decoded ?? {} }], uplinkMs, report.meta?.model);
+  if (unpacked === undefined) assertNoError(decoded, "the network server's codec");
+  const namesOf = (device: string) => (): string[] => message.namesInUse?.(device) ?? [];
+  const results = unpacked?.filter(isUplink) ?? [{ data: decoded ?? {} }];
+  const measurements = measure(results, uplinkMs, namesOf(report.device), report.meta?.model);
   if (unpacked === undefined) measurements.addNormalized(normalized);
   // Leaves out a codec's result, which may depend on the receive time, and so differ for a retransmission.
   const content = [asText(session), asText(raw), ...(unpacked ? [] : measurements.byTime.values())];
@@ -108,7 +112,7 @@ function uplinkReport(
   const others = (unpacked ?? [])
     .filter((each) => !isUplink(each))
     .flatMap((each) =>
-      readingsOf(each, uplinkMs).flatMap(({ time, fields }) =>
+      readingsOf(each, uplinkMs, namesOf(each.device ?? report.device)).flatMap(({ time, fields }) =>
         reportOf({ device: each.device ?? report.device, time }, fields.map(identified)),
       ),
     );

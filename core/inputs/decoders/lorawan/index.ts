@@ -27,6 +27,8 @@ export const chirpstack: Descriptor<'chirpstack'> = {
     `username = "${username}"`,
     `password = "${password}"`,
     'json = true',
+    // ChirpStack's default is 0, at which an uplink is lost if the connection breaks.
+    'qos = 1',
   ],
   isHub: true,
 };

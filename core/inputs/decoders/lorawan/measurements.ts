@@ -1,5 +1,6 @@
 import {
   isObject,
+  keyedById,
   metricOf,
   PAYLOAD_LIMITS,
   parseTimestamp,
@@ -50,7 +51,7 @@ const STEMS = new Map([
 ]);
 const VALUE_KEYS = ['measurementValue', 'value'];
 const TYPE_KEYS = ['measurementId', 'name', 'variable', 'measurement', 'label', 'type'];
-const DESCRIPTION = /^(?:measurement[A-Z]\w*|unit|channel|sensor(?:Id|_id)?|id|type)$/;
+const DESCRIPTION = /^(?:measurement[A-Z]\w*|unit|display_?[nN]ame|channel|sensor(?:Id|_id)?|id|type)$/;
 /** Mode fields, whose `off` is one of several text states rather than a boolean. */
 const MODE = /(?:^|\.|(?:system|control|hvac|fan|operating|operation|work|working)_?)mode$/i;
 const HISTORY = /histor|(?<!ana)log$/i;
@@ -154,9 +155,15 @@ export class Measurements {
 }
 
 /** Groups the fields of a codec's results for one device and time. */
-export function measure(results: readonly Partial<Unpacked>[], uplinkMs: number, model?: string): Measurements {
+export function measure(
+  results: readonly Partial<Unpacked>[],
+  uplinkMs: number,
+  namesInUse: () => string[],
+  model?: string,
+): Measurements {
   const measurements = new Measurements(uplinkMs);
-  for (const { data } of results) measurements.addDecoded(withDatalog(data, model));
+  const isDescribed = (entry: JsonObject): boolean => Boolean(typeOf(entry) ?? timeKeyOf(entry)) || isSensecap(entry);
+  for (const { data } of results) measurements.addDecoded(keyedById(withDatalog(data, model), namesInUse, isDescribed));
   measurements.applyStatedUnits();
   for (const { units } of results.filter(({ units }) => units?.size))
     for (const field of [...measurements.byTime.values()].flat()) field.unit = units?.get(field.source) ?? field.unit;
@@ -164,9 +171,13 @@ export function measure(results: readonly Partial<Unpacked>[], uplinkMs: number,
 }
 
 /** Splits one result of a codec into readings, the oldest first. */
-export function readingsOf(result: Unpacked, receivedMs: number): { time: unknown; fields: Field[] }[] {
+export function readingsOf(
+  result: Unpacked,
+  receivedMs: number,
+  namesInUse: () => string[],
+): { time: unknown; fields: Field[] }[] {
   const ownMs = parseTimestamp(result.time, 'UTC') ?? receivedMs;
-  return [...measure([result], ownMs).byTime]
+  return [...measure([result], ownMs, namesInUse).byTime]
     .sort(([one], [other]) => one - other)
     .map(([time, fields]) => ({ time: time === ownMs ? result.time : time, fields }));
 }
