@@ -23,6 +23,7 @@ export async function prepareUplink(config: ShimConfig): Promise<Pick<UplinkDeps
       software: VERSION,
       source: 'sensor',
       updates: config.updates?.program ?? false,
+      hasLeases: true,
       ...(watched.length > 0 && { inputs: watched }),
       ...(config.area === undefined ? {} : { area: config.area }),
     },

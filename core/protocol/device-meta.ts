@@ -56,6 +56,8 @@ export const deviceMetaSchema = z.object({
     .catch(undefined),
   /** The switches that the device's `gpio` method sets. */
   outputs: z.array(z.string().max(64)).max(DECLARED_METRICS_MAX).optional().catch(undefined),
+  /** Whether the `gpio` method takes `leaseMs`, after which the device turns the switch off by itself. */
+  hasLeases: z.boolean().optional().catch(undefined),
   /** The name of the artifact that the device accepts as an OTA update, or false for none. Absent if the device does not say. */
   updates: z.string().max(128).or(z.literal(false)).optional().catch(undefined),
   /** Whether the device runs programs from `lattice deploy`. */

@@ -1,7 +1,7 @@
 import { addAbortListener } from 'node:events';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { method } from '../../core/device/calls/index.ts';
+import { method, type Timing } from '../../core/device/calls/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
 import { APP_TRACK, FIRMWARE_TRACK } from '../../core/device/updates/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
@@ -291,12 +291,12 @@ export class Program {
     if (JSON.stringify(meta) !== before) uplink.link.publish('meta', JSON.stringify(meta), { qos: 1, retain: true });
   }
 
-  async #switch(output: string, value: boolean, pulseMs: number | undefined): Promise<void> {
+  async #switch(output: string, value: boolean, timing: Timing): Promise<void> {
     if (this.#child === undefined) throw notRunning();
     await this.#child.inTime(
       `switching ${output}`,
-      this.#child.ask('call', 'gpio', { output, value, pulseMs }),
-      pulseMs,
+      this.#child.ask('call', 'gpio', { output, value, ...timing }),
+      timing.pulseMs,
     );
   }
 

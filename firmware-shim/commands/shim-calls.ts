@@ -3,8 +3,10 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Logger } from 'pino';
-import { builtInMethods, CallLog, CallServer, type Method } from '../../core/device/calls/index.ts';
+import { z } from 'zod';
+import { builtInMethods, CallLog, CallServer, type Method, type Timing } from '../../core/device/calls/index.ts';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { stateFile } from '../../core/files/index.ts';
 import type { DeviceMeta, DeviceReply, Values } from '../../core/protocol/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
@@ -29,7 +31,7 @@ export interface ShimCallsDeps {
 /** What the user's program adds. */
 export interface AppCalls {
   methods: Record<string, Method>;
-  switches: ReadonlyMap<string, (isOn: boolean, pulseMs: number | undefined) => Promise<void>>;
+  switches: ReadonlyMap<string, (isOn: boolean, timing: Timing) => Promise<void>>;
 }
 
 export interface ShimCalls {
@@ -46,7 +48,16 @@ export async function openShimCalls(config: ShimConfig, deps: ShimCallsDeps): Pr
   const { clock, log, fs, meta, nowMs, read, recentLog, answer } = deps;
   const { rebootCommand, gpio, dataDir } = config;
   const records = await CallLog.open(join(dataDir, 'calls'), clock);
-  const outputs = new GpioOutputs({ lines: gpio.outputs, others: deps.outputs, held: deps.heldLines, clock });
+  const leases = stateFile(join(dataDir, 'leases.json'), z.array(z.string()), { log });
+  const outputs = new GpioOutputs({
+    lines: gpio.outputs,
+    others: deps.outputs,
+    held: deps.heldLines,
+    leases,
+    clock,
+    log,
+  });
+  await outputs.start();
   const own = [...Object.keys(gpio.outputs), ...(deps.outputs?.keys() ?? [])];
   const machine = {
     identify: async () => ({ ...meta, host: hostname(), ...(await boardOf(fs)) }),
@@ -57,13 +68,13 @@ export async function openShimCalls(config: ShimConfig, deps: ShimCallsDeps): Pr
   const options = { methods: {}, records, clock, nowMs, answer };
   const offer = ({ methods, switches }: AppCalls): void => {
     const names = [...own, ...switches.keys()];
-    const setGpio = async (name: string, isOn: boolean, pulseMs: number | undefined): Promise<void> => {
+    const setGpio = async (name: string, isOn: boolean, timing: Timing): Promise<void> => {
       if (!names.includes(name))
         throw new LatticeError(
           'DEVICE_ARGUMENTS_INVALID',
           `Unknown output "${name}"; configured outputs: ${names.join(', ')}.`,
         );
-      await (switches.get(name)?.(isOn, pulseMs) ?? outputs.set(name, isOn, pulseMs));
+      await (switches.get(name)?.(isOn, timing) ?? outputs.set(name, isOn, timing));
     };
     options.methods = Object.assign(builtInMethods({ ...machine, ...(names.length > 0 && { setGpio }) }), methods);
   };

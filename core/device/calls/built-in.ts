@@ -1,7 +1,9 @@
 import { z } from 'zod';
 import type { Values } from '../../protocol/index.ts';
+import { DAY_MS } from '../../time/index.ts';
 import { logsMethod, type RecentLines } from './logs-method.ts';
 import { type Method, method } from './method.ts';
+import type { Timing } from './switch.ts';
 
 /** A device's capabilities. Each one that is present enables a method. */
 export interface Machine {
@@ -10,19 +12,24 @@ export interface Machine {
   read?: () => Promise<Values> | Values;
   /** The last log lines, oldest first. */
   logs?: (linesMax: number) => RecentLines;
-  /** Sets the named output, and reverts it after pulseMs if given. */
-  setGpio?: (output: string, value: boolean, pulseMs: number | undefined) => Promise<void>;
+  setGpio?: (output: string, value: boolean, timing: Timing) => Promise<void>;
   reboot?: () => Promise<void>;
 }
 
 const nothing = z.strictObject({});
 const PULSE_MS_MAX = 60_000;
 
-const gpioSchema = z.strictObject({
-  output: z.string().min(1).max(64),
-  value: z.union([z.boolean(), z.literal([0, 1]).transform(Boolean)]),
-  pulseMs: z.int().min(1).max(PULSE_MS_MAX).optional(),
-});
+const gpioSchema = z
+  .strictObject({
+    output: z.string().min(1).max(64),
+    value: z.union([z.boolean(), z.literal([0, 1]).transform(Boolean)]),
+    pulseMs: z.int().min(1).max(PULSE_MS_MAX).optional(),
+    leaseMs: z.int().min(1).max(DAY_MS).optional(),
+  })
+  .refine(
+    ({ value, pulseMs, leaseMs }) => !leaseMs || (value && !pulseMs),
+    'leaseMs needs the value 1, and no pulseMs',
+  );
 
 export function builtInMethods({ identify, read, logs, setGpio, reboot }: Machine): Record<string, Method> {
   const methods: Record<string, Method> = {
@@ -32,9 +39,9 @@ export function builtInMethods({ identify, read, logs, setGpio, reboot }: Machin
   if (read !== undefined) methods['read'] = method(nothing, read);
   if (logs !== undefined) methods['logs'] = logsMethod(logs);
   if (setGpio !== undefined) {
-    const set = async ({ output, value, pulseMs }: z.output<typeof gpioSchema>) => {
-      await setGpio(output, value, pulseMs);
-      return { output, value: pulseMs === undefined ? value : !value };
+    const set = async ({ output, value, ...timing }: z.output<typeof gpioSchema>) => {
+      await setGpio(output, value, timing);
+      return { output, value: timing.pulseMs === undefined ? value : !value };
     };
     methods['gpio'] = method(gpioSchema, set, { hasEffect: true });
   }

@@ -3,12 +3,11 @@ import { LatticeError } from '../../errors/index.ts';
 import { DECLARED_METRICS_MAX, type DeviceMeta, type Values } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
 import { type Clock, delay, type Timer } from '../../time/index.ts';
-import { builtInMethods, type Method, method } from '../calls/index.ts';
+import { builtInMethods, type Method, method, Switch, type Timing } from '../calls/index.ts';
 import { behaviorFaultsOf } from './definition.ts';
 import { failureOf, placeOf, refuse } from './failure.ts';
 import { DeclaredMetrics } from './metrics.ts';
 import type { Settings } from './settings.ts';
-import { Switch } from './switch.ts';
 import type { DeviceBehavior, DeviceContext, DeviceDefinition } from './types.d.ts';
 
 /** What runs a definition: the library, the simulator or the shim. It owns the connection, the buffer and the reading schedule. */
@@ -82,8 +81,9 @@ export class RunningDevice {
   }
 
   /** The units, kinds and switches, for the device's `meta` message. */
-  get description(): Pick<DeviceMeta, 'metrics' | 'outputs'> {
-    return { metrics: this.#metrics.description, outputs: this.switches };
+  get description(): Pick<DeviceMeta, 'metrics' | 'outputs' | 'hasLeases'> {
+    const outputs = this.switches;
+    return { metrics: this.#metrics.description, outputs, ...(outputs.length > 0 && { hasLeases: true }) };
   }
 
   /** Steps the simulation, and runs some of the user's code. The result is a promise only if that code's is. */
@@ -113,20 +113,20 @@ export class RunningDevice {
     }
   }
 
-  /** Switches, and asks for a reading. With `pulseMs`, it switches back after that time, unless another command comes first. */
-  async setSwitch(name: string, isOn: boolean, pulseMs?: number): Promise<void> {
+  /** Switches, and asks for a reading. With `backMs`, it switches back after that time, unless another command comes first. */
+  async setSwitch(name: string, isOn: boolean, backMs?: number): Promise<void> {
     const state = this.#switches.get(name);
     if (state === undefined) {
       const names = this.switches.join(', ') || 'none';
       throw new LatticeError('DEVICE_ARGUMENTS_INVALID', `Unknown switch "${name}"; available: ${names}.`);
     }
-    await state.set(isOn, pulseMs);
+    await state.set(isOn, backMs);
   }
 
   /** The built-in methods, the switches as `gpio`, and the definition's own methods. */
   methods(machine: Pick<Parameters<typeof builtInMethods>[0], 'identify' | 'read'>): Record<string, Method> {
-    const setGpio = async (name: string, isOn: boolean, pulseMs?: number): Promise<void> => {
-      await this.setSwitch(name, isOn, pulseMs);
+    const setGpio = async (name: string, isOn: boolean, { pulseMs, leaseMs }: Timing): Promise<void> => {
+      await this.setSwitch(name, isOn, pulseMs ?? leaseMs);
       // The response gives the state after the pulse.
       if (pulseMs !== undefined) await delay(this.#host.clock, pulseMs).then(() => this.#switches.get(name)?.idle());
     };

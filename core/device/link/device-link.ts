@@ -262,8 +262,10 @@ export class DeviceLink implements Link {
     if (login?.username === device) filters.push(KEY_OFFER_TOPIC);
     // After a broker switch, watch the availability topic: the previous broker's last will may overwrite this `online`.
     if (this.#lastBroker !== undefined && this.#lastBroker !== broker && own !== '') filters.push(own);
-    client.on('message', (topic, payload) => {
+    client.on('message', (topic, payload, { retain }) => {
       const kind = heard.get(topic);
+      // A retained call is of unknown age, and a device that has just started may lack the time to check its deadline.
+      if (kind === 'cmd' && retain) return;
       if (kind !== undefined) events.heard?.(kind, payload);
       else if (topic === BROKERS_TOPIC) this.#roaming.takeList(payload);
       else if (topic === KEY_OFFER_TOPIC)

@@ -29,8 +29,8 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
       await eventually(async () => expect(await tools.log()).toHaveLength(entries));
       await elapse(150);
     };
-    await Promise.all([outputs.set('fan', true, undefined), confirm(1)]);
-    const pulse = outputs.set('fan', false, 20);
+    await Promise.all([outputs.set('fan', true), confirm(1)]);
+    const pulse = outputs.set('fan', false, { pulseMs: 20 });
     await confirm(3);
     await elapse(20);
     await confirm(5);
@@ -45,12 +45,12 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
     const lines = { fan: gpioLineSchema.parse({ line: 18, chip: 'gpiochip9', bias: 'pull-down' }) };
     const tools = await FakeGpioTools.create(folder, version);
     const outputs = new GpioOutputs({ lines, clock: new VirtualClock(), folder: tools.folder });
-    await expect(outputs.set('pump', true, undefined)).rejects.toMatchObject({
+    await expect(outputs.set('pump', true)).rejects.toMatchObject({
       code: 'DEVICE_ARGUMENTS_INVALID',
       message: 'Unknown output "pump"; configured outputs: fan.',
     });
-    await expect(outputs.set('fan', true, undefined)).rejects.toMatchObject({ code: 'DEVICE_CALL_FAILED' });
+    await expect(outputs.set('fan', true)).rejects.toMatchObject({ code: 'DEVICE_CALL_FAILED' });
     const missing = new GpioOutputs({ lines, clock: new VirtualClock(), folder: '/nowhere/' });
-    await expect(missing.set('fan', true, undefined)).rejects.toThrow('Debian');
+    await expect(missing.set('fan', true)).rejects.toThrow('Debian');
   });
 });

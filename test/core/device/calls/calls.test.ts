@@ -65,7 +65,7 @@ describe('the RPC server of a device', () => {
   });
 
   it('reports unknown methods, invalid arguments and failures', async () => {
-    const set: [string, boolean, number | undefined][] = [];
+    const set: [string, boolean, object][] = [];
     const { ask, replies } = callServerWith(
       builtInMethods({
         identify: () => ({ name: 'pump' }),
@@ -91,7 +91,7 @@ describe('the RPC server of a device', () => {
       { id: '4', result: { output: 'fan', value: false } },
       { id: '5', result: { name: 'pump', methods: ['ping', 'identify', 'read', 'gpio'] } },
     ]);
-    expect(set).toEqual([['fan', true, 500]]);
+    expect(set).toEqual([['fan', true, { pulseMs: 500 }]]);
     await ask({ method: 'ping' });
     expect(replies).toHaveLength(5);
   });

@@ -6,35 +6,43 @@ import { type Clock, waitAtMost } from '../../time/index.ts';
 const WAIT_MS = 2_000;
 const RETRY_MS = 5_000;
 
+/** When a switch changes back by itself. The next command replaces either. */
+export interface Timing {
+  /** The call lasts until then. */
+  pulseMs?: number | undefined;
+  /** The call returns at once. The site repeats it while the switch should be on, so that it goes off without the site. */
+  leaseMs?: number | undefined;
+}
+
 export interface SwitchOptions {
   clock: Clock;
-  /** Runs the user's function. */
+  /** Sets the output. */
   drive(isOn: boolean): unknown;
   /** Calls back once, unless the device has stopped. Returns a function that cancels the call. */
   after(delayMs: number, callback: () => unknown): () => void;
   onChange(): void;
 }
 
-/** One switch of a running device. Its commands run in order. */
+/** One switch of a device. Its commands run in order, and it ends a pulse or a lease on the monotonic clock. */
 export class Switch {
   /** The last commanded state, or null after a failed command. */
   isOn: boolean | null = null;
   readonly #options: SwitchOptions;
   #queue: Serial | undefined;
   #wanted = false;
-  #cancelPulse: (() => void) | undefined;
+  #cancelLater: (() => void) | undefined;
   #isStopped = false;
 
   constructor(options: SwitchOptions) {
     this.#options = options;
   }
 
-  /** With `pulseMs`, it switches back after that time, and retries that until it succeeds or another command comes. */
-  set(isOn: boolean, pulseMs?: number): Promise<void> {
+  /** With `backMs`, it switches back after that time, and retries that until it succeeds or another command comes. */
+  set(isOn: boolean, backMs?: number): Promise<void> {
     return this.#inTurn(() => {
-      this.#cancelPulse?.();
-      this.#cancelPulse = undefined;
-      if (pulseMs !== undefined) this.#endPulse(!isOn, pulseMs);
+      this.#cancelLater?.();
+      this.#cancelLater = undefined;
+      if (backMs !== undefined) this.switchLater(!isOn, backMs);
       return this.command(isOn);
     });
   }
@@ -48,6 +56,7 @@ export class Switch {
   async stop(): Promise<boolean> {
     this.#isStopped = true;
     await this.idle();
+    this.#cancelLater?.();
     return this.isOn === false && !this.#wanted;
   }
 
@@ -66,16 +75,17 @@ export class Switch {
     }
   }
 
-  #endPulse(isOn: boolean, delayMs: number): void {
+  /** Retries until it succeeds or another command comes. */
+  switchLater(isOn: boolean, delayMs: number): void {
     const end = async (): Promise<void> => {
       // Another command has run while this one was queued.
-      if (this.#cancelPulse !== cancel) return;
-      this.#endPulse(isOn, RETRY_MS);
-      const cancelRetry = this.#cancelPulse;
+      if (this.#cancelLater !== cancel) return;
+      this.switchLater(isOn, RETRY_MS);
+      const cancelRetry = this.#cancelLater;
       return this.command(isOn).then(cancelRetry);
     };
     const cancel = this.#options.after(delayMs, () => this.#inTurn(end));
-    this.#cancelPulse = cancel;
+    this.#cancelLater = cancel;
   }
 
   async #inTurn(action: () => Promise<void>): Promise<void> {
