@@ -44,7 +44,7 @@ export interface Switching {
   /** The address under the settings that `device add` prints. */
   defaultAddress: (device: string) => string;
   command: (address: string, output: string, isOn: boolean) => SwitchMessage;
-  /** A countdown of 10 to 3600 seconds, or undefined if this device is known to have no safe one. */
+  /** A countdown of 1 to 3600 seconds, or undefined if this device is known to have no safe one. */
   timer?: (address: string, output: string, seconds: number, meta: Partial<DeviceMeta>) => SwitchTimer | undefined;
 }
 

@@ -47,6 +47,12 @@ export const clockConfigSchema = z.strictObject({
     .default([])
     .describe('Probe addresses of gateways, where they differ from their RPC addresses.'),
   reference: referenceSchema.optional().describe('UTC source while leader; without one, mesh time is relative.'),
+  waitAfterPowerCut: z
+    .boolean()
+    .default(true)
+    .describe(
+      'Keeps scheduled automations in their safe state while the clock may have stood still during a power cut.',
+    ),
   ntp: listen.optional().describe('NTP server that serves mesh time. Default: disabled.'),
   devices: deviceTimeSchema.prefault({}).describe('Time service for devices and brokers.'),
 });

@@ -2,7 +2,7 @@ import { unescape as unescaped } from 'node:querystring';
 import type { ISubscribePacket, IUnsubscribePacket } from 'mqtt-packet';
 import { groupTopic } from '../../../core/accounts/index.ts';
 import type { AccountGroup, Authenticator } from '../../../core/auth/index.ts';
-import { SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
+import { RECEIVERS_TOPIC, SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
 import { KEY_OFFER_TOPIC, parseShareFilter } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
@@ -106,6 +106,8 @@ export class Subscriptions {
     });
     this.#report(connection, refusals);
     if (accepted.has(SWITCHES_TOPIC)) this.#options.switches.register(connection, packet.properties?.userProperties);
+    if (accepted.has(RECEIVERS_TOPIC))
+      this.#options.switches.sendReceivers(connection, packet.properties?.userProperties);
     // Pause delivery until SUBACK is sent: subscribing queues a persistent session's retained messages, which clients expect
     // after it.
     const resume = sender.isPersistent ? sender.pause() : undefined;

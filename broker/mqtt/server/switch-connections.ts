@@ -3,20 +3,24 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import {
   type ListedSwitch,
   listedSwitchSchema,
+  RECEIVERS_TOPIC,
+  type Receivers,
   SWITCHES_TOPIC,
 } from '../../../core/protocol/automations/switch-list.ts';
 import { filterMatches, MESH_ROOT } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
-import { volatileMessage } from '../../persistence/state/index.ts';
+import { type Session, volatileMessage } from '../../persistence/state/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { Connection } from './connection.ts';
 import type { HeldConnections } from './held-connections.ts';
 import type { IncomingPacket } from './ingress.ts';
+import type { MessageRouter } from './message-router.ts';
 import { disconnect } from './replies.ts';
 
 export interface SwitchConnectionsOptions {
   store: BrokerStore;
+  messageRouter: Pick<MessageRouter, 'clean' | 'isConnected'>;
   clock: Clock;
   held: Pick<HeldConnections, 'isActive'>;
   isDraining: () => boolean;
@@ -75,6 +79,27 @@ export class SwitchConnections {
     if (reports === undefined) this.#wantingReports.delete(connection);
     else this.#wantingReports.add(connection);
     this.#timer ??= repeat(this.#options.clock, TICK_MS, () => this.#tick());
+  }
+
+  /** Responds to the automations' query on RECEIVERS_TOPIC. A user who subscribes to `#` is only watching. */
+  sendReceivers(connection: Connection, { id, topic }: Record<string, string | string[]> = {}): void {
+    if (connection.identity?.username !== ADMIN_USERNAME || typeof id !== 'string' || typeof topic !== 'string') return;
+    const { store, messageRouter } = this.#options;
+    const receives = ({ subscriber }: { subscriber: Session }): boolean => {
+      const { isGateway, permissions, subscriptions } = subscriber;
+      const isMachine = permissions?.isDevice || permissions?.isBridge;
+      const isNamed = [...subscriptions.keys()].some((filter) => filter !== '#' && filterMatches(filter, topic));
+      return !isGateway && (isMachine || isNamed) && subscriber.mayRead(topic);
+    };
+    const persistent = store.state.index.match(topic).filter(receives);
+    const all = [...messageRouter.clean.match(topic).filter(receives), ...persistent];
+    const isShared = store.state.shares.match(topic).length > 0;
+    const response: Receivers = {
+      id,
+      isConnected: isShared || all.some(({ subscriber }) => messageRouter.isConnected(subscriber)),
+      canQueue: (isShared || persistent.length > 0) && !this.#cannotWrite(),
+    };
+    send(connection, RECEIVERS_TOPIC, Buffer.from(JSON.stringify(response)));
   }
 
   /** Whether to let in a client, because it may be a switch, although this broker is unavailable. */

@@ -52,6 +52,7 @@ export class Session {
   permissions:
     | {
         readonly isBridge?: boolean;
+        readonly isDevice?: boolean;
         mayRead(topic: string, payload?: Buffer | string): boolean;
         maySubscribe(filter: string): boolean;
         readonly isScoped?: boolean;

@@ -80,13 +80,16 @@ export async function history(options: Omit<Options, 'name'> & { name?: string; 
 }
 
 /** Works without a quorum, so that a pump can always be stopped; the audit entry then follows later. */
-export async function switchDevice(options: Options & { state: string; for?: number }): Promise<number> {
+export async function switchDevice(
+  options: Options & { state: string; for?: number; deviceTimer?: number },
+): Promise<number> {
   const [device = '', ...output] = options.name.split(':');
   const params = { site: loadEndpoints(resolve(options.data)).site, device };
   const body = {
     state: options.state as SwitchRequest['state'],
     ...(output.length > 0 && { output: output.join(':') }),
     ...(options.for !== undefined && { forMs: options.for }),
+    ...(options.deviceTimer !== undefined && { deviceTimerMs: options.deviceTimer }),
   };
   const act = { act: AUTOMATIONS.switch.audit, details: { ...params, ...body } };
   const view = await auditedOrDeferred(options.data, act, () =>

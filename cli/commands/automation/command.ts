@@ -7,6 +7,9 @@ const load = () => import('./automations.ts');
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
 const gatherList = (text: string, before: string[] = []): string[] => [...before, ...text.trim().split(/\s*,\s*/)];
 const gatherDuration = (text: string, before: number[] = []): number[] => [...before, durationOf(text)];
+const timerOf = (text: string): number => (/^(off|none|0)$/.test(text) ? 0 : durationOf(text));
+const TIMER_HELP =
+  "the device's own timer switches it off this long after Lattice fails; `off` for none (default: 5m, where it is certain to work)";
 const examples = (...lines: string[]): string =>
   `\nExamples:\n${lines.map((line) => `  $ lattice ${line}`).join('\n')}`;
 
@@ -37,10 +40,10 @@ Actions:
   'shadow DEVICE JSON'          desired settings
   'webhook URL'                 one POST, without retries
 
-This is no safety system. Use --device-timer, or set a timeout in the device; see docs/automation-safety.md.
+This is no safety system; see docs/automation-safety.md.
 ${examples(
   FAN,
-  "automation add vent --when 'temperature > 30' --until 'temperature < 27' --device greenhouse --switch vent --device-timer 5m",
+  "automation add vent --when 'temperature > 30' --until 'temperature < 27' --device greenhouse --switch vent",
   "automation add heat --when 'temperature < 4' --device 'bed-*' --switch strip:2 --min-off 5m --max-run 2h",
   'automation add water --at 06:00,18:30 --duration 10m --switch pi:pump',
   'automation add lawn --at 06:00 --duration 20m --at 18:30 --duration 5m --days mon,thu --switch valve',
@@ -82,11 +85,7 @@ export function addAutomationCommands(program: Command): void {
       'a reading counts for this long (default: 15m); for one input, as in power@solar=1m; repeatable',
       staleOf,
     )
-    .option(
-      '--device-timer <duration>',
-      "keep the plug's own timer armed, so that it goes off this long after Lattice fails",
-      durationOf,
-    )
+    .option('--device-timer <duration>', TIMER_HELP, timerOf)
     .addOption(new Option('--safe <state>', 'state without a fresh reading (default: off)').choices(['off', 'on']))
     .option('--on-enter <action>', 'run when it turns on; repeatable', gather)
     .option('--on-leave <action>', 'run when it turns off; repeatable', gather)
@@ -126,8 +125,10 @@ export function addSwitchCommand(device: Command): void {
     .argument('<device>', 'DEVICE or DEVICE:OUTPUT')
     .addArgument(new Argument('<state>', '`auto` ends an override').choices(['on', 'off', 'auto']))
     .option('--for <duration>', 'how long (default: 1h if an automation drives the switch)', durationOf)
+    .option('--device-timer <duration>', TIMER_HELP, timerOf)
     .details(`
-After --for, the automation takes over again; a switch without one is turned off. Exit code 1 if the device does not confirm.
+After --for, the automation takes over again; a switch without one is turned off. An \`on\` also ends at the automation's --max-run.
+Exit code 1 if the device does not confirm.
 ${examples('device switch plug-fan off --for 2h', 'device switch plug-fan auto', 'device switch strip:2 on')}`)
     .run(async (options, name, state) => (await load()).switchDevice({ ...options, name, state }));
 }

@@ -24,15 +24,15 @@ export function addedText(automation: api.Automation): string {
   );
 }
 
-function timerText({ deviceTimerMs, canUseDeviceTimer, isTimerUncertain, safe }: api.Automation): string {
-  if (deviceTimerMs !== undefined && isTimerUncertain) return 'If Lattice fails, the switch may stay on.';
-  if (deviceTimerMs !== undefined)
-    return `If Lattice fails, the device's timer switches it off within ${span(deviceTimerMs)}.`;
+function timerText({ deviceTimerMs, offAfterMs, canUseDeviceTimer, isTimerUncertain, safe }: api.Automation): string {
+  if (offAfterMs !== undefined && isTimerUncertain) return 'If Lattice fails, the switch may stay on.';
+  if (offAfterMs !== undefined)
+    return `If Lattice fails, the device's timer switches it off within ${span(offAfterMs)}.`;
   const advice =
     canUseDeviceTimer && !isTimerUncertain
       ? ' To have it go off, repeat this command with --replace --device-timer 5m.'
       : ' Give the device a timeout of its own (docs/automation-safety.md).';
-  return `If Lattice fails, the switch stays as it is.${safe === 'off' ? advice : ''}`;
+  return `If Lattice fails, the switch stays as it is.${safe === 'off' && deviceTimerMs !== 0 ? advice : ''}`;
 }
 
 export function changedText(verb: 'pause' | 'resume' | 'remove', automation: api.Automation): string {

@@ -59,6 +59,9 @@ const faults = z.discriminatedUnion('kind', [
   fact('unconfirmed', ofRule),
   fact('noTimer', { ...ofRule, device: z.string() }),
   fact('actionFailed', { action: z.string(), error: z.string() }),
+  /** With `isWaiting`, it runs when its device is back. */
+  fact('actionMissed', { ...ofRule, action: z.string(), error: z.string(), isWaiting: z.boolean() }),
+  fact('unregistered', { broker: z.string(), error: z.string() }),
   /** `error` is absent if the write has not returned. */
   fact('unsaved', { error: z.string().optional() }),
   z.object({ kind: z.enum(['timerUncertain', 'switchReplaced', 'switchOffline']), device: z.string() }),

@@ -6,6 +6,8 @@ import { RUNS_MAX } from './automation-runs.ts';
 
 export const AUTOMATIONS_MAX = 100;
 export const STALE_MS_DEFAULT = 900_000;
+export const DEVICE_TIMER_MS_DEFAULT = 300_000;
+export const OVERRIDE_MS_DEFAULT = 3_600_000;
 
 const span = (minMs: number, days: number): z.ZodInt =>
   z
@@ -13,6 +15,14 @@ const span = (minMs: number, days: number): z.ZodInt =>
     .min(minMs, `must be at least ${minMs / 1_000} s`)
     .max(days * DAY_MS, `must be at most ${days * 24} h`);
 const onOff = z.enum(['on', 'off']);
+const deviceTimerMs = z
+  .int()
+  .refine((ms) => ms === 0 || ms >= 10_000, 'must be at least 10 s, or off')
+  .max(3_600_000, 'must be at most 1 h')
+  .optional()
+  .describe(
+    "Keeps the switch's own timer armed, so that it goes off this long after Lattice fails. 0 turns that off. Default: 5 minutes, if the timer is certain to work and the safe state is off.",
+  );
 const pattern = z.string().regex(/^[\w.*-]{1,64}$/, 'must be a device name, in which * matches any characters');
 const patterns = z.array(pattern).max(20).default([]);
 const actions = z.array(z.string().max(2_000)).max(4).default([]);
@@ -47,9 +57,7 @@ export const automationRequestSchema = z.strictObject({
     .record(z.string().max(200), span(1_000, 30))
     .optional()
     .describe('Replaces `staleMs` for inputs such as `power@solar`.'),
-  deviceTimerMs: span(10_000, 1 / 24)
-    .optional()
-    .describe("Keeps the switch's own timer armed, so that it goes off this long after Lattice fails."),
+  deviceTimerMs,
   safe: onOff.default('off'),
   onEnter: actions,
   onLeave: actions,
@@ -90,6 +98,8 @@ export const automationSchema = z.object({
   createdBy: z.string(),
   /** The gateway could not check its saved copy of the rule against the KV store. */
   isUnconfirmed: z.boolean().optional(),
+  /** The switch goes off at most this long after Lattice fails, by `deviceTimerMs` or its default. Absent without a timer. */
+  offAfterMs: z.number().optional(),
   /** Whether the automation may set `deviceTimerMs`: its switch must have a built-in auto-off timer, and `safe` must be `off`. */
   canUseDeviceTimer: z.boolean().optional(),
   /** The switch's auto-off timer is not known to work, so the switch may stay on if Lattice fails, even with `deviceTimerMs` set. */
@@ -151,6 +161,11 @@ export type AutomationPreview = z.infer<typeof automationPreviewSchema>;
 export const switchRequestSchema = z.strictObject({
   state: z.enum(['on', 'off', 'auto']).describe('`auto` ends an override.'),
   output: z.string().max(128).optional(),
-  forMs: span(1_000, 30).optional().describe('Default: 1 h if an automation drives the switch, otherwise no limit.'),
+  forMs: span(1_000, 30)
+    .optional()
+    .describe(
+      "Default: 1 h if an automation drives the switch, otherwise no limit. An `on` ends at the automation's `maxRunMs`.",
+    ),
+  deviceTimerMs,
 });
 export type SwitchRequest = z.infer<typeof switchRequestSchema>;

@@ -11,3 +11,10 @@ export const SWITCHES_TOPIC = '$SYS/lattice/switches';
 /** A switch's command topic. `safe` is the payload that turns the switch off, set if it must not stay on without its automation. */
 export const listedSwitchSchema = z.object({ topic: z.string(), safe: z.string().optional() });
 export type ListedSwitch = z.infer<typeof listedSwitchSchema>;
+
+/** Automations subscribe to this with the user properties `id` and `topic`, and the broker responds with that topic's `Receivers`. */
+export const RECEIVERS_TOPIC = '$SYS/lattice/receivers';
+
+/** `canQueue`: a receiver has a persistent session, and the broker can write its journal. */
+export const receiversSchema = z.object({ id: z.string(), isConnected: z.boolean(), canQueue: z.boolean() });
+export type Receivers = z.infer<typeof receiversSchema>;

@@ -38,9 +38,9 @@ export function triggerText(automation: Automation): string {
 }
 
 /** Describes whether the automation's switch turns itself off if Lattice fails. Undefined if the automation has no switch. */
-export function protectionText({ switch: target, deviceTimerMs, isTimerUncertain }: Automation): string | undefined {
-  if (isTimerUncertain && deviceTimerMs !== undefined) return 'may stay on';
-  return target && (deviceTimerMs === undefined ? 'no timer' : `off after ${span(deviceTimerMs)}`);
+export function protectionText({ switch: target, offAfterMs, isTimerUncertain }: Automation): string | undefined {
+  if (isTimerUncertain && offAfterMs !== undefined) return 'may stay on';
+  return target && (offAfterMs === undefined ? 'no timer' : `off after ${span(offAfterMs)}`);
 }
 
 /** Looks up a device's display `name`, its metric's `label`, and a formatter for the metric's values; undefined for an unknown device. */
@@ -112,7 +112,8 @@ export const SENTENCES: { [Kind in AutomationFact['kind']]: Sentence<Kind> } = {
   commandUnsent: () => 'No gateway has sent the command yet',
   commandUnconfirmed: (fact, lookup) => `${switchText(fact, lookup)} has not confirmed the command`,
   notRunning: (fact) => `${ruleName(fact)} is not running: ${OBSTACLES[fact.obstacle]}`,
-  scheduleUnknown: (fact) => `${ruleName(fact)} cannot follow its schedule, since the time is not known`,
+  scheduleUnknown: (fact, lookup) =>
+    `${ruleName(fact)} cannot follow its schedule, since the time is not known. Connect the machine to the Internet, or ${lookup ? 'set its clock' : 'check its clock and run `lattice time set --to wall`'}`,
   staleInput: (fact, lookup) => `${ruleName(fact)} has ${noReading(fact, lookup)}`,
   stopped: (fact, lookup) =>
     `${ruleName(fact)} was stopped, because it switched too often, perhaps in a loop with another. Fix that, then ${resume(fact, lookup)}`,
@@ -123,6 +124,10 @@ export const SENTENCES: { [Kind in AutomationFact['kind']]: Sentence<Kind> } = {
   noTimer: (fact, lookup) =>
     `${deviceName(fact, lookup)} has no timer that Lattice can rely on, so it may stay on if Lattice fails. ${ruleName(fact)} still runs. Save it again without the timer, or use another plug`,
   actionFailed: ({ action, error }) => `the ${action} action failed: ${error}`,
+  actionMissed: (fact) =>
+    `${ruleName(fact)} could not run its ${fact.action} action: ${fact.error.replace(/\.$/, '')}. ${fact.isWaiting ? 'It runs when the device is back' : 'Check the device'}`,
+  unregistered: ({ broker, error }, lookup) =>
+    `The switches could not be registered with ${lookup ? 'a broker' : `the broker ${broker} (${error})`}, so they may stay on if it stops or its disk fails`,
   unsaved: ({ error = 'the disk does not respond' }, lookup) =>
     `The state of the automations cannot be saved${lookup ? '' : ` (${error})`}. They still run, but after a crash they may repeat or miss an action. Check the disk`,
   hiddenFault: () => 'This switch or its automation needs attention. An operator can see why',

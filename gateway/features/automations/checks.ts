@@ -1,11 +1,11 @@
 import { LatticeError, type Part, phrase } from '../../../core/errors/index.ts';
-import { DAYS, dailyOf, runsOf } from '../../../core/protocol/automations/automation-runs.ts';
+import { DAYS, dailyOf, finalState, runsOf } from '../../../core/protocol/automations/automation-runs.ts';
 import { span } from '../../../core/protocol/wording/automation-text.ts';
 import { checkThreshold, readsField } from '../alerts/core/index.ts';
 import { refuse } from './actions.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { storedTopic } from './core/route.ts';
-import { keyOf, type Rule, switchName } from './core/rule.ts';
+import { keyOf, type Rule, switchName, type Target } from './core/rule.ts';
 import { Schedule } from './core/schedule.ts';
 
 /** What a plug measures of its own load, and so changes when it switches. */
@@ -32,18 +32,24 @@ export function checkRule(rule: Rule, timeZone: string): void {
   for (const name of Object.keys(rule.staleMsByInput ?? {}))
     if (!inputs.includes(name))
       refuse(phrase`--stale names ${name}, but the condition uses ${inputs.join(', ') || 'nothing'}.`);
-  if (rule.deviceTimerMs !== undefined) {
-    if (rule.safe === 'on') refuse("A device's timer switches it off, so it cannot be used with the safe state on.");
+  if (rule.deviceTimerMs) {
+    if (finalState(rule) === 'on')
+      refuse("A device's timer switches it off, so it cannot be used with the safe state on.");
     if (target === undefined) refuse(phrase`--device-timer needs --switch.`);
-    if (target.timer === undefined)
-      refuse(
-        `${target.device} has no timer that Lattice can set. Tasmota from 13.4, Shelly from Gen 2 and some Zigbee plugs have one, but not those made by Tuya.`,
-      );
+    checkTimer(target);
   }
   if (cron === undefined && rule.moreRuns?.length) refuse(phrase`Further times need a first one in --cron.`);
   if ((cron === undefined) !== (durationMs === undefined))
     refuse(phrase`A start time and --duration go together, as in ${{ advice: '--duration ' }}10m.`);
   if (rule.minOnMs > (rule.maxRunMs ?? rule.minOnMs)) refuse('The minimum on time exceeds the maximum run time.');
+}
+
+/** Throws AUTOMATION_INVALID if the switch lacks the timer that the user has asked for. */
+export function checkTimer({ device, timer }: Target): void {
+  if (timer === undefined)
+    refuse(
+      `${device} has no timer that Lattice can set. A Pi with an updated shim, Tasmota from 13.4, Shelly from Gen 2 and some Zigbee plugs have one, but not those made by Tuya.`,
+    );
 }
 
 /** Throws METRIC_UNKNOWN if the rule names a sensor or a metric that has never reported. */

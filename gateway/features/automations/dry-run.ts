@@ -6,7 +6,8 @@ import { actionText, refuse } from './actions.ts';
 import { Actor } from './core/actor.ts';
 import { type Directory, evaluate, inputName, inputsFrom, type Samples, thresholdOf } from './core/condition.ts';
 import { NEW_CONTROL, step } from './core/controller.ts';
-import { type Action, keyOf, onOff, type Rule, type Sample, type Target } from './core/rule.ts';
+import { type Action, keyOf, onOff, type Rule, type Sample } from './core/rule.ts';
+import { timerFor } from './core/timer.ts';
 import type { Engine } from './engine.ts';
 
 /** What a rule would do next, apart from its timers, if its inputs had the given values. Throws AUTOMATION_INVALID. */
@@ -40,7 +41,7 @@ export function dryRun(
     state: onOff(isOn),
     reason: factText(isInBand ? { kind: 'inBand' } : reasonFact),
     inputs: samples.fresh.map((sample) => readingText(sample)),
-    commands: [...commandsOf(rule.target, isOn), ...(isOn ? rule.onEnter : rule.onLeave)].map(actionText),
+    commands: [...commandsOf(rule, isOn, directory), ...(isOn ? rule.onEnter : rule.onLeave)].map(actionText),
   };
 }
 
@@ -80,10 +81,12 @@ function assume(
   return { fresh: [...fresh.filter(isKept), ...assumed], stale: stale.filter(isKept) };
 }
 
-function commandsOf(target: Target | undefined, isOn: boolean): Action[] {
+function commandsOf(rule: Rule, isOn: boolean, directory: Directory): Action[] {
+  const { target } = rule;
   if (target === undefined) return [];
-  const { device, output, commands, timer } = target;
+  const { device, output, commands } = target;
+  const timer = isOn ? timerFor(target, directory.entry(device), { rule }, rule.maxRunMs) : undefined;
   if (commands === undefined)
-    return [{ kind: 'call', device, method: 'gpio', params: { output, value: Number(isOn) } }];
-  return ((isOn && timer?.on) || [commands[onOff(isOn)]]).map((message) => ({ kind: 'publish', ...message }));
+    return [{ kind: 'call', device, method: 'gpio', params: { output, value: Number(isOn), leaseMs: timer?.ms } }];
+  return (timer?.on ?? [commands[onOff(isOn)]]).map((message) => ({ kind: 'publish', ...message }));
 }

@@ -2,11 +2,19 @@ import { randomUUID } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { BrokerConnector } from '../../../core/net/mqtt/index.ts';
-import { type ListedSwitch, SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
+import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
+import {
+  type ListedSwitch,
+  RECEIVERS_TOPIC,
+  type Receivers,
+  receiversSchema,
+  SWITCHES_TOPIC,
+} from '../../../core/protocol/automations/switch-list.ts';
 import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../../core/protocol/index.ts';
 import { factText } from '../../../core/protocol/wording/automation-text.ts';
+import { serial } from '../../../core/structures/index.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import { adminAccount } from '../../admin/accounts.ts';
 import type { Shadows } from '../../devices/shadows/index.ts';
@@ -19,6 +27,10 @@ import type { Effects } from './engine.ts';
 import { Outages } from './outages.ts';
 
 const EXPIRY_S = 5;
+/** How long an enter action may wait in a session whose connection has died unnoticed. A leave action does not expire. */
+const QUEUED_ENTER_S = 300;
+/** How long the brokers get to say who receives a topic, and to confirm the list of switches. */
+const RESPONSE_MS = { receivers: 1_000, list: 15_000 };
 const REDIAL_MS = 2_000;
 /**
  * How often the list of switches that automations control is resent to each broker. A broker keeps only the last list that it received,
@@ -46,7 +58,7 @@ export interface MeshEffectsOptions {
 }
 
 /**
- * Sends automations' commands on separate MQTT connections, since the gateway's account may not publish on devices' topics. Commands use
+ * Sends automations' commands on separate MQTT connections, since the gateway's account may not publish on devices' topics. A switch's commands use
  * QoS 0 and a short expiry, so that they are not queued and delivered late. It also registers the switches with every broker, so that a
  * broker that has to refuse devices still lets the switches connect.
  */
@@ -61,6 +73,10 @@ export class MeshEffects implements Effects {
    */
   #listId = randomUUID();
   #dialledMs = 0;
+  /** The brokers that have not confirmed the last list of switches, by URL. */
+  readonly #unlisted = new Map<string, { overdueMs: number; error: string }>();
+  /** Keeps the actions in order, although the brokers may respond to their queries in another. */
+  readonly #inOrder = serial();
 
   constructor(options: MeshEffectsOptions) {
     this.#options = options;
@@ -76,15 +92,23 @@ export class MeshEffects implements Effects {
     const list = this.#switchList();
     const userProperties = { switch: list, ...(!this.#options.canIngest() && { reports: '1' }) };
     const listed = JSON.stringify([userProperties, Math.floor(clock.monotonicMs() / RELIST_MS)]);
-    for (const link of this.#links.values()) {
+    for (const [url, link] of this.#links) {
       if (!link.client.connected || link.listed === listed) continue;
       link.listed = listed;
       const properties = list.length > 0 ? { userProperties } : {};
-      link.client.subscribe(SWITCHES_TOPIC, { qos: 0, properties }, () => {});
+      const pending = this.#unlisted.getOrInsert(url, {
+        overdueMs: clock.monotonicMs() + RESPONSE_MS.list,
+        error: 'no response',
+      });
+      link.client.subscribe(SWITCHES_TOPIC, { qos: 0, properties }, (error) => {
+        if (error) pending.error = messageOf(error);
+        else this.#unlisted.delete(url);
+      });
     }
     if (!isNeeded) {
       for (const { client } of this.#links.values()) client.end(!client.connected);
       this.#links.clear();
+      this.#unlisted.clear();
     } else if (!this.isConnected || clock.monotonicMs() - this.#dialledMs >= REDIAL_MS) {
       this.#dialledMs = clock.monotonicMs();
       for (const url of connector.urls) if (!this.#links.has(url)) this.#links.set(url, { client: this.#connect(url) });
@@ -92,21 +116,43 @@ export class MeshEffects implements Effects {
     return this.isConnected;
   }
 
-  async switch({ ownName, output, commands }: Target, isOn: boolean): ReturnType<Effects['switch']> {
+  faults(): AutomationFault[] {
+    return [...this.#unlisted].flatMap(([url, { overdueMs, error }]) =>
+      this.#options.clock.monotonicMs() < overdueMs
+        ? []
+        : { kind: 'unregistered', broker: URL.parse(url)?.host ?? '', error },
+    );
+  }
+
+  async switch({ ownName, output, commands }: Target, isOn: boolean, leaseMs?: number): ReturnType<Effects['switch']> {
     if (commands !== undefined) return void (await this.#publish(commands[onOff(isOn)]));
     this.#listId = randomUUID();
-    return this.#call(ownName, 'gpio', { output, value: Number(isOn) }).then(
+    return this.#call(ownName, 'gpio', { output, value: Number(isOn), leaseMs }).then(
       () => isOn,
       ({ cause }: Error) => (NO_SUCH_SWITCH.includes(cause as string) ? 'absent' : null),
     );
   }
 
-  async run(action: Action, { rule, isEntered, reasonFact }: Parameters<Effects['run']>[1]): Promise<void> {
+  async run(
+    action: Action,
+    { rule, isEntered, reasonFact }: Parameters<Effects['run']>[1],
+    isRetry = false,
+  ): Promise<void> {
     const { site, keys, sender, clock, shadows, ownName } = this.#options;
     const { name = '', when = '' } = rule ?? {};
-    if (action.kind === 'publish') await this.#publish(action);
-    else if (action.kind === 'call') await this.#call(ownName(action.device), action.method, action.params);
-    else if (action.kind === 'shadow') {
+    // A message without a rule is part of a switch's command.
+    if (action.kind === 'publish') await (rule ? this.#deliver(action, isEntered, isRetry) : this.#publish(action));
+    else if (action.kind === 'call') {
+      const device = ownName(action.device);
+      const responses = await this.#receiversOf(meshTopic(site, device, 'cmd'));
+      // Calls it even without a known receiver, which may be on a broker that this gateway does not use.
+      const isAbsent = !responses.some(({ isConnected }) => isConnected);
+      const offline = new LatticeError('UNREACHABLE', `${action.device} is offline`);
+      if (isAbsent && isRetry) throw offline;
+      await this.#call(device, action.method, action.params).catch((error: Error) =>
+        Promise.reject(isAbsent && error.cause === undefined ? offline : error),
+      );
+    } else if (action.kind === 'shadow') {
       const request = parseShadowRequest({ state: { desired: action.settings } });
       await shadows?.desire(site, ownName(action.device), request, `automation ${name}`);
     } else {
@@ -122,8 +168,11 @@ export class MeshEffects implements Effects {
         isRoutine: true,
         facts: { kind: 'notice' } as const,
       };
+      // The request may have arrived, so its failure must not look like one that is retried.
       for (const destination of decryptDestinations(action.secret, keys))
-        await sender.send(destination, sent, new AbortController().signal);
+        await sender
+          .send(destination, sent, new AbortController().signal)
+          .catch((error: unknown) => Promise.reject(new Error(messageOf(error))));
     }
   }
 
@@ -161,13 +210,20 @@ export class MeshEffects implements Effects {
       resubscribe: false,
     });
     client.setMaxListeners(0);
-    client.on('message', (topic, payload) =>
-      topic === SWITCHES_TOPIC ? this.outages.noteRefusal(clock.wallMs()) : onReport(topic, payload),
-    );
+    client.on('message', (topic, payload) => {
+      if (topic === SWITCHES_TOPIC) this.outages.noteRefusal(clock.wallMs());
+      else if (topic !== RECEIVERS_TOPIC) onReport(topic, payload);
+    });
+    let wasUp = false;
+    client.on('connect', () => {
+      wasUp = true;
+    });
     client.on('connect', () => this.outages.noteBroker(url, true, clock.wallMs())).on('error', () => client.end(true));
     return client.on('close', () => {
       if (this.#links.get(url)?.client !== client) return;
       this.#links.delete(url);
+      // A broker that is down has its own problem in `status`. One that closes the connection over the list stays listed here.
+      if (!wasUp) this.#unlisted.delete(url);
       this.outages.noteBroker(url, false, clock.wallMs());
     });
   }
@@ -187,6 +243,47 @@ export class MeshEffects implements Effects {
 
   async #publish({ topic, payload }: Message): Promise<void> {
     await this.#connected().publishAsync(topic, payload, { qos: 0, properties: { messageExpiryInterval: EXPIRY_S } });
+  }
+
+  /** Publishes an action's message, and rejects with UNREACHABLE if no receiver was connected. */
+  async #deliver(message: Message, isEntered: boolean, isRetry: boolean): Promise<void> {
+    const { topic, payload } = message;
+    const responses = await this.#receiversOf(topic);
+    if (!responses.some(({ isConnected }) => isConnected)) {
+      // The first attempt is still published, for those who watch all topics.
+      if (!isRetry) await this.#publish(message);
+      throw new LatticeError('UNREACHABLE', `no connected device subscribes to ${topic}`);
+    }
+    const queueing = responses.find(({ canQueue }) => canQueue)?.client;
+    if (queueing === undefined) return this.#publish(message);
+    // A persistent session keeps the message, in case its connection has died unnoticed, or another receiver is the connected one.
+    const properties = isEntered ? { messageExpiryInterval: QUEUED_ENTER_S } : {};
+    const acknowledged = queueing.publishAsync(topic, payload, { qos: 1, properties });
+    await waitAtMost(this.#options.clock, EXPIRY_S * 1_000, acknowledged);
+  }
+
+  /** Asks each broker who receives a topic. Rejects with UNREACHABLE if only a broker that does not respond may have a receiver. */
+  async #receiversOf(topic: string): Promise<(Receivers & { client: MqttClient })[]> {
+    const [clients, id] = [this.#clients(), randomUUID()];
+    const responses: (Receivers & { client: MqttClient })[] = [];
+    const ask = async (client: MqttClient): Promise<void> => {
+      const responded = Promise.withResolvers<void>();
+      const hear = (heard: string, payload: Buffer): void => {
+        const response = heard === RECEIVERS_TOPIC ? tryParseJson(payload, receiversSchema) : undefined;
+        if (response?.id !== id) return;
+        responses.push({ ...response, client });
+        responded.resolve();
+      };
+      client
+        .on('message', hear)
+        .subscribe(RECEIVERS_TOPIC, { qos: 0, properties: { userProperties: { id, topic } } }, () => {});
+      await waitAtMost(this.#options.clock, RESPONSE_MS.receivers, responded.promise);
+      client.off('message', hear);
+    };
+    const asked = Promise.all(clients.map(ask));
+    await this.#inOrder(() => asked);
+    if (responses.length === clients.length || responses.some(({ isConnected }) => isConnected)) return responses;
+    throw new LatticeError('UNREACHABLE', 'a broker does not respond');
   }
 
   /** Unlike `lattice device call`, it sends the call once: a repeated `on` could overtake a later `off`. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import { messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { AutomationFault, Obstacle } from '../../../core/protocol/automations/automation-facts.ts';
 import { factText } from '../../../core/protocol/wording/automation-text.ts';
 import { TokenBucket } from '../../../core/structures/index.ts';
@@ -50,11 +50,17 @@ export interface Saved extends Snapshot {
   timeZone?: string;
   rules: Rule[];
   refusals?: Span[];
+  /** The machine's boot id. */
+  boot?: string;
+  /** Set by a clean stop. */
+  isStopped?: boolean;
+  isTimeDoubted?: boolean;
 }
 
 interface Frame extends Snapshot, Beat {
   /** The sender ticks, and expects beats. */
   isAwake: boolean;
+  isTimeDoubted: boolean;
   digest: number;
   refusals?: Span[];
   wallMs: number;
@@ -66,8 +72,11 @@ export interface Effects {
   /** Connects or disconnects, and returns whether commands can be sent. */
   use(isNeeded: boolean): boolean;
   /** Resolves with the state that a GPIO output replied (null without a reply), and with undefined for other switches. */
-  switch(target: Target, isOn: boolean): Promise<boolean | null | 'absent' | undefined>;
-  run(action: Action, output: Pick<Output, 'rule' | 'isEntered' | 'reasonFact'>): Promise<void>;
+  switch(target: Target, isOn: boolean, leaseMs?: number): Promise<boolean | null | 'absent' | undefined>;
+  /** Rejects with UNREACHABLE only if no device can have received the action. A retry is sent only if one can now. */
+  run(action: Action, output: Pick<Output, 'rule' | 'isEntered' | 'reasonFact'>, isRetry?: boolean): Promise<void>;
+  /** The brokers that have not taken the list of switches. */
+  faults?(): AutomationFault[];
 }
 
 export interface EngineOptions {
@@ -97,6 +106,8 @@ export class Engine {
   isLoaded = false;
   /** Set from a save that fails or hangs until one succeeds. */
   saveFault: AutomationFault | undefined;
+  /** Whether the clock may have stood still during a power cut. Schedules wait until `trustTime` is called, or a peer trusts it. */
+  isTimeDoubted = false;
   readonly table: Table;
   readonly election: Election;
   readonly #options: EngineOptions;
@@ -138,7 +149,14 @@ export class Engine {
   }
 
   now(): Now {
-    return { nowMs: this.nowMs(), wallMs: this.#options.clock.wallMs(), isTimeKnown: this.#options.isTimeKnown() };
+    const isTimeKnown = !this.isTimeDoubted && this.#options.isTimeKnown();
+    return { nowMs: this.nowMs(), wallMs: this.#options.clock.wallMs(), isTimeKnown };
+  }
+
+  trustTime(): void {
+    if (!this.isTimeDoubted) return;
+    this.isTimeDoubted = false;
+    void this.#save();
   }
 
   get isInUse(): boolean {
@@ -174,7 +192,8 @@ export class Engine {
     return this.#peers().flatMap(({ id, isUp }) => (isUp ? [] : id));
   }
 
-  start(saved: Saved | undefined): void {
+  start(saved: Saved | undefined, isTimeDoubted = false): void {
+    this.isTimeDoubted = isTimeDoubted;
     const { transport, clock, log } = this.#options;
     this.#unlisten = transport.onFrame(CHANNEL, (peer, bytes) => {
       try {
@@ -187,11 +206,14 @@ export class Engine {
     });
     if (saved === undefined) return;
     this.#options.effects.outages.merge(saved.refusals ?? [], clock.wallMs());
-    // Only the wall clock can measure the downtime. If it went back, the age of the inputs is unknown.
+    // Only the wall clock can measure the downtime. If it went back or stood still, the age of the inputs is unknown.
     const downMs = clock.wallMs() - saved.wallMs;
-    const isKnown = downMs > -SILENCE_MS;
+    const isKnown = downMs > -SILENCE_MS && !isTimeDoubted;
+    // For the same reason, a manual `on` may be long over.
+    const overrides =
+      saved.overrides?.map((each) => (each.isOn && isTimeDoubted ? { ...each, untilMs: saved.nowMs } : each)) ?? [];
     this.table.merge(
-      isKnown ? saved : { ...saved, samples: [] },
+      isKnown ? saved : { ...saved, overrides, samples: [] },
       this.nowMs() - (isKnown ? Math.max(0, downMs) : SAVE_MS_MAX),
     );
     this.#applyRules(saved.rules);
@@ -294,6 +316,7 @@ export class Engine {
     const isLate = transitMs > SILENCE_MS;
     if (!isLate || frame.isActing) this.election.hear(peer, frame, nowMs, Math.max(0, transitMs));
     if (isLate) return;
+    if (frame.isTimeDoubted === false && transitMs > -SILENCE_MS) this.trustTime();
     this.#options.effects.outages.merge(frame.refusals ?? [], this.#options.clock.wallMs());
     if (this.table.merge(frame, nowMs - Math.max(0, transitMs))) {
       void this.#save();
@@ -312,6 +335,7 @@ export class Engine {
       isReady,
       isActing,
       isAwake: this.#tickedMs !== undefined,
+      isTimeDoubted: this.isTimeDoubted,
       digest: this.table.digest,
       refusals: this.#options.effects.outages.refusals,
       wallMs: this.#options.clock.wallMs(),
@@ -401,7 +425,12 @@ export class Engine {
     try {
       if (this.#actor !== undefined)
         this.#act(
-          this.#actor.round(this.rules, this.now(), { isCutOff, isAwaitingInputs, suspension: this.#suspension }),
+          this.#actor.round(this.rules, this.now(), {
+            isCutOff,
+            isAwaitingInputs,
+            hasActionsInFlight: this.#actionsInFlight > 0,
+            suspension: this.#suspension,
+          }),
         );
     } catch (error) {
       log.error({ reason: messageOf(error) }, 'automations failed; retrying');
@@ -434,10 +463,10 @@ export class Engine {
     const { effects, clock, log } = this.#options;
     const nowMs = this.nowMs();
     if (changed.length > 0) this.#send({ nowMs, outputs: withRecentFacts(changed) });
-    for (const { target, isOn, messages } of commands) {
+    for (const { target, isOn, messages, leaseMs } of commands) {
       const cause = { isEntered: isOn, reasonFact: { kind: 'note', text: '' } } as const;
       const published = messages?.map((message) => effects.run({ kind: 'publish', ...message }, cause));
-      (published ? Promise.all(published).then(() => undefined) : effects.switch(target, isOn)).then(
+      (published ? Promise.all(published).then(() => undefined) : effects.switch(target, isOn, leaseMs)).then(
         (value) => {
           if (value === undefined) return;
           const sample = { device: target.device, metric: target.output, atMs: this.nowMs() };
@@ -446,30 +475,40 @@ export class Engine {
         (error: unknown) => log.debug({ device: target.device, reason: messageOf(error) }, 'failed to switch'),
       );
     }
-    if (changed.length === 0) return;
+    if (changed.length + actions.length === 0) return;
     // Actions wait for the save, so that a crash does not repeat them. If the save fails or hangs they run anyway, since any action may be
     // the one that makes a machine safe. A crash before the next successful save can then repeat an action or omit its counterpart.
-    const saved = waitAtMost(clock, SAVE_WAIT_MS, this.#save());
-    for (const { key, output, action } of actions) {
+    const saved = changed.length === 0 ? Promise.resolve() : waitAtMost(clock, SAVE_WAIT_MS, this.#save());
+    for (const { key, output, action, isRetry } of actions) {
       this.#actionsInFlight++;
       saved
         .then(() => {
-          if (this.nowMs() - nowMs > ACTION_MS_MAX) throw new Error('it expired');
-          return effects.run(routedAction(action, this.#options.directory), output);
+          if (this.nowMs() - nowMs > ACTION_MS_MAX) throw new LatticeError('UNREACHABLE', 'it expired');
+          return effects.run(routedAction(action, this.#options.directory), output, isRetry);
         })
-        .catch((error: unknown) =>
-          this.#noteFailure(key, { kind: 'actionFailed', action: action.kind, error: messageOf(error) }),
+        .then(
+          () => isRetry && this.#noteOutcome(key, output, action),
+          (error: unknown) => {
+            const isWaiting = codeOf(error) === 'UNREACHABLE';
+            if (!(isRetry && isWaiting)) this.#noteOutcome(key, output, action, { error: messageOf(error), isWaiting });
+          },
         )
         .finally(() => this.#actionsInFlight--);
     }
   }
 
-  #noteFailure(key: string, fault: AutomationFault): void {
-    const { outputs } = this.table;
-    const output = outputs.get(key);
+  /** Records that an action has failed, or that its retry has succeeded. `cause` is the output when the action was started. */
+  #noteOutcome(key: string, cause: Output, action: Action, failure?: { error: string; isWaiting: boolean }): void {
+    const output = this.table.outputs.get(key);
     if (output === undefined || this.#unlisten === undefined) return;
-    this.#options.log.warn({ automation: output.rule?.name }, factText(fault));
-    const next = revised(logged(output, 'fault', fault, this.#options.clock.wallMs()));
+    const missed = output.missed?.filter((each) => !isDeepStrictEqual(each.action, action)) ?? [];
+    if (failure && output.isEntered === cause.isEntered) missed.push({ action, ...failure });
+    const fact: AutomationFault = failure
+      ? { kind: 'actionFailed', action: action.kind, error: failure.error }
+      : { kind: 'note', text: `the ${action.kind} action has run` };
+    if (failure) this.#options.log.warn({ automation: output.rule?.name }, factText(fact));
+    const noted = { ...output, missed: missed.length > 0 ? missed : undefined };
+    const next = revised(logged(noted, failure ? 'fault' : 'recovered', fact, this.#options.clock.wallMs()));
     this.#share({ nowMs: this.nowMs(), outputs: [[key, next]] });
     void this.#save();
   }
@@ -491,7 +530,15 @@ export class Engine {
     });
     try {
       const [rules, { refusals }] = [[...this.rules.values()], effects.outages];
-      await save({ ...this.table.snapshot(this.nowMs()), wallMs: clock.wallMs(), timeZone, rules, refusals });
+      await save({
+        ...this.table.snapshot(this.nowMs()),
+        wallMs: clock.wallMs(),
+        timeZone,
+        rules,
+        refusals,
+        isStopped: this.#unlisten === undefined,
+        isTimeDoubted: this.isTimeDoubted,
+      });
       this.saveFault = undefined;
     } catch (error) {
       const reason = messageOf(error);

@@ -3,12 +3,17 @@ import { join } from 'node:path';
 import { messageOf } from '../../../core/errors/index.ts';
 import { stateFile } from '../../../core/files/index.ts';
 import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../../core/protocol/index.ts';
+import { repeat, systemClock } from '../../../core/time/index.ts';
 import { migratedAutomationsFile } from '../../../migrations/automations.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import type { ProbeState } from '../alerts/core/index.ts';
 import { notifications } from '../notifications/feature.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
+import { isConfirmed, mayHaveStoodStill, SCHEDULE_ERROR_MS_MAX, thisMachine } from './power-cut.ts';
 import { automationRoutes } from './routes.ts';
+
+/** How often a doubted time is checked again. */
+const TIME_CHECK_MS = 5_000;
 
 /** Rules that turn switches on and off. On a gateway without consensus configured, the routes only return an error that says so. */
 export const automations: Feature = { name: 'automations', start };
@@ -57,6 +62,7 @@ async function start(site: Site): Promise<Running> {
   });
   const restoredMs = await readFile(join(config.dataDir, 'restored'), 'utf8').then(Number, () => 0);
   if (restoredMs > 0) effects.outages.noteRestore(restoredMs);
+  const machine = await thisMachine(clock);
   const engine = new Engine({
     gateway: config.id,
     get timeZone() {
@@ -70,7 +76,7 @@ async function start(site: Site): Promise<Running> {
       entry: (device) => effects.outages.apply(directory.entry(device)),
     },
     effects,
-    save: file.save,
+    save: (state) => file.save({ ...state, boot: machine.boot }),
     onNewRules: (rules) => {
       tap.seed(rules);
       if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(() => tap.seed(rules));
@@ -98,7 +104,14 @@ async function start(site: Site): Promise<Running> {
     liveOf: devices.live,
     probes,
   });
-  engine.start(await file.load());
+  const last = await file.load();
+  const isTimeSure = async (): Promise<boolean> =>
+    cluster.time?.meshAt(clock.monotonicMs()).kind === 'absolute' || isConfirmed(clock, systemClock);
+  engine.start(last, config.time.waitAfterPowerCut && mayHaveStoodStill(last, machine) && !(await isTimeSure()));
+  const timeCheck = repeat(clock, TIME_CHECK_MS, async () => {
+    if (!engine.isTimeDoubted) timeCheck.cancel();
+    else if (await isTimeSure()) engine.trustTime();
+  });
   const book = new RuleBook({
     group: agreement.coordinator,
     author,
@@ -109,7 +122,12 @@ async function start(site: Site): Promise<Running> {
   site.collections.add(book.collection);
   const stopped = new AbortController();
   const following = book.follow(stopped.signal);
-  const unsubscribe = timeTrust.onStep((step) => engine.onStep(step));
+  const unsubscribe = timeTrust.onStep((step) => {
+    // Someone has set the clocks. A small correction may only settle a difference between the wrong clocks of several nodes.
+    if (step.cause === 'operator' || (step.cause === 'correction' && step.byMs > SCHEDULE_ERROR_MS_MAX))
+      engine.trustTime();
+    engine.onStep(step);
+  });
   const isDenied = (user: string, topic: string): boolean =>
     site.authenticator.directory.records
       .get(user)
@@ -145,6 +163,7 @@ async function start(site: Site): Promise<Running> {
     async stop() {
       stopped.abort();
       unsubscribe();
+      timeCheck.cancel();
       await Promise.all([engine.stop(), following]);
     },
   };

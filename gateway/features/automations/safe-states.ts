@@ -36,7 +36,7 @@ export function holdSafeStates(
   const engine = new Engine({
     gateway: '',
     timeZone: saved?.timeZone ?? 'UTC',
-    isTimeKnown: () => saved?.timeZone !== undefined && clock.wallMs() >= saved.wallMs,
+    isTimeKnown: () => saved?.timeZone !== undefined && !saved.isTimeDoubted && clock.wallMs() >= saved.wallMs,
     transport: { peers: () => [], send: () => false, onFrame: () => () => {} },
     directory: { entry: () => undefined, locationOf: () => undefined, nameOf: (name) => name },
     effects: {

@@ -6,20 +6,22 @@ import { shortWaitWarning } from '../../../core/liveness/words.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import type * as api from '../../../core/protocol/automations/automations.ts';
-import { AUTOMATIONS_MAX } from '../../../core/protocol/automations/automations.ts';
+import { AUTOMATIONS_MAX, OVERRIDE_MS_DEFAULT } from '../../../core/protocol/automations/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { factText, faultsText } from '../../../core/protocol/wording/automation-text.ts';
-import { type Clock, delay, HOUR_MS } from '../../../core/time/index.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { clarifiedWhen, hysteresisWarnings, isHeldState, readsField, selectorOf } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
 import { actionText, checkTopic, parseAction, refuse, writtenAction } from './actions.ts';
-import { checkRule, checkSensors, conflictOf, timeFlags } from './checks.ts';
+import { checkRule, checkSensors, checkTimer, conflictOf, timeFlags } from './checks.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
+import { isLeftOn } from './core/controller.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
 import { routedAction, SWITCHING, withRoute } from './core/route.ts';
 import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
+import { offeredTimer } from './core/timer.ts';
 import { dryRun } from './dry-run.ts';
 import type { Effects, Engine } from './engine.ts';
 import { type ReplayOptions, replay } from './replay.ts';
@@ -28,7 +30,8 @@ import { declaredOutputs, outputsOf, switchOf } from './switches.ts';
 import { AGE_MS_MAX, type Tap } from './tap.ts';
 import { faultsOf, problemFields, revisionOf, ruleView, subjectOf, switchView } from './views.ts';
 
-const OVERRIDE_MS = { once: 10_000, default: HOUR_MS };
+/** How long a manual command without a duration is repeated. */
+const ONCE_MS = 10_000;
 /** How long a request waits for its effect. */
 const SETTLE_MS = { poll: 25, confirm: 2_000, max: 5_000 };
 const SWITCHES_LISTED_MAX = 1_000;
@@ -117,7 +120,8 @@ export class AutomationService {
       return fault ? problem('AUTOMATION_FAULT', rule.name, [fault]) : [];
     });
     const unsaved = engine.saveFault ? problem('AUTOMATION_UNSAVED', undefined, [engine.saveFault]) : [];
-    return [untimed, faults, unconfirmed, unsaved].flat();
+    const unregistered = problem('AUTOMATION_FAULT', undefined, this.#options.effects.faults?.() ?? []);
+    return [untimed, faults, unconfirmed, unsaved, unregistered].flat();
   }
 
   /** Builds and checks the rule that a request describes. */
@@ -178,7 +182,7 @@ export class AutomationService {
     const { book, directory, engine } = this.#options;
     const rule = await this.#ruleOf(request, by);
     const { state, sinceMs, reason, reasonFact, reported, problem, problemFacts, ...rest } = ruleView(engine, rule, []);
-    const { warnings, warningFacts, createdBy, isUnconfirmed, ...settings } = rest;
+    const { warnings, warningFacts, createdBy, isUnconfirmed, offAfterMs, ...settings } = rest;
     await book.change(
       rule.name,
       { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...settings, by })) },
@@ -197,6 +201,7 @@ export class AutomationService {
         if (old?.isPaused && request.isPaused === false)
           refuse(`isPaused: ${old.name} is paused. Resume it first, or leave out isPaused.`);
         Object.assign(rule, { isPaused: request.isPaused ?? old?.isPaused ?? false, label: rule.label ?? old?.label });
+        rule.resumeId = old?.resumeId;
         return others.length < AUTOMATIONS_MAX
           ? rule
           : refuse(`A site can have at most ${AUTOMATIONS_MAX} automations.`);
@@ -238,7 +243,13 @@ export class AutomationService {
   async setPaused(name: string, isPaused: boolean, by: string): Promise<api.Automation> {
     const { book } = this.#options;
     const act = { act: (isPaused ? AUTOMATIONS.pause : AUTOMATIONS.resume).audit, details: { by } };
-    await book.change(name, act, (rules) => ({ ...existing(rules, name), id: randomUUID(), isPaused }));
+    const id = randomUUID();
+    await book.change(name, act, (rules) => ({
+      ...existing(rules, name),
+      id,
+      isPaused,
+      ...(!isPaused && { resumeId: id }),
+    }));
     const rule = existing(await book.rules(), name);
     await this.#applied(rule);
     return this.#viewOf(rule, this.#entries(), this.#offlineWarnings());
@@ -286,10 +297,12 @@ export class AutomationService {
   }
 
   /** Resolves once the switch has confirmed the command, or after a few seconds with a `problem`. */
-  async switch(device: string, { state, output, forMs }: api.SwitchRequest, by: string): Promise<api.SwitchView> {
+  async switch(device: string, request: api.SwitchRequest, by: string): Promise<api.SwitchView> {
+    const { state, output, forMs, deviceTimerMs: timerMs } = request;
     const { engine, clock } = this.#options;
     const { outputs, overrides, inputs } = engine.table;
-    const target = state === 'on' ? this.#targetOf(device, output, by) : this.#releasedTarget(device, output, by);
+    const target =
+      state === 'on' ? this.#targetOf(device, output, by, timerMs) : this.#releasedTarget(device, output, by);
     const key = switchKey(target);
     // A held switch that has gone cannot confirm an `off`. A mistyped name is not held, so it still fails.
     const wasHeld = this.#isHeld(target);
@@ -297,13 +310,19 @@ export class AutomationService {
     if (state === 'auto' && forMs !== undefined) refuse('`auto` takes no duration.');
     if (!outputs.has(key) && [...outputs.values()].filter(({ mode }) => mode !== 'idle').length >= OUTPUTS_MAX)
       refuse(`At most ${OUTPUTS_MAX} switches can be driven at a time.`);
-    const isOnce = forMs === undefined && engine.rules.get(key)?.isPaused !== false;
+    const rule = engine.rules.get(key);
+    // The maximum run time protects the machine, so it applies during a pause too.
+    const limitMs = state === 'on' && rule?.isPaused && !isLeftOn(rule) ? rule.maxRunMs : undefined;
+    const lastingMs = forMs ?? (rule?.isPaused === false ? OVERRIDE_MS_DEFAULT : limitMs);
+    const isOnce = lastingMs === undefined;
+    if (timerMs && (isOnce || state !== 'on')) refuse("The device's timer needs `on` and a duration.");
+    if (timerMs) checkTimer(target);
     const isOn = state === 'auto' ? undefined : state === 'on';
     // The wall time orders the overrides of gateways that cannot reach each other.
     const serial = Math.max((overrides.get(key)?.serial ?? 0) + 1, Math.floor(clock.wallMs()));
     const sinceMs = engine.nowMs();
-    const untilMs = sinceMs + (forMs ?? (isOnce ? OVERRIDE_MS.once : OVERRIDE_MS.default));
-    await engine.override({ serial, target, isOn, untilMs, isOnce, by });
+    const untilMs = sinceMs + (lastingMs ?? ONCE_MS);
+    await engine.override({ serial, target, isOn, untilMs, isOnce, timerMs, by });
     const isApplied = (): boolean => (outputs.get(key)?.serial ?? 0) >= serial;
     await this.#until(() => {
       const report = inputs.reportOf(target, engine.nowMs());
@@ -355,22 +374,16 @@ export class AutomationService {
       );
     const ownName = directory.ownName(device);
     const found = switchOf({ ...entry, device: ownName }, channel, device);
-    if (found.kind === 'gpio') return { device, ownName, output: found.output };
-    const commands = { on: found.command(true), off: found.command(false) };
-    const armed = timerMs === undefined ? undefined : found.timer?.(Math.round(timerMs / 1_000));
+    const commands = found.kind === 'gpio' ? undefined : { on: found.command(true), off: found.command(false) };
+    const target: Target = { device, ownName, output: found.output, ...(commands && { commands }) };
+    const timer = timerMs ? offeredTimer(target, entry, timerMs) : undefined;
     // Checks the command topics against the user's ACL, since a device chooses its own topic and could name any.
     const aliases = Object.values(entry.route ?? {}).flatMap(
       (address) => SWITCHING.get(entry.input)?.command(address, found.output, true) ?? [],
     );
-    if (by !== undefined)
-      for (const { topic } of [commands.on, ...aliases, ...(armed?.on ?? [])]) this.#checkTopic(topic, by);
-    return {
-      device,
-      ownName,
-      output: found.output,
-      commands,
-      ...(armed && timerMs && { timer: { ...armed, ms: timerMs } }),
-    };
+    if (by !== undefined && commands)
+      for (const { topic } of [commands.on, ...aliases, ...(timer?.on ?? [])]) this.#checkTopic(topic, by);
+    return { ...target, ...(timer && { timer }) };
   }
 
   #checkTopic(topic: string, by: string): void {
@@ -425,7 +438,9 @@ export class AutomationService {
     if (engine.isUnconfirmed) warnings.push({ kind: 'savedCopy' });
     const timerProblem = this.#timerProblem(rule);
     const timer = this.#timerOf(target);
-    const isTimerUncertain = timer ? timer.isUncertain : timerProblem || (target?.timer && !isProtected(target));
+    const isTimerUncertain = timer
+      ? timer.isUncertain
+      : timerProblem || (target?.commands && target.timer && !isProtected(target));
     if (timerProblem) warnings.push(timerProblem);
     else if (target?.timer && isTimerUncertain) warnings.push({ kind: 'timerUncertain', device: target.device });
     for (const late of tap.lagging)
@@ -440,7 +455,7 @@ export class AutomationService {
     if (engine.election.actor(engine.nowMs()) === undefined) warnings.push({ kind: 'noActor' });
     return {
       ...ruleView(engine, rule, [...warnings, ...more]),
-      canUseDeviceTimer: rule.safe === 'off' && timer !== undefined,
+      canUseDeviceTimer: !isLeftOn(rule) && timer !== undefined,
       ...(isTimerUncertain && { isTimerUncertain: true }),
     };
   }
@@ -451,7 +466,7 @@ export class AutomationService {
    */
   #timerProblem(rule: Rule): AutomationFault | undefined {
     const { deviceTimerMs, target } = rule;
-    if (deviceTimerMs === undefined || target === undefined) return undefined;
+    if (!deviceTimerMs || target === undefined) return undefined;
     if (target.timer && (this.#timerOf(target) || !this.#options.directory.entry(target.device))) return undefined;
     return { kind: 'noTimer', ...subjectOf(rule), device: target.device };
   }

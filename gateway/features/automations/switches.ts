@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { Switching, SwitchMessage, SwitchTimer } from '../../../core/inputs/index.ts';
+import type { Switching, SwitchMessage } from '../../../core/inputs/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { SWITCHING } from './core/route.ts';
 
@@ -8,12 +8,7 @@ export type Switchable = Pick<DeviceEntry, 'device' | 'input' | 'address' | 'met
 
 export type Switch =
   /** The device reports the output's state in the metric `output`. */
-  | {
-      kind: 'publish';
-      output: string;
-      command: (isOn: boolean) => SwitchMessage;
-      timer?: (seconds: number) => SwitchTimer | undefined;
-    }
+  | { kind: 'publish'; output: string; command: (isOn: boolean) => SwitchMessage }
   /** The `gpio` call of the shim or a polled device, whose result has the state. */
   | { kind: 'gpio'; output: string };
 
@@ -80,12 +75,7 @@ export function switchOf(entry: Switchable, channel?: string, device = entry.dev
   if (outputs.length === 0) throw refuse('has not reported an output. If it has one, switch it once by hand');
   const output = choose(outputs, channel === undefined ? outputs : matching(outputs, channel, switching));
   const address = entry.address ?? switching.defaultAddress(entry.device);
-  return {
-    kind: 'publish',
-    output,
-    command: (isOn) => switching.command(address, output, isOn),
-    timer: (seconds) => switching.timer?.(address, output, seconds, entry.meta ?? {}),
-  };
+  return { kind: 'publish', output, command: (isOn) => switching.command(address, output, isOn) };
 }
 
 function matching(outputs: string[], channel: string, { mainOutput }: Switching): string[] {

@@ -9,14 +9,18 @@ import { fnv1a } from '../../../core/protocol/index.ts';
 import { factText, faultsText, warningText } from '../../../core/protocol/wording/automation-text.ts';
 import { actionText } from './actions.ts';
 import { fewInputs } from './core/condition.ts';
+import { overrideEndMs } from './core/controller.ts';
 import { keyOf, onOff, type Rule, switchKey, switchName, type Target } from './core/rule.ts';
+import { timerFor } from './core/timer.ts';
 import type { Engine } from './engine.ts';
 
 /** Why the output under `key` needs attention. */
 export function faultsOf(engine: Engine, key: string, now = engine.now()): AutomationFault[] {
   const { outputs, inputs } = engine.table;
-  const { faultFact, isStopped, isLockedOut } = outputs.get(key) ?? {};
+  const { faultFact, isStopped, isLockedOut, missed = [], rule: last } = outputs.get(key) ?? {};
   const faults: AutomationFault[] = faultFact ? [faultFact] : [];
+  for (const { action, ...failure } of missed)
+    if (last) faults.push({ kind: 'actionMissed', ...subjectOf(last), action: action.kind, ...failure });
   const rule = engine.rules.get(key);
   if (rule === undefined || rule.isPaused) return faults;
   const [subject, missing, { obstacle }] = [subjectOf(rule), inputs.missing(rule, now), engine];
@@ -86,7 +90,8 @@ function stateView(engine: Engine, key: string, target: Target | undefined): Omi
     ...reasonFields(output?.reasonFact ?? { kind: 'notStarted' }),
     ...(reported !== undefined && { reported: onOff(reported) }),
     ...problemFields(faultsOf(engine, key)),
-    ...(output?.mode === 'override' && override !== undefined && { overrideUntilMs: wallOf(override.untilMs) }),
+    ...(output?.mode === 'override' &&
+      override !== undefined && { overrideUntilMs: wallOf(overrideEndMs(override, output, engine.rules.get(key))) }),
   };
 }
 
@@ -109,7 +114,9 @@ export const revisionOf = ({ id, formerNames = [], locations }: Rule): string =>
   `${id}.${formerNames.length}${locations.length > 0 ? `.${fnv1a(locations.join())}` : ''}`;
 
 export function ruleView(engine: Engine, rule: Rule, warnings: AutomationFault[]): Automation {
-  const { id, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;
+  const { id, resumeId, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;
+  const { inputs } = engine.table;
+  const named = inputs.named(target);
   return {
     ...settings,
     revision: revisionOf(rule),
@@ -117,7 +124,7 @@ export function ruleView(engine: Engine, rule: Rule, warnings: AutomationFault[]
     onEnter: onEnter.map(actionText),
     onLeave: onLeave.map(actionText),
     ...stateView(engine, keyOf(rule), target),
-    deviceTimerMs: target?.timer?.ms,
+    offAfterMs: named && timerFor(named, inputs.entryOf(named), { rule }, rule.maxRunMs)?.ms,
     ...(engine.isUnconfirmed && { isUnconfirmed: true }),
     warnings: warnings.map((fact) => warningText(fact)),
     warningFacts: warnings,

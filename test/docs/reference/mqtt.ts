@@ -140,6 +140,10 @@ export const OTHERS: Record<string, Topic> = {
     'broker',
     'Internal. Automations subscribe to it to list their switches, which an unavailable broker then keeps connected.',
   ],
+  '$SYS/lattice/receivers': [
+    'broker',
+    'Internal. Automations subscribe to it to ask whether a device would receive an action.',
+  ],
   '$SYS/lattice/key': [
     'broker',
     'After a [key rotation](../encryption.md#replace-the-site-key), answers a device that subscribes with its new password and release key. Sent on that connection only.',

@@ -13,6 +13,54 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
+describe('a lease', () => {
+  function open(saved: string[] = []) {
+    const [clock, pump] = [new VirtualClock(), { isOn: saved.length > 0, isBroken: false, saved }];
+    const set = async (isOn: boolean) => {
+      if (pump.isBroken) throw new Error('The bus is busy.');
+      pump.isOn = isOn;
+    };
+    const leases = { load: async () => pump.saved, save: async (saved) => void Object.assign(pump, { saved }) };
+    const outputs = new GpioOutputs({ lines: {}, others: new Map([['pump', set]]), leases, clock });
+    const on = (leaseMs: number) => outputs.set('pump', true, { leaseMs });
+    const pass = async (ms: number) => {
+      clock.advance(ms);
+      await new Promise(setImmediate);
+      return pump.isOn;
+    };
+    return { outputs, pump, on, pass };
+  }
+
+  it('ends unless it is renewed, and retries a failed off', async () => {
+    const { pump, on, pass } = open();
+    await on(30_000);
+    await pass(20_000);
+    await on(30_000);
+    expect(await pass(29_999)).toBe(true);
+    pump.isBroken = true;
+    await pass(1);
+    pump.isBroken = false;
+    expect([await pass(5_000), pump.saved]).toEqual([false, []]);
+  });
+
+  it('ends when the shim stops, and after a crash', async () => {
+    const { outputs, pump, on } = open();
+    await on(30_000);
+    const next = open(pump.saved);
+    await Promise.all([outputs.stop(), next.outputs.start()]);
+    expect([pump.isOn, await next.pass(0), next.pump.saved]).toEqual([false, false, []]);
+  });
+
+  it('is cancelled by a command without one', async () => {
+    const { outputs, pump, on, pass } = open();
+    await on(30_000);
+    await outputs.set('pump', true);
+    await pass(60_000);
+    await outputs.stop();
+    expect([pump.isOn, pump.saved]).toEqual([true, []]);
+  });
+});
+
 describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (version) => {
   it('keep their value until set again, with one process per line', async () => {
     const tools = await FakeGpioTools.create(folder, version);

@@ -51,7 +51,7 @@ export const tasmotaSwitching: Switching = {
     return {
       on: [{ topic, payload: String(Math.round(seconds * 1_000)) }],
       release: [{ topic, payload: '' }],
-      ...(!software && { needs: 'Tasmota 13.4 or later' }),
+      ...(!/^\d+\.\d/.test(software ?? '') && { needs: 'Tasmota 13.4 or later' }),
       caveat:
         'The timer needs Tasmota 13.4 or later; an older plug stays off. A restart clears it, so set PowerOnState 0 on the plug.',
     };

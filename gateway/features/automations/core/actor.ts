@@ -6,7 +6,7 @@ import type {
   Obstacle,
 } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { AutomationEvent } from '../../../../core/protocol/automations/automations.ts';
-import { isLeftOn, NEW_CONTROL, type Situation, step } from './controller.ts';
+import { actionsOf, type Control, deadlineMs, isLeftOn, NEW_CONTROL, type Situation, step } from './controller.ts';
 import { Relay, type Report } from './relay.ts';
 import {
   type Action,
@@ -21,6 +21,7 @@ import {
 } from './rule.ts';
 import { Schedule } from './schedule.ts';
 import { type Output, revised, type Table } from './table.ts';
+import { timerFor } from './timer.ts';
 
 const HISTORY_MAX = 100;
 /** A history entry's fact has at most this many readings, since every snapshot includes the whole history. */
@@ -28,6 +29,8 @@ const READINGS_MAX = 4;
 /** The reasons for an output's state that can change with every reading. The history logs them only when the output switches. */
 const PASSING: AutomationReason['kind'][] = ['condition', 'minOn', 'minOff'];
 const REPEAT_MS = 60_000;
+/** How often an action that waits for its device is retried. */
+const RETRY_MS = 2_000;
 /** Added to an output's version so that it wins the merge after a partition. It exceeds the changes that peers can make meanwhile. */
 const VERSION_LEAD = 1_000_000;
 
@@ -36,6 +39,7 @@ export interface Command {
   isOn: boolean;
   /** MQTT messages to send instead of the plain on/off command, in order to also arm or cancel the device's built-in auto-off timer. */
   messages?: Message[] | undefined;
+  leaseMs?: number | undefined;
 }
 
 export interface Context {
@@ -43,6 +47,8 @@ export interface Context {
   isAwaitingInputs: boolean;
   /** The rules may have changed without this gateway's knowledge. */
   isCutOff: boolean;
+  /** An action has not ended yet, and may still fail. */
+  hasActionsInFlight: boolean;
   /** Set if this gateway is about to lose control of the switches, which must then go to their safe states. */
   suspension: Obstacle | undefined;
 }
@@ -50,7 +56,7 @@ export interface Context {
 export interface Round {
   changed: [key: string, output: Output][];
   commands: Command[];
-  actions: { key: string; output: Output; action: Action }[];
+  actions: { key: string; output: Output; action: Action; isRetry?: true }[];
 }
 
 /**
@@ -63,6 +69,7 @@ export class Actor {
   readonly #relays = new Map<string, { relay: Relay; command: string }>();
   /** The outputs whose version was raised by VERSION_LEAD since this gateway lost the KV store, so that each is raised only once. */
   readonly #claimed = new Set<string>();
+  #retriedMs = Number.NEGATIVE_INFINITY;
   #schedules = new WeakMap<Rule, Schedule>();
 
   constructor(table: Table, timeZone: string) {
@@ -81,11 +88,14 @@ export class Actor {
     );
   }
 
-  round(rules: ReadonlyMap<string, Rule>, now: Now, { isCutOff, isAwaitingInputs, suspension }: Context): Round {
+  round(rules: ReadonlyMap<string, Rule>, now: Now, context: Context): Round {
+    const { isCutOff, isAwaitingInputs, hasActionsInFlight, suspension } = context;
     const { outputs, overrides, inputs } = this.#table;
     const { nowMs, wallMs } = now;
     const round: Round = { changed: [], commands: [], actions: [] };
     if (!isCutOff) this.#claimed.clear();
+    const mayRetry = !hasActionsInFlight && nowMs - this.#retriedMs >= RETRY_MS;
+    if (mayRetry) this.#retriedMs = nowMs;
     // Handles switches without a rule first. If a rule was edited to control another switch, its `onLeave` actions for the old switch then
     // run before its `onEnter` actions for the new one, and cannot undo them.
     const unruled = [...outputs.keys(), ...overrides.keys()].filter((key) => !rules.has(key));
@@ -97,6 +107,9 @@ export class Actor {
       const report = target && inputs.reportOf(target, nowMs);
       const { fresh = [], levels = new Map(), unknown = [] } = (rule && inputs.evaluate(rule, now)) ?? {};
       if (rule && rule.id !== before.rule?.id && unknown.length > 0 && isAwaitingInputs && !suspension) continue;
+      const hasActionsLeft =
+        before.missed?.some(({ isWaiting }) => isWaiting || !target) ||
+        (hasActionsInFlight && actionsOf(before).length > 0);
       const { control, actions } = step(before, {
         rule,
         override,
@@ -105,11 +118,11 @@ export class Actor {
         unknown,
         time: rule && this.timeOf(rule, now),
         reported: report?.isOn,
-        isSettled: this.#relays.get(key)?.relay.isSettled ?? false,
+        isSettled: !hasActionsLeft && (target === undefined || (this.#relays.get(key)?.relay.isSettled ?? false)),
         suspension: rule && mayRunUnattended(rule, before) ? undefined : suspension,
       });
       const { isOn, reasonFact: fact, mode } = control;
-      let output: Output = { ...before, ...control, target };
+      let output: Output = { ...before, ...control, target, missed: stillMissed(before, control) };
       if (isOn !== undefined) {
         const isPassing = PASSING.includes(fact.kind);
         const isSame = isDeepStrictEqual(fact, before.reasonFact);
@@ -118,7 +131,11 @@ export class Actor {
       }
       // Clears the fault when the command changes or ends, since it applied only to the previous command.
       if (mode === 'idle' || isOn !== before.isOn) output = withoutFault(output);
-      output = this.#drive(key, output, report, now, round.commands);
+      output = this.#drive(key, output, rule, report, now, round.commands);
+      // An enter action waits during an override, since someone may be working on the machine.
+      if (mayRetry && (mode === 'rule' || !output.isEntered))
+        for (const { action, isWaiting } of output.missed ?? [])
+          if (isWaiting) round.actions.push({ key, output, action, isRetry: true });
       // While this gateway is cut off, its peers may have removed the rule and marked the output idle. Raises the version so that this
       // gateway's record wins when they reconnect. Otherwise no gateway would know of this command, and none would undo it.
       if (isCutOff && mode === 'rule' && (isOn === true) !== isLeftOn(rule) && !this.#claimed.has(key)) {
@@ -142,14 +159,27 @@ export class Actor {
   }
 
   /** Adds the output's command if it is due, and returns the output with its fault and timer updated. */
-  #drive(key: string, given: Output, report: Report | undefined, { nowMs, wallMs }: Now, commands: Command[]): Output {
+  #drive(
+    key: string,
+    given: Output,
+    rule: Rule | undefined,
+    report: Report | undefined,
+    { nowMs, wallMs }: Now,
+    commands: Command[],
+  ): Output {
     const { target, isOn, mode, serial, release } = given;
     if (target === undefined || isOn === undefined || mode === 'idle') {
       this.#relays.delete(key);
       return given;
     }
-    const timer = isOn && mode !== 'leaving' ? target.timer : undefined;
-    const [known, command] = [this.#relays.get(key), `${isOn} ${serial} ${timer?.ms} ${target.route?.to}`];
+    const override = mode === 'override' ? this.#table.overrides.get(key) : undefined;
+    const timerOf = (leftMs?: number): Target['timer'] =>
+      isOn && mode !== 'leaving'
+        ? timerFor(target, this.#table.inputs.entryOf(target), { rule, override }, leftMs)
+        : undefined;
+    const timer = timerOf();
+    const endMs = timer && deadlineMs(given, rule, override);
+    const [known, command] = [this.#relays.get(key), `${isOn} ${serial} ${timer?.ms} ${endMs} ${target.route?.to}`];
     // Repeats at least four times per device timer period, so that two repeats in a row can be lost. An `off` for a target without command
     // topics is not repeated once confirmed, since repeated writes could wear out a Modbus unit's memory.
     const repeatMs = timer ? Math.min(REPEAT_MS, timer.ms / 4) : isOn || target.commands ? REPEAT_MS : Number.MAX_VALUE;
@@ -158,7 +188,8 @@ export class Actor {
     if (relay.poll(report, nowMs)) {
       const plain = target.commands?.[onOff(isOn)];
       const released = release && plain && (isOn ? [...release, plain] : [plain, ...release]);
-      commands.push({ target, isOn, messages: timer?.on ?? released });
+      const armed = endMs === undefined ? undefined : timerOf(endMs - nowMs);
+      commands.push({ target, isOn, ...(plain ? { messages: armed?.on ?? released } : { leaseMs: armed?.ms }) });
     }
     const output = { ...given, release: timer?.release ?? (relay.isSettled ? undefined : release) };
     // A replaced switch is usually unplugged. Like one that its device no longer has, it cannot confirm its last command.
@@ -175,9 +206,20 @@ export class Actor {
   }
 }
 
+/** A missed action is dropped when the state changes, or an edit removes it. A resume also drops those that are not retried. */
+function stillMissed({ missed, isEntered, rule }: Output, control: Control): Output['missed'] {
+  if (missed === undefined || control.mode === 'idle' || control.isEntered !== isEntered) return undefined;
+  const isResumed = rule?.resumeId !== control.rule?.resumeId;
+  const kept = missed.filter(
+    ({ action, isWaiting }) =>
+      (isWaiting || !isResumed) && actionsOf(control).some((each) => isDeepStrictEqual(each, action)),
+  );
+  return kept.length > 0 ? kept : undefined;
+}
+
 /**
  * Whether a rule can skip its safe state when the gateway is about to lose control. It must have no leave actions, and either no switch, or
- * a switch that its own timer turns off and no schedule or time limit to enforce.
+ * a switch whose timer the user has set, and no schedule or time limit to enforce.
  */
 export function mayRunUnattended(
   { target, onLeave, maxRunMs, minOffMs, cron, between }: Rule,

@@ -8,7 +8,7 @@ import type { Action, Rule, Target } from './rule.ts';
 /*
  * Decides the state of one output, as a pure function. In order of precedence:
  *
- *     manual override, pause or removal, maximum run time, minimum off time, loop stop, schedule, suspension,
+ *     maximum run time, manual override, pause or removal, lockout, minimum off time, loop stop, schedule, suspension,
  *     safe state, minimum on time, condition
  *
  * Times are monotonic unless they are named wall times. The timers follow the commanded state, never the reported one.
@@ -23,6 +23,8 @@ export interface Override {
   untilMs: number;
   /** A single command, which expires at `untilMs` instead of being reverted. */
   isOnce: boolean;
+  /** Replaces the rule's `deviceTimerMs`. */
+  timerMs?: number | undefined;
   by: string;
 }
 
@@ -58,7 +60,7 @@ export interface Situation extends Evaluation {
   /** The wall time and the schedule's state; undefined while the time is unknown. Of overlapping cron runs, it has the last to end. */
   time: { wallMs: number; isInWindow: boolean; startWallMs: number | undefined; endWallMs: number } | undefined;
   reported: boolean | undefined;
-  /** Whether the switch has taken the last command. */
+  /** Whether the switch has taken the last command, and no action is left to run. */
   isSettled: boolean;
   /** Why the gateway is about to lose control of the switch, which must therefore be in its safe state. */
   suspension?: Obstacle | undefined;
@@ -86,6 +88,8 @@ export const NEW_CONTROL: Control = {
 export const LOOP = { changes: 20, withinMs: 60_000 };
 /** How long a last command is repeated. A late `off` is harmless, unlike a late `on`. */
 const LEAVE_MS = { on: 10_000, off: 3_600_000 };
+/** A switch may stay on after a run or an override. Its own timer lasts this much longer, so that the next command arrives in time. */
+const HANDOVER_MS = 1_000;
 /** After the clock was set back by less than this, cron runs are not repeated. */
 const SET_BACK_MS_MAX = 86_400_000;
 
@@ -93,7 +97,16 @@ export function step(before: Control, situation: Situation): { control: Control;
   const { rule, override, nowMs, suspension } = situation;
   const control = { ...before, rule: rule ?? before.rule, target: rule?.target ?? override?.target ?? before.target };
   const active = rule?.isPaused === false ? rule : undefined;
-  if (rule?.id !== before.rule?.id) Object.assign(control, { isLockedOut: false, isStopped: false, changesMs: [] });
+  if (rule === undefined || rule.resumeId !== before.rule?.resumeId)
+    Object.assign(control, { isLockedOut: false, isStopped: false, changesMs: [] });
+  if (rule?.maxRunMs === undefined) control.isLockedOut = false;
+  // The switch's state while nothing controlled it is unknown, so its run time counts from now.
+  if (
+    before.mode === 'idle' &&
+    control.isOn &&
+    (active || (override && override.serial !== before.serial && !override.isOnce))
+  )
+    control.isOn = undefined;
   // A run of the old schedule must not outlast an edit.
   if (rule && rule !== before.rule && !isDeepStrictEqual(runsOf(rule), runsOf(before.rule ?? {})))
     control.run = undefined;
@@ -103,6 +116,7 @@ export function step(before: Control, situation: Situation): { control: Control;
   const command = (isOn: boolean, reason: AutomationReason): void => {
     // The first `off` command does not start the minimum off time, unless the switch has reported that it is on.
     const isNoChange = control.isOn === undefined && !isOn && situation.reported !== true;
+    if (suspension && control.isOn && !isOn) control.ranMs = (control.ranMs ?? 0) + nowMs - control.changedMs;
     if (isOn !== control.isOn) control.changedMs = nowMs - (isNoChange ? (rule?.minOffMs ?? 0) : 0);
     [control.isOn, control.reasonFact] = [isOn, reason];
   };
@@ -110,7 +124,8 @@ export function step(before: Control, situation: Situation): { control: Control;
     command(isOn, reason);
     [control.mode, control.leaveMs] = ['leaving', leaveMs];
   };
-  const manual = override !== undefined && nowMs < override.untilMs ? override : undefined;
+  const isOver = override?.serial === before.serial && before.mode !== 'override';
+  const manual = override && !isOver && nowMs < overrideEndMs(override, control, rule) ? override : undefined;
   control.serial = override?.serial ?? before.serial;
   if (manual?.isOn !== undefined && !manual.isOnce) {
     control.mode = 'override';
@@ -119,15 +134,12 @@ export function step(before: Control, situation: Situation): { control: Control;
     if (suspension && manual.isOn && !isLeftOn(rule)) command(false, { kind: 'suspended', obstacle: suspension });
     else command(manual.isOn, { kind: 'manual', by: manual.by });
   } else if (active !== undefined && demand !== undefined) {
-    // The switch's state while no rule controlled it is unknown, so its run time counts from now.
-    if (before.mode === 'idle' && control.isOn) control.isOn = undefined;
     control.mode = 'rule';
     const { isOn, reason } = limited(control, active, demand, nowMs);
     // Losing and regaining control is not the rule's doing, so it is no sign of a loop.
     const isByRule = suspension === undefined && before.reasonFact.kind !== 'suspended';
     if (isOn !== control.isOn && isByRule)
       control.changesMs = [...control.changesMs.filter(isWithinLoop(nowMs)), nowMs];
-    if (suspension && control.isOn && !isOn) control.ranMs = (control.ranMs ?? 0) + nowMs - control.changedMs;
     control.isStopped ||= control.changesMs.length >= LOOP.changes;
     command(isOn, reason);
   } else if (manual?.isOn !== undefined && manual.serial !== before.serial) {
@@ -136,12 +148,31 @@ export function step(before: Control, situation: Situation): { control: Control;
     leave(isLeftOn(control.rule), { kind: rule === undefined ? 'removed' : 'paused' });
   } else if (before.mode === 'override') {
     leave(isLeftOn(rule), { kind: 'overrideEnded' });
-  } else if (situation.isSettled || control.target === undefined || nowMs >= control.leaveMs) {
+  } else if (situation.isSettled || nowMs >= control.leaveMs) {
     [control.mode, control.rule] = ['idle', rule];
   }
   control.isEntered = active !== undefined && (control.mode === 'rule' ? control.isOn === true : before.isEntered);
-  if (control.isEntered === before.isEntered) return { control, actions: [] };
-  return { control, actions: (control.isEntered ? control.rule?.onEnter : control.rule?.onLeave) ?? [] };
+  return { control, actions: control.isEntered === before.isEntered ? [] : actionsOf(control) };
+}
+
+/** The actions that belong to the present state. */
+export const actionsOf = ({ isEntered, rule }: Control): Action[] => (isEntered ? rule?.onEnter : rule?.onLeave) ?? [];
+
+/** When the present run reaches the maximum run time. That does not apply to a switch which a pause leaves on. */
+function maxRunEndMs({ isOn, changedMs, ranMs = 0 }: Control, rule: Rule | undefined): number {
+  const isLimited = isOn && rule?.maxRunMs !== undefined && !(rule.isPaused && isLeftOn(rule));
+  return isLimited ? changedMs + (rule.maxRunMs as number) - ranMs : Number.POSITIVE_INFINITY;
+}
+
+export function overrideEndMs({ isOn, isOnce, untilMs }: Override, control: Control, rule: Rule | undefined): number {
+  return isOn && !isOnce ? Math.min(untilMs, maxRunEndMs(control, rule)) : untilMs;
+}
+
+/** The time by which a switch that is on must be off, unless it gets another command. */
+export function deadlineMs(control: Control, rule: Rule | undefined, override: Override | undefined): number {
+  const runEndMs = control.run && rule && Math.max(control.run.untilMs, control.changedMs + rule.minOnMs);
+  const endMs = override?.untilMs ?? runEndMs ?? Number.POSITIVE_INFINITY;
+  return Math.min(endMs + (rule?.isPaused === false ? HANDOVER_MS : 0), maxRunEndMs(control, rule));
 }
 
 /** The breaches that carry over to `rule`: none if its condition was edited. After a device's rename, its breach gets the new name. */
@@ -158,7 +189,13 @@ const isWithinLoop = (nowMs: number) => (atMs: number) => nowMs - atMs < LOOP.wi
 
 /** What the schedule and the condition ask for. Advances `control.breaches` and `control.run`. */
 function demandOf(control: Control, rule: Rule, { levels, unknown, time, nowMs, suspension }: Situation): Demand {
-  control.breaches = breachesOf(control, rule, levels, nowMs);
+  // The default hysteresis only keeps a run from flapping. Whether a run starts at all depends on the exact limit.
+  const isExact =
+    rule.cron && (rule.hysteresis ?? rule.until) === undefined && !(control.run && nowMs < control.run.untilMs);
+  const exact = isExact && new Map([...levels].map(([device, level]) => [device, level === 'band' ? 'clear' : level]));
+  control.breaches = breachesOf(control, rule, exact || levels, nowMs);
+  // The run may have begun before a power cut of unknown length.
+  if (time === undefined) control.run = undefined;
   const safe = (reason: AutomationReason, isOn = isLeftOn(rule)): Demand => ({ isOn, reason, isSafe: true });
   if (control.isStopped) return safe({ kind: 'loop', changes: LOOP.changes });
   if (rule.cron !== undefined || rule.between.length > 0) {

@@ -128,6 +128,10 @@ export class Inputs {
     return routed({ ...target, device }, this.#directory.entry(device), before);
   }
 
+  entryOf({ device }: Target): DeviceEntry | undefined {
+    return this.#directory.entry(device);
+  }
+
   /** Whether the switch's device was replaced, and has not reported since, or says that it has no such switch. */
   isRetired({ device, ownName, output }: Target): boolean {
     if (this.get(device, output)?.isAbsent) return true;

@@ -19,7 +19,7 @@ export interface Target {
   commands?: { on: Message; off: Message } | undefined;
   /** Set once `routed` has redirected the commands. `key` is the `switchKey` from before. */
   route?: { input: string | undefined; from: string; to: string; key: string } | undefined;
-  /** The device's own countdown, which switches it off `ms` after the last `on`. `release` cancels it. */
+  /** The device's own countdown, which switches it off `ms` after the last `on`. `release` cancels it. A lease has no messages. */
   timer?:
     | { ms: number; on: Message[]; release: Message[]; caveat?: string; isUncertain?: boolean; needs?: string }
     | undefined;
@@ -46,6 +46,8 @@ export interface Rule
   extends Omit<Request, 'replace' | 'revision' | 'requireSensors' | 'switch' | 'isPaused' | 'onEnter' | 'onLeave'> {
   /** Changes with every edit, pause and resume. */
   id: string;
+  /** Changes only with a resume, which ends a lockout. */
+  resumeId?: string | undefined;
   target?: Target | undefined;
   onEnter: Action[];
   onLeave: Action[];

@@ -3,7 +3,7 @@ import type { AutomationEvent } from '../../../../core/protocol/automations/auto
 import { factText } from '../../../../core/protocol/wording/automation-text.ts';
 import { type Control, type Override, shifted } from './controller.ts';
 import type { Inputs } from './inputs.ts';
-import { type Message, type Sample, switchKey } from './rule.ts';
+import { type Action, type Message, type Sample, switchKey } from './rule.ts';
 
 /** Beyond this many outputs, idle ones are forgotten, with their history. */
 export const OUTPUTS_MAX = 300;
@@ -18,6 +18,8 @@ export interface Output extends Control {
   faultFact?: AutomationFault | undefined;
   /** Cancels the device's timer, which may be armed. Sent with the next command that does not arm it. */
   release?: Message[] | undefined;
+  /** The actions of the present state that have failed. With `isWaiting`, no device got it, so it is retried. */
+  missed?: { action: Action; error: string; isWaiting: boolean }[] | undefined;
   history: Omit<AutomationEvent, 'reason'>[];
 }
 

@@ -46,7 +46,7 @@ it.each([
     { when: 'temperature >= 1', hysteresis: 0.333333333, forMs: 61_000, staleMsByInput: { temperature: 90_000 } },
   ],
   ['follow', { when: 'contact == false', hysteresis: 0 }],
-  ['follow', { when: '"probe 1" < 2' }],
+  ['follow', { when: '"probe 1" < 2', deviceTimerMs: 0 }],
   ['schedule', { cron: '05 6 * * 7,1', durationMs: 600_000, when: 'temperature < 30' }],
   ['schedule', { cron: '0 6 * * *', durationMs: 1_000, devices: [] }],
   [
@@ -77,6 +77,12 @@ it('converts a limit as a temperature, and a margin as a difference', () => {
     when: 'temperature > 35',
     hysteresis: 1,
   });
+});
+
+it('leaves the timer and the margin to the gateway, unless the user turns the timer off', () => {
+  const schedule = settingsOf({ ...FAN, kind: 'schedule', durationMs: '10 min' }, ROWS);
+  expect([schedule.deviceTimerMs, schedule.hysteresis]).toEqual([undefined, undefined]);
+  expect(edited(ruleOf({ when: 'temperature > 30' }), { deviceTimerMs: 'never' }).deviceTimerMs).toBe(0);
 });
 
 it('drops the settings of the former kind', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
-import { firstOf } from '../../../support/tier.ts';
+import { firstOf, sweep } from '../../../support/tier.ts';
 import { Site } from './site.ts';
 
 const RULE = { minOnMs: 20_000, minOffMs: 30_000, maxRunMs: 90_000, staleMs: 40_000 };
@@ -106,3 +106,55 @@ async function simulate(seed: number): Promise<void> {
 describe('with lost commands, a flapping relay, a dead sensor, crashes, stalls, partitions, clock steps and backfill', () => {
   test.each(firstOf(SEEDS))('the timers hold and no command is late (seed %i)', simulate);
 });
+
+const LOSSES: Record<string, (site: Site) => unknown> = {
+  link: (site) => (site.isLost = () => true),
+  crash: (site) => site.stop(),
+  freeze: (site) => [...site.nodes.keys()].map((name) => site.freeze(name)),
+};
+
+/** Runs a plug and a Pi's pump with their default timers, until the link or the site is lost for good at a random moment. */
+async function lose(loss: string, seed: number): Promise<void> {
+  const random = seededRandom(`loss-${loss}-${seed}`);
+  const site = await Site.start(1 + random.below(2));
+  site.update('plug', { meta: { software: '14.2.0(tasmota)' } });
+  site.update('shed', { meta: { outputs: ['pump'], hasLeases: true } });
+  const switches = [
+    { name: 'plug', isOn: () => site.isOn },
+    { name: 'shed', isOn: () => site.pump.isOn === true },
+  ].map((each, at) => ({ ...each, maxRunMs: (seed + at) % 2 ? 90_000 : undefined, offMs: 0, manualEndMs: 0 }));
+  for (const { name, maxRunMs } of switches) await site.add({ name, switch: name, maxRunMs });
+  let [temperature, lostMs] = [35, Number.POSITIVE_INFINITY];
+  const pass = async (): Promise<void> => {
+    if (lostMs > site.nowMs || loss === 'link') site.send('greenhouse', { temperature });
+    await site.pass(1_000);
+    for (const each of switches) {
+      if (!each.isOn()) each.offMs = site.nowMs;
+      const limitMs = Math.min(
+        each.offMs + (each.maxRunMs ?? Number.POSITIVE_INFINITY),
+        each.manualEndMs > lostMs ? each.manualEndMs : lostMs + 300_000,
+      );
+      // A timer is rounded up to a second, lasts another after an override, and is sampled once a second.
+      if (each.isOn()) expect(site.nowMs, each.name).toBeLessThan(limitMs + 3_000);
+    }
+  };
+  for (const each of switches) each.offMs = site.nowMs;
+  for (let left = random.below(400); left > 0 || !switches.every(({ isOn }) => isOn()); left--) {
+    if (random.next() < 0.02) temperature = temperature === 35 ? 20 : 35;
+    const each = switches[random.below(100)];
+    if (each) {
+      await site.settle(site.service.switch(each.name, { state: 'on', forMs: 40_000 }, 'ada'));
+      each.manualEndMs = site.nowMs + 40_000;
+    }
+    await pass();
+  }
+  lostMs = site.nowMs;
+  LOSSES[loss]?.(site);
+  while (site.nowMs < lostMs + 305_000) await pass();
+  expect(switches.map(({ isOn }) => isOn())).toEqual([false, false]);
+  site.stop();
+}
+
+test.each(
+  Object.keys(LOSSES).flatMap((loss) => Array.from({ length: sweep(1, 10) }, (_, at) => [loss, FIRST_SEED + at])),
+)('every switch with a timer or a lease is off within its limit after the loss for good (%s, seed %i)', lose);

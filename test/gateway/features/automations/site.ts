@@ -1,5 +1,6 @@
 import { pino } from 'pino';
 import { createSigningKey } from '../../../../core/auth/index.ts';
+import { Switch } from '../../../../core/device/calls/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { type AutomationRequest, automationRequestSchema } from '../../../../core/protocol/automations/automations.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
@@ -62,6 +63,16 @@ export class Site {
   isOn = false;
   /** The plug's own timer, while it runs. */
   countdown: Timer | undefined;
+  /** The output `pump` of the device `shed`, which ends its leases with the production code. */
+  readonly pump = new Switch({
+    clock: this.clock,
+    drive() {},
+    after: (delayMs, callback) => {
+      const timer = this.clock.setTimer(delayMs, callback);
+      return () => timer.cancel();
+    },
+    onChange() {},
+  });
   hasQuorum: (gateway: string) => boolean = () => true;
   isLost: () => boolean = () => false;
   isTimeKnown = true;
@@ -164,7 +175,9 @@ export class Site {
     this.clock.setTimer(10, () => {
       if (this.isLost()) return;
       const name = this.names.get('plug') ?? 'plug';
+      const { meta } = this.devices.get(name) ?? {};
       this.describe(name, { relay: isOn, power: 0 }, 'tasmota');
+      this.update(name, { meta });
       this.send(name, { relay: isOn });
     });
   }
@@ -248,7 +261,7 @@ export class Site {
     this.store.stop();
   }
 
-  boot(name: string, { hasQuorum = true } = {}): void {
+  boot(name: string, { hasQuorum = true, isTimeDoubted = false } = {}): void {
     const table = new SeriesTable();
     const node = {
       stopped: new AbortController(),
@@ -286,7 +299,12 @@ export class Site {
     const effects: ConstructorParameters<typeof Engine>[0]['effects'] = {
       outages: node.outages,
       use: (isNeeded) => isNeeded && this.hasBroker,
-      switch: async ({ ownName, output, commands }, isOn) => {
+      switch: async ({ ownName, output, commands }, isOn, leaseMs) => {
+        if (ownName === 'shed') {
+          if (signal.aborted || this.isLost()) return null;
+          if (leaseMs && !this.devices.get('shed')?.meta?.hasLeases) return 'absent';
+          return this.pump.set(isOn, leaseMs).then(() => isOn);
+        }
         if (ownName === 'pi') return this.devices.get('pi')?.meta?.outputs?.includes(output) ? isOn : 'absent';
         if (ownName === 'plug') command(isOn);
         else this.others.set(commands?.on.topic, isOn);
@@ -358,7 +376,7 @@ export class Site {
     });
     this.nodes.set(name, node);
     const disk = this.disks.get(name);
-    engine.start(disk === undefined ? undefined : (JSON.parse(disk) as Saved));
+    engine.start(disk === undefined ? undefined : (JSON.parse(disk) as Saved), isTimeDoubted);
     if (hasQuorum) void book.follow(signal);
   }
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { createInputRouter, createInputs, descriptorOf, inputsSchema } from '../../../../core/inputs/index.ts';
 import { unreadTest } from '../../../../core/inputs/unread-topics.ts';
 import { decodeMessage, deviceMetaSchema, filterMatches } from '../../../../core/protocol/index.ts';
+import { offeredTimer } from '../../../../gateway/features/automations/core/timer.ts';
 import { outputsOf, type Switchable, switchOf } from '../../../../gateway/features/automations/switches.ts';
 
 const config = inputsSchema.parse({ aliases: { z2m: 'zigbee2mqtt' } });
@@ -162,8 +163,10 @@ describe('switch commands', () => {
 
 describe('firmware timers', () => {
   function timerOf(topic: string, state: string, meta = {}) {
-    const found = switchOf({ ...deviceOf([topic, state]), meta: deviceMetaSchema.parse({ name: 'plug', ...meta }) });
-    return found.kind === 'publish' ? found.timer?.(90) : expect.unreachable();
+    const entry = { ...deviceOf([topic, state]), meta: deviceMetaSchema.parse({ name: 'plug', ...meta }) };
+    const { output, command } = switchOf(entry);
+    const commands = { on: command(true), off: command(false) };
+    return offeredTimer({ device: entry.device, ownName: entry.device, output, commands }, entry, 90_000);
   }
   const timedOn = ['{"state":"ON"}', '{"state":"ON","on_time":90,"off_wait_time":0}'];
   const flipBack = '{"id":1,"src":"plug/lattice","method":"Switch.Set","params":{"id":1,"on":true,"toggle_after":90}}';

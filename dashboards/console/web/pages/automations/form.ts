@@ -1,6 +1,10 @@
 import { isKnownLimit } from '../../../../../core/liveness/words.ts';
 import { DAYS, dailyCron, dailyOf, runsOf } from '../../../../../core/protocol/automations/automation-runs.ts';
-import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations/automations.ts';
+import {
+  type Automation,
+  type AutomationRequest,
+  automationRequestSchema,
+} from '../../../../../core/protocol/automations/automations.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, numberOf, optional } from '../../input.ts';
@@ -26,10 +30,12 @@ export const FIELDS = {
   maxRunMs: ['Maximum run time', 'none'],
   staleMs: ['A reading is stale after', '15 minutes'],
   staleMsByInput: ['Except for these readings', 'such as power@solar=1m', 'stale'],
-  deviceTimerMs: ['If Lattice fails, off after', 'no timer', 'device-timer'],
+  deviceTimerMs: ['If Lattice fails, off after', 'default', 'device-timer'],
   switch: ['Output by name', 'such as pi:pump'],
 } as const;
 export const TIMERS = ['forMs', 'minOnMs', 'minOffMs', 'maxRunMs', 'deviceTimerMs', 'staleMs'] as const;
+/** The text of `deviceTimerMs` that turns the timer off. */
+export const NO_TIMER = 'never';
 const OPPOSITES = ['>', '<=', '<', '>=', '==', '!=', '== true', '== false'];
 const COMPARISON = /^(?:"([^"]+)"|([\w.-]+)) *(?:(== true|== false)|([<>]=?|[=!]=) *(-?\d*\.?\d+))$/;
 
@@ -49,7 +55,14 @@ export interface Form extends Partial<Record<Key | 'label' | 'sensor' | 'metric'
 }
 type Settings = Partial<Omit<AutomationRequest, 'replace' | 'requireSensors'>>;
 
-export const NEW_FORM: Form = { kind: 'thermostat', test: '>', days: DAYS, time: '06:00', more: [], safe: 'off' };
+export const NEW_FORM: Form = {
+  kind: 'thermostat',
+  test: '>',
+  days: DAYS,
+  time: '06:00',
+  more: [],
+  safe: automationRequestSchema.shape.safe.parse(undefined),
+};
 
 const opposite = (test: string): string => OPPOSITES[OPPOSITES.indexOf(test) ^ 1]!;
 export const offTest = (test: string): string => (test.startsWith('>') ? '<' : '>');
@@ -72,9 +85,10 @@ export function proposedStale({ kind, devices, sensor, test }: Form, rows: Rows)
 }
 
 export function customFormOf(rule: Settings): Form {
-  const { label = rule.name, when, until, cron, safe = 'off', staleMsByInput = {} } = rule;
+  const { label = rule.name, when, until, cron, safe = NEW_FORM.safe, staleMsByInput = {} } = rule;
   const form: Form = { ...NEW_FORM, kind: 'custom', label, when, until, cron, safe, switch: rule.switch };
   for (const key of [...TIMERS, 'durationMs'] as const) form[key] = rule[key] ? exactDuration(rule[key]) : '';
+  if (rule.deviceTimerMs === 0) form.deviceTimerMs = NO_TIMER;
   for (const key of ['devices', 'between'] as const) form[key] = rule[key]?.join(', ');
   const more = rule.moreRuns?.map(({ cron, durationMs }) => ({
     cron,
@@ -113,7 +127,9 @@ function comparisonOf(text = '') {
 export function settingsOf(form: Form, rows: Rows): Settings {
   const text = (key: Key | 'label'): string | undefined => form[key]?.trim() || undefined;
   const settings: Settings = { label: text('label'), switch: text('switch'), safe: form.safe };
-  for (const key of TIMERS) settings[key] = optional(durationMsOf, FIELDS[key][0], form[key]);
+  for (const key of TIMERS)
+    settings[key] =
+      key === 'deviceTimerMs' && text(key) === NO_TIMER ? 0 : optional(durationMsOf, FIELDS[key][0], form[key]);
   settings.between = form.between?.replace(/\s*(-|–|to)\s*/g, '-').match(/[^\s,]+/g) ?? [];
   settings.staleMsByInput = optional(durationsByInput, FIELDS.staleMsByInput[0], form.staleMsByInput);
   if (form.kind === 'custom') {

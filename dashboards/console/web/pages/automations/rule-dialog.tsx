@@ -2,17 +2,18 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import { DAYS, finalState } from '../../../../../core/protocol/automations/automation-runs.ts';
-import type {
-  Automation,
-  AutomationRequest,
-  AutomationsView,
+import {
+  type Automation,
+  type AutomationRequest,
+  type AutomationsView,
+  DEVICE_TIMER_MS_DEFAULT,
 } from '../../../../../core/protocol/automations/automations.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, MetricField, Picker, Segmented, TextField } from '../../components/index.ts';
 import { explain } from '../../errors.ts';
-import { withUnit } from '../../format.ts';
+import { exactDuration, withUnit } from '../../format.ts';
 import { useGateway } from '../../hooks.ts';
 import { FieldError, nameFor } from '../../input.ts';
 import { useOverview } from '../../live.ts';
@@ -28,7 +29,7 @@ import { sentenceOf, switchText, TESTS, testText } from './words.ts';
 
 const KINDS = { thermostat: 'Thermostat', schedule: 'Schedule', follow: 'Follow a sensor', custom: 'Custom' };
 const SAFE = Object.entries({ off: 'Off', on: 'On' });
-const PROPOSED_TIMER = '5 min';
+const DEFAULT_TIMER = exactDuration(DEVICE_TIMER_MS_DEFAULT);
 
 interface Props {
   /** The rule to edit, as it was when the dialog opened. */
@@ -50,8 +51,9 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
   const [site, device] = [useOverview()?.site, switches.find((id) => id === edited.switch)?.split(':')[0]];
   const outputs = useGateway(AUTOMATIONS.outputs, site && device ? { params: { site, device } } : undefined).data;
   const timer = edited.safe === 'off' ? outputs?.find((output) => output.switch === edited.switch)?.timer : undefined;
-  // A new rule gets the timer unless the user declines, or the firmware may be too old: such a plug would never turn on.
-  const form = { ...edited, deviceTimerMs: edited.deviceTimerMs ?? (timer && !timer.needs ? PROPOSED_TIMER : '') };
+  const form = { ...edited };
+  const isTimerDefault = timer !== undefined && !timer.needs;
+  const hasTimer = form.deviceTimerMs ? form.deviceTimerMs !== forms.NO_TIMER : isTimerDefault;
   form.staleMs ??= forms.proposedStale(form, initial.rows);
   const { kind, test } = form;
   const sensor = forms.sensorOf(form, rows);
@@ -82,9 +84,7 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
     });
   const set = (key: keyof Form) => (value: unknown) => setForm((old) => fitted({ ...old, [key]: value }, old, rows));
   const setKind = (next: string) =>
-    next === 'custom' && draft
-      ? setForm({ ...forms.customFormOf(draft), deviceTimerMs: edited.deviceTimerMs, staleMs: edited.staleMs })
-      : set('kind')(next);
+    next === 'custom' && draft ? setForm({ ...forms.customFormOf(draft), staleMs: edited.staleMs }) : set('kind')(next);
   const pick = (key: Exclude<keyof Form, 'days' | 'more'>) => ({
     name: key,
     value: form[key] ?? '',
@@ -151,11 +151,13 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
           <LastDay body={draft} timeZone={view.timeZone} />
         </div>
       </div>
-      {(timer || form.deviceTimerMs) && (
+      {(timer || hasTimer) && (
         <Tick
-          label={`If Lattice fails, the plug turns itself off after ${form.deviceTimerMs || PROPOSED_TIMER}`}
-          checked={form.deviceTimerMs !== ''}
-          onChange={(isOn) => set('deviceTimerMs')(isOn ? PROPOSED_TIMER : '')}
+          label={`If Lattice fails, the switch turns itself off within ${(hasTimer && form.deviceTimerMs) || DEFAULT_TIMER}`}
+          checked={hasTimer}
+          onChange={(isOn) =>
+            set('deviceTimerMs')(isOn === isTimerDefault ? '' : isOn ? DEFAULT_TIMER : forms.NO_TIMER)
+          }
         />
       )}
       {timer?.needs && <p class="hint">This needs {timer.needs}. An older plug would stay off.</p>}
@@ -172,10 +174,7 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
         {rule && editNotes(rule, form, rows)}{' '}
         {row && `Without a fresh reading${form.staleMs && ` for ${form.staleMs}`} it is ${form.safe}.`} This is no
         safety system
-        {form.deviceTimerMs
-          ? ': set the plug to start off after a power cut'
-          : ': give the device a timeout of its own'}
-        .
+        {hasTimer ? ': set the plug to start off after a power cut' : ': give the device a timeout of its own'}.
       </p>
     </FormDialog>
   );
@@ -193,9 +192,7 @@ function fitted(form: Form, old: Form, rows: Rows): Form {
   if (form.kind === old.kind && form.sensor === old.sensor && form.metric === old.metric) return form;
   const { row, value } = forms.sensorOf(form, rows);
   if (row && value === undefined) form.metric = orderMetrics(row)[0]?.metric;
-  // A schedule gets a hysteresis of 0, so that its limit for skipping a run is exact. The default hysteresis keeps the condition true
-  // slightly past the limit, so a run that should be skipped could start.
-  if (form.kind !== old.kind || form.metric !== old.metric) form.hysteresis = form.kind === 'schedule' ? '0' : '';
+  if (form.kind !== old.kind || form.metric !== old.metric) form.hysteresis = '';
   const tests = testsOf(form, rows);
   if (form.kind === 'thermostat' && !tests.includes('>')) form.kind = 'follow';
   return tests.includes(form.test) ? form : { ...form, test: tests[0]! };
@@ -208,7 +205,7 @@ function editNotes(rule: Automation, form: Form, rows: Rows): string {
     old &&
       old !== form.switch &&
       `${switchText(old, rows)} is turned ${finalState(rule)}, its safe state, and then left alone.`,
-    !rule.isPaused && needsResume(rule) && 'Saving ends the lockout, so it may turn on at once.',
+    !rule.isPaused && needsResume(rule) && 'It stays stopped until you press Resume.',
     onEnter.length + onLeave.length > 0 && `It keeps its actions: ${[...onEnter, ...onLeave].join('; ')}.`,
   ];
   return notes.filter(Boolean).join(' ');

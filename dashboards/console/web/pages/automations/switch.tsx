@@ -1,14 +1,21 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import type { Automation, SwitchRequest, SwitchView } from '../../../../../core/protocol/automations/automations.ts';
+import {
+  type Automation,
+  OVERRIDE_MS_DEFAULT,
+  type SwitchRequest,
+  type SwitchView,
+} from '../../../../../core/protocol/automations/automations.ts';
 import type { DeviceRow, TileData } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, FormDialog, Table, TextField, Time } from '../../components/index.ts';
+import { exactDuration } from '../../format.ts';
 import { type Resource, useGateway } from '../../hooks.ts';
 import { durationMsOf, optional } from '../../input.ts';
 import { useNow } from '../../live.ts';
 import { useIsScoped, useMayOperate } from '../../session.ts';
 import { labelIn } from '../../units.ts';
+import { Tick } from '../alerts/contact-services.tsx';
 import { problemText, reasonText, warningTexts } from './facts.ts';
 import type { Rows } from './form.ts';
 import { switchText } from './words.ts';
@@ -182,10 +189,13 @@ function SwitchDialog(props: Asked & Target & { onClose: () => void }) {
   const { row, state, params, rows, onDone, onClose } = props;
   /** The state after a timed override; undefined if an automation then takes over. */
   const after = row.automation ? row.pausedState : 'off';
-  const [duration, setDuration] = useState(after === undefined && state !== 'auto' ? '1h' : '');
+  const [duration, setDuration] = useState('');
+  const [hasTimer, setHasTimer] = useState(true);
+  // An automation has its own setting.
+  const offersTimer = state === 'on' && !row.automation && duration.trim() !== '' && row.timer && !row.timer.needs;
   const submit = async (): Promise<void> => {
     const forMs = optional(durationMsOf, 'Duration', duration);
-    const body: SwitchRequest = { state, output: outputOf(row), forMs };
+    const body: SwitchRequest = { state, output: outputOf(row), forMs, ...(!hasTimer && { deviceTimerMs: 0 }) };
     const problem = problemText(await gateway(AUTOMATIONS.switch, { params, body }), rows);
     onDone();
     if (problem !== undefined) throw new Error(`${problem}.`);
@@ -206,11 +216,14 @@ function SwitchDialog(props: Asked & Target & { onClose: () => void }) {
         <TextField
           label="Duration"
           name="forMs"
-          placeholder={after ? 'no limit' : ''}
+          placeholder={row.automation ? (after ? '' : exactDuration(OVERRIDE_MS_DEFAULT)) : 'no limit'}
           hint={`Such as 30 minutes. Then ${then}.`}
           value={duration}
           onInput={setDuration}
         />
+      )}
+      {offersTimer && (
+        <Tick label="If Lattice fails, the switch turns itself off" checked={hasTimer} onChange={setHasTimer} />
       )}
     </FormDialog>
   );
