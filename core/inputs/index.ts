@@ -18,6 +18,7 @@ export { isExpired, OFF_TIMERS, type OffTimer } from './decoders/homeassistant/o
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
 export { parseInfluxTopic } from './decoders/influxdb/topic.ts';
 export type { Login, Switching, SwitchMessage, SwitchTimer } from './descriptor.ts';
+export { CLOCK, DeviceClocks, WRONG_CLOCK_LAG_MS } from './device-clocks.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';
 export { type DraftContext, draftRule } from './draft-rule.ts';
 export { type DecodeFault, type ExplainedDevice, type Explanation, explainMessage, inputNameOf } from './explain.ts';

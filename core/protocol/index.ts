@@ -221,6 +221,8 @@ export {
   type Observation,
   PAYLOAD_LIMITS,
   type PayloadRules,
+  type StatedTime,
+  type TimeSettler,
 } from './payload/types.ts';
 export {
   type Converter,

@@ -29,6 +29,7 @@ export class LiveViews {
       recall: ({ key }) => devices.state?.devices.recall(key),
       onDescribed: (device) => this.discovery.noteDescribed(device),
       beforeToggle: (device) => this.discovery.noteToggle(device),
+      onSuperseded: (device, batch, index) => this.#decoded.noteSuperseded(device, batch, index),
       onNewest: (device, change, batch, index) => {
         this.discovery.noteValues(device, change);
         this.#decoded.noteReading(device, batch, index);

@@ -10,7 +10,15 @@ import { decodeBackfill, decodeMetric, decodeState } from './own-topics.ts';
 import { payloadText } from './parse.ts';
 import { orderSamples } from './samples.ts';
 import { runSteps } from './steps.ts';
-import type { DeviceName, DeviceUpdate, InputDecoder, InputMessage, Observation, TimeContext } from './types.ts';
+import type {
+  DeviceName,
+  DeviceUpdate,
+  InputDecoder,
+  InputMessage,
+  Observation,
+  TimeContext,
+  TimeSettler,
+} from './types.ts';
 
 export interface DecodeOptions {
   /** The default site, for topics without one. */
@@ -21,6 +29,7 @@ export interface DecodeOptions {
   /** The current time, if it may be later than the receive time. */
   nowMs?: number | undefined;
   inputs?: InputDecoder | undefined;
+  clocks?: TimeSettler | undefined;
   /** Accounts whose messages may name any device. Default: all. */
   trustedAccounts?: readonly string[] | undefined;
   /** Returns the name for an untrusted account's device of the default site, if it is not to get that account's prefix. */
@@ -48,16 +57,26 @@ const META_LENGTH_MAX = { name: 128, manufacturer: 128, model: 128, software: 64
 
 /** Turns a message into readings and device state; [] if it has none. Throws a LatticeError if the whole message is invalid. */
 export function decodeMessage(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
-  const updates = withBudget(message.topic.length + message.payload.length, () => decodeUpdates(message, options));
+  const stated: TimeContext['stated'] = options.clocks && new Map();
+  const updates = withBudget(message.topic.length + message.payload.length, () =>
+    decodeUpdates(message, options, stated),
+  );
+  if (stated?.size) options.clocks?.settle(updates, stated, message);
   for (const update of updates)
     if (update.reading) removeMarkers(update.reading, (field) => options.keepsMarker?.(update, field, message));
   return updates.some(({ reading }) => reading?.isListed) ? orderSamples(updates) : updates;
 }
 
-function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpdate[] {
+function decodeUpdates(message: InputMessage, options: DecodeOptions, stated: TimeContext['stated']): DeviceUpdate[] {
   const { topic, payload, receivedMs, slice } = message;
   const timeZone = options.timeZoneAt?.(receivedMs) ?? options.timeZone;
-  const context = { timeZone, receivedMs, nowMs: Math.max(receivedMs, options.nowMs ?? 0), fieldsOf: options.fieldsOf };
+  const context = {
+    timeZone,
+    receivedMs,
+    nowMs: Math.max(receivedMs, options.nowMs ?? 0),
+    fieldsOf: options.fieldsOf,
+    stated,
+  };
   try {
     const own = parseMeshTopic(topic);
     if (own?.kind === 'state') return decodeState(own, payload, context);
@@ -65,7 +84,7 @@ function decodeUpdates(message: InputMessage, options: DecodeOptions): DeviceUpd
     if (topic.startsWith(`${MESH_ROOT}/`) && !message.isOffDelay) {
       const account = payload.length === 0 && options.inputs && topic.split('/').slice(3, -1).join('/');
       if (!account || topic !== offDelayTopic(options.site, account)) return decodeFreeTopic(message, context);
-      return decodeUpdates({ ...message, account, isOffDelay: true }, options);
+      return decodeUpdates({ ...message, account, isOffDelay: true }, options, stated);
     }
     const account = plainAccount(message.account);
     const storedAs = (named: DeviceName): { site: string; device: string } => {

@@ -13,9 +13,10 @@ const YEAR_MS = 366 * 86_400_000;
 /** Timestamps before this come from an unset clock: real-time clocks restart at 2000-01-01. */
 const UNSET_CLOCK_END_MS = READING_LIMITS.pastWallMs + YEAR_MS;
 /** Unix seconds older than this are taken for an uptime: after 11 days, Arduino's `millis()` looks like the year 2000. */
-const SECONDS_AGE_MS_MAX = 10 * YEAR_MS;
+const SECONDS_AGE_MS_MAX = 5 * YEAR_MS;
 const MILLISECONDS_END = 1e14;
 const DATE_ONLY = /^\d{4}\D\d\d?\D\d\d?$/;
+const WITHOUT_ZONE = /\d(?:[T _]|, ?)\d[\d:.,]*\s*$/i;
 const BOOT_LENGTH_MAX = 32;
 
 function emptyReading(): NormalReading {
@@ -65,11 +66,24 @@ export function isUnixMs(ts: unknown): ts is number {
   return Number.isInteger(ts) && (ts as number) >= READING_LIMITS.pastWallMs && (ts as number) < MILLISECONDS_END;
 }
 
-function setUnixMs(reading: NormalReading, tsMs: number, quality: TimeQuality | undefined, nowMs: number): void {
+function setUnixMs(
+  reading: NormalReading,
+  tsMs: number,
+  quality: TimeQuality | undefined,
+  nowMs: number,
+): NormalReading {
   checkStamp(tsMs, nowMs);
   reading.tsMs = tsMs;
   reading.timeQuality = quality ?? 'est';
   reading.isKeyedByTime = true;
+  return reading;
+}
+
+/** Passes `ts` on to the context's TimeSettler, unless the device has synchronized its clock with the site. */
+export function noteUnixMs(reading: NormalReading, { stated }: TimeContext): NormalReading {
+  if (reading.tsMs !== undefined && reading.timeQuality !== 'sync')
+    stated?.set(reading, { key: 'ts', tsMs: reading.tsMs });
+  return reading;
 }
 
 /** Converts a JSON object from a Lattice topic to a reading. Throws READING_SCHEMA, READING_STAMP_FUTURE. */
@@ -79,7 +93,7 @@ export function normaliseObject(json: Json, context: TimeContext, stated: Sample
   for (const { field, reason } of stated.issues ?? []) addIssue(reading, field, reason);
   const { ts, seq, boot, tq, ...values } = json;
   const quality = takeHeader(reading, { seq, boot, tq });
-  if (isUnixMs(ts)) setUnixMs(reading, ts, quality, context.nowMs);
+  if (isUnixMs(ts)) noteUnixMs(setUnixMs(reading, ts, quality, context.nowMs), context);
   else {
     const key = timeKeysOf(json).find((key) => takeTime(reading, key, json[key], context));
     if (key === 'time' && typeof json[key] !== 'object') values[key] = undefined;
@@ -151,11 +165,16 @@ function takeHeader(reading: NormalReading, { seq, boot, tq }: Json): TimeQualit
  * Sets the reading's timestamp, and returns whether it was usable. An unset device clock is not reported, because the time
  * quality (`tq`) shows it.
  */
-function takeTime(reading: NormalReading, key: string, raw: unknown, { timeZone, receivedMs }: TimeContext): boolean {
+function takeTime(reading: NormalReading, key: string, raw: unknown, context: TimeContext): boolean {
+  const { timeZone, receivedMs, stated } = context;
   if (raw === undefined || raw === null) return false;
   // A decoder may pass a function of the site's time zone.
   const time: unknown = typeof raw === 'function' ? raw(timeZone) : raw;
   const tsMs = parseTimestamp(time, /utc/i.test(key) ? 'UTC' : timeZone, receivedMs);
+  if (stated !== undefined && tsMs !== undefined && tsMs >= UNSET_CLOCK_END_MS) {
+    const isLocal = typeof time === 'string' && WITHOUT_ZONE.test(time) && !/utc/i.test(key);
+    stated.set(reading, { key, tsMs, localMs: isLocal ? parseTimestamp(time, 'UTC') : undefined });
+  }
   let problem: string;
   if (tsMs === undefined) problem = 'is neither Unix time nor ISO 8601';
   else if (tsMs < UNSET_CLOCK_END_MS) return false;

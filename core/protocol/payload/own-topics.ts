@@ -4,7 +4,7 @@ import { pause, spend } from './budget.ts';
 import { fromCollectd, parseTimedValues } from './collectd.ts';
 import { readDeclared } from './declared.ts';
 import { foldNamedValues, isHeaderKey, keyedById, mergeIssues } from './named-values.ts';
-import { canonicalReading, normaliseObject, statePayload } from './normalise.ts';
+import { canonicalReading, normaliseObject, noteUnixMs, statePayload } from './normalise.ts';
 import { parsePairs } from './pairs.ts';
 import { parsePayload } from './parse.ts';
 import { isListed, LISTED, splitSamples, unitsIn } from './samples.ts';
@@ -42,7 +42,8 @@ export function decodeState(source: Source, payload: Uint8Array, context: TimeCo
   const json = isStationUpload(sent) ? fromStation(sent, context.fieldsOf?.(source) ?? []) : sent;
   isRepaired ||= json !== parsed;
   const reading = isObject(json) && !isRepaired ? canonicalReading(json, context.nowMs) : undefined;
-  if (reading !== undefined) return [{ site: source.site, device: source.device, reading }];
+  if (reading !== undefined)
+    return [{ site: source.site, device: source.device, reading: noteUnixMs(reading, context) }];
   if (isSenml(json)) return runSteps(decodeSenml(source, json, context));
   if (json === '' || (typeof parseValue(json) === 'string' && !parseQuantity(String(json), false))) {
     throw new LatticeError(

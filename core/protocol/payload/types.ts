@@ -197,7 +197,23 @@ export interface DeviceUpdate {
   toPayload?: (() => string) | undefined;
 }
 
+/** A timestamp as the device sent it, even if it was in the future or looked like an uptime. */
+export interface StatedTime {
+  key: string;
+  /** Unix ms. A time without a zone is read in the site's. */
+  tsMs: number;
+  /** For a time without a zone: the same time read as UTC. */
+  localMs?: number | undefined;
+}
+
+/** Corrects the timestamps of a message's readings by what earlier messages have shown of their devices' clocks. */
+export interface TimeSettler {
+  settle(updates: DeviceUpdate[], stated: ReadonlyMap<NormalReading, StatedTime>, message: InputMessage): void;
+}
+
 export interface TimeContext {
+  /** Collects the readings' timestamps for a TimeSettler. */
+  stated?: Map<NormalReading, StatedTime> | undefined;
   fieldsOf?: ((source: Pick<DeviceUpdate, 'site' | 'device'>) => string[]) | undefined;
   /** IANA name, for timestamps without a zone. */
   timeZone: string;

@@ -27,6 +27,7 @@ import {
   ADDRESS_LEAF,
   AVAILABILITY_LEAF,
   BATTERY_PREFIX,
+  DECODER_LEAVES,
   DEVICES,
   FRESHNESS_LEAF,
   INPUT_LEAF,
@@ -35,7 +36,6 @@ import {
   META_LEAF,
   metricLeaf,
   metricOf,
-  NAMES_LEAF,
   OUT_OF_RANGE_PREFIX,
   RAW_PREFIX,
   REPORTING_LEAF,
@@ -284,7 +284,7 @@ function entryOf(doc: Doc, settings: MetricSettings): DeviceEntry | undefined {
   for (const { leaf, value } of doc.leaves()) {
     // Ignores the sensor-to-field name map: a message from before the device's removal may have restored it, so it does not prove
     // that the device exists.
-    if (value === undefined || leaf === NAMES_LEAF) continue;
+    if (value === undefined || DECODER_LEAVES.includes(leaf)) continue;
     isThere = true;
     const metric = metricOf(leaf);
     if (metric !== undefined && (value === null || isMetricValue(value))) metrics[metric] = value;

@@ -20,12 +20,12 @@ import {
   ADDRESS_LEAF,
   AVAILABILITY_LEAF,
   BATTERY_PREFIX,
+  DECODER_LEAVES,
   DEVICES,
   FRESHNESS_LEAF,
   INPUT_LEAF,
   META_LEAF,
   metricLeaf,
-  NAMES_LEAF,
   PROBE_PREFIX,
   RAW_PREFIX,
   REPORTING_LEAF,
@@ -379,11 +379,11 @@ export class FleetState {
     for (const { leaf } of this.#liveLeaves(site, device)) this.#set(deviceKey(site, device), leaf, undefined);
   }
 
-  /** Leaves out the assigned field names, which a decoder looks up under the device's own name, also after a rename. */
+  /** Leaves out what a decoder looks up under the device's own name, also after a rename. */
   #liveLeaves(site: string, device: string) {
     this.#lastValues.flush(deviceKey(site, device));
     const leaves = this.shared.state.doc(DEVICES, deviceKey(site, device))?.leaves() ?? [];
-    return [...leaves].filter(({ leaf }) => leaf !== NAMES_LEAF);
+    return [...leaves].filter(({ leaf }) => !DECODER_LEAVES.includes(leaf));
   }
 
   status(): StateStatus {

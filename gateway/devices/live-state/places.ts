@@ -1,3 +1,5 @@
+import { CLOCK, HISTORY_PREFIX } from '../../../core/inputs/index.ts';
+
 /* Layout of a device's document in the CRDT state. Each field of a document (a "leaf") is a last-writer-wins register. */
 
 /** Documents by `site/device`. */
@@ -21,6 +23,8 @@ export const ACCOUNT_LEAF = '=account';
 export const ISSUES_LEAF = '=issues';
 /** Maps each of the device's sensors to its assigned field name; see core/inputs/names.ts. */
 export const NAMES_LEAF = '=names';
+/** What decoders keep under the name that a device publishes with. These leaves do not make it a device, and stay after a rename. */
+export const DECODER_LEAVES: readonly string[] = [NAMES_LEAF, `=${CLOCK}`, `=${HISTORY_PREFIX}${CLOCK}`];
 export const UNIT_PREFIX = '=u.';
 /** The unit that a known metric was sent in, before its conversion. */
 export const SENT_UNIT_PREFIX = '=su.';

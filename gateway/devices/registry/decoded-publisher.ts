@@ -64,6 +64,16 @@ export class DecodedPublisher {
     if (!pending.shapes.includes(shape)) pending.shapes = pending.shapes.slice(1 - SHAPES_MAX).concat(shape);
   }
 
+  /** Publishes the current values of an older reading's metrics, since live views may have taken the reading from the device's topic. */
+  noteSuperseded(device: LiveDevice, batch: ReadingBatch, index: number): void {
+    const pending = batch.has(index, FLAGS.decoded) ? undefined : this.#pendingOf(device);
+    if (pending === undefined) return;
+    const shape = batch.shapes[index] as Shape;
+    pending.readings ||= 1;
+    pending.tsMs = device.tsMs;
+    if (!pending.shapes.includes(shape)) pending.shapes = pending.shapes.slice(1 - SHAPES_MAX).concat(shape);
+  }
+
   #pendingOf(device: LiveDevice): Pending | undefined {
     const known = this.#pending.get(device);
     if (known !== undefined || this.#pending.size >= DEVICES_MAX) return known;

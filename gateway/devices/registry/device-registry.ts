@@ -1,6 +1,6 @@
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import type { DeviceMeta, NormalReading } from '../../../core/protocol/index.ts';
-import { Column, DeviceRow, FLAGS, type ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
+import { Column, DeviceRow, FLAGS, liveValue, ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
 import { CHANGE, type DeviceEntry, LiveDevice, type Recall } from './live-device.ts';
 
 /** The extra fraction of `devicesMax` to evict when the device table is full, so that it is not scanned for every new device. */
@@ -18,6 +18,8 @@ export interface RegistryListener {
   beforeToggle?(device: LiveDevice): void;
   /** Called after the device's newest reading is applied. `change` is a bit mask of CHANGE flags for what the reading changed. */
   onNewest?(device: LiveDevice, change: number, batch: ReadingBatch, index: number): void;
+  /** Called with a reading that arrived as live, but is older than some of the device's values. */
+  onSuperseded?(device: LiveDevice, batch: ReadingBatch, index: number): void;
 }
 
 /**
@@ -78,6 +80,13 @@ export class DeviceRegistry {
       // A reading flagged `live` shows the device's present state, so it is the newest even if the clock was set back. Others,
       // such as those read as a shard's standby, may arrive after newer ones.
       const isNewest = (flags & FLAGS.live) !== 0 || !device.wasSeenAfter(seenMs);
+      const superseded = isNewest ? device.supersededIn(batch, index) : undefined;
+      if (superseded !== undefined) {
+        const rest = without(batch, index, superseded);
+        this.noteBatch(rest, 0, rest.count);
+        listener.onSuperseded?.(device, batch, index);
+        continue;
+      }
       if (isNewest && device.isToggledBy(batch, index)) listener.beforeToggle?.(device);
       const heardMs = flags & FLAGS.unheard ? (device.lastSeenMs ?? Number.NEGATIVE_INFINITY) : seenMs;
       const change = isNewest ? device.update(batch, index, heardMs) : device.fill(batch, index);
@@ -160,4 +169,17 @@ export class DeviceRegistry {
     const inOrder = silent.sort((one, other) => seenMs(one) - seenMs(other)).concat(active.reverse());
     for (const row of inOrder.slice(0, excess + EVICTED_SHARE * this.#devicesMax)) this.#delete(row);
   }
+}
+
+/** A batch of one reading without the given metrics; empty if it has no others. */
+function without(batch: ReadingBatch, index: number, names: readonly string[]): ReadingBatch {
+  const { device, series, metricCount, unavailable, units } = batch.shapes[index] as Shape;
+  const values = series.slice(0, metricCount).map(({ name }, field) => [name, liveValue(batch, index, field)] as const);
+  const metrics = Object.fromEntries(values.filter(([name]) => !names.includes(name)));
+  const missing = unavailable?.filter((name) => !names.includes(name));
+  const rest = new ReadingBatch();
+  if (Object.keys(metrics).length === 0 && !missing?.length) return rest;
+  const shape = Object.assign(device.shapeOf(metrics, undefined, missing), { units });
+  rest.append(shape, { ...batch.reading(index), metrics }, batch.receivedMs[index], batch.flags[index]);
+  return rest;
 }

@@ -37,6 +37,8 @@ export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
 /** A hard limit on a device's metrics. It bounds memory when MetricBudget's lower limits fail because the CRDT state is unwritable. */
 const METRICS_MAX = 1_024;
 const LATE_MS = 30_000;
+/** A reading that arrives this soon is current, whatever the device sent before. */
+const PROMPT_MS = 2_000;
 /** Late readings this close together are a backlog, which arrives at the speed of the link. */
 const BACKLOG_GAP_MS = 1_000;
 /** A shorter gap since a saved reading is not measured, since saved times lag. */
@@ -51,10 +53,11 @@ const LISTED = 8;
 const UNSAVED = 16;
 const NEW_NUMBER = NUMBER | LISTED | UNSAVED;
 
-// Offsets within a metric's slot: flags (at 0) and numeric value.
+// Offsets within a metric's slot: flags (at 0), numeric value, and the time before which a reading is older than that value.
 const VALUE = 1;
-const WIDTH = 2;
-const EMPTY_SLOT = [0, Number.NaN];
+const SINCE = 2;
+const WIDTH = 3;
+const EMPTY_SLOT = [0, Number.NaN, 0];
 /** Offsets of the device's timestamps from the end of `#cells`. As object fields, each would cost a heap allocation in V8. */
 const TIME = { saved: 4, late: 3, seen: 2, reading: 1 } as const;
 const NO_TIMES = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NaN];
@@ -158,9 +161,16 @@ export class LiveDevice {
     if (!batch.has(index, FLAGS.unheard)) this.reportedMs = seenMs;
     this.#seenMs = seenMs;
     this.tsMs = batch.tsMs[index] as number;
-    if (seenMs - takenMsOf(batch, index) > LATE_MS) this.lateMs = seenMs;
+    const takenMs = takenMsOf(batch, index);
+    if (seenMs - takenMs > LATE_MS) this.lateMs = seenMs;
+    // A receive time is not by the device's clock, which may be a little slow.
+    const sinceMs = Math.min(
+      takenMs,
+      (batch.receivedMs[index] as number) - (batch.has(index, FLAGS.receiveTimed) ? LATE_MS : 0),
+    );
     for (let field = 0; field < slots.length; field++) {
       const slot = slots[field] as number;
+      cells[WIDTH * slot + SINCE] = sinceMs;
       if (shape.kinds[field] !== 'number' || ((cells[WIDTH * slot] as number) | UNSAVED) !== NEW_NUMBER) {
         change |= this.#set(slot, liveValue(batch, index, field), UNSAVED);
         continue;
@@ -170,7 +180,8 @@ export class LiveDevice {
       cells[WIDTH * slot + VALUE] = value;
       cells[WIDTH * slot] = NEW_NUMBER;
     }
-    if (shape.unavailable !== undefined) for (const name of shape.unavailable) change |= this.#setUnavailable(name);
+    if (shape.unavailable !== undefined)
+      for (const name of shape.unavailable) change |= this.#setUnavailable(name, sinceMs);
     if (shape.rawOf !== undefined || this.#raws !== undefined) this.#setRaws(shape, slots, batch.values, at);
     for (let field = 0; field < slots.length; field++) {
       const slot = slots[field] as number;
@@ -187,6 +198,24 @@ export class LiveDevice {
         });
     }
     return change;
+  }
+
+  /** The metrics of a reading that have a value from a later time, as when a device sends its backlog after a live reading. */
+  supersededIn(batch: ReadingBatch, index: number): string[] | undefined {
+    const receivedMs = batch.receivedMs[index] as number;
+    if (receivedMs - (batch.tsMs[index] as number) <= PROMPT_MS || batch.has(index, FLAGS.receiveTimed))
+      return undefined;
+    const takenMs = takenMsOf(batch, index);
+    const { series, unavailable } = batch.shapes[index] as Shape;
+    let names: string[] | undefined;
+    for (let slot = 0; slot < this.#names.length; slot++) {
+      const sinceMs = this.#cells[WIDTH * slot + SINCE] as number;
+      // A value from after the reading's receipt shows that the site's clock was set back.
+      if (sinceMs <= takenMs || sinceMs > receivedMs) continue;
+      const name = this.#names[slot] as string;
+      if (series.some((field) => field.name === name) || unavailable?.includes(name)) names = [...(names ?? []), name];
+    }
+    return names;
   }
 
   /** Visits the available metrics that this process has received. */
@@ -352,11 +381,12 @@ export class LiveDevice {
   }
 
   /** Marks a metric unavailable. If it never had a value here it stays out of `values()`, but is saved to clear its CRDT value. */
-  #setUnavailable(name: string): number {
+  #setUnavailable(name: string, sinceMs: number): number {
     if (this.#names.length >= METRICS_MAX && !this.#names.includes(name)) return 0;
     const slot = this.#slotOf(name);
     const bits = this.#cells[WIDTH * slot] as number;
     this.#cells[WIDTH * slot] = bits | UNAVAILABLE | UNSAVED;
+    this.#cells[WIDTH * slot + SINCE] = sinceMs;
     return bits & UNAVAILABLE ? 0 : CHANGE.state;
   }
 

@@ -1,13 +1,15 @@
 import { type ClockEra, type StampedReading, shardOf } from '../../../core/protocol/index.ts';
-import { FLAGS, NONE, ReadingBatch, type Shape, type Stage } from '../../series/index.ts';
+import { Column, DeviceRow, FLAGS, NONE, ReadingBatch, type Shape, type Stage } from '../../series/index.ts';
 import type { Outcomes } from '../accounting/index.ts';
 import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
 import { arrivesLikeRetry, Classifier, isBeyondMemory, isTracked, type Verdict } from './classifier.ts';
 import type { Arrival, Decoded, DecodedMessage, DecoderOptions, Source } from './decoder-types.ts';
+import { hashOf, isLooselyTimed, RecentReadings } from './retries.ts';
 
 type Counting = Pick<Arrival, 'counts' | 'resumedMs' | 'unseenMs'>;
 
 const NO_STAGES: readonly Stage[] = [];
+const RECENT = new Column<DeviceRow, RecentReadings>(DeviceRow);
 
 /**
  * Collects decoded readings in a batch. For each, it runs the stages that rewrite values, notes which deletions, renames and merges apply,
@@ -27,6 +29,8 @@ export class BatchBuilder {
   #origin = '';
   /** The current message's duplicates, collected only during a trace. */
   #duplicates: StampedReading[] | undefined;
+  /** The hash of the last reading if it is loosely timed. It precedes the stages, whose results can differ for a retry. */
+  #hash: number | undefined;
 
   constructor(options: DecoderOptions) {
     this.#options = options;
@@ -49,6 +53,7 @@ export class BatchBuilder {
   applyStages(index: number, era: ClockEra | undefined, formerKey?: string): void {
     const { batch } = this.decoded;
     const atMs = (batch.receivedMs[index] as number) + (era?.offsetsMs.at(-1) ?? 0);
+    this.#hash = isLooselyTimed(batch, index) ? hashOf(batch, index) : undefined;
     for (const stage of this.#options.stages ?? NO_STAGES) stage.apply(batch, index, atMs, formerKey);
   }
 
@@ -95,7 +100,8 @@ export class BatchBuilder {
       }
     }
     if (batch.shard[index] !== row.shard || isRenamed) markPlain(batch, index);
-    const isRetry = isRenamed && this.#classifier.isRecentRetry(batch, index);
+    const isRetry =
+      (isRenamed && this.#classifier.isRecentRetry(batch, index)) || this.#repeatsValues(index, mayBeReplay, counting);
     const verdict = isRetry ? 'duplicate' : this.#classifier.classify(batch, index, mayBeReplay);
     if (counts !== undefined && !row.isProbe) {
       count(counts, batch, index, verdict);
@@ -115,6 +121,21 @@ export class BatchBuilder {
     this.noteLive();
     batch.pop();
     this.#noted = index;
+  }
+
+  /** Whether a loosely timed reading is a retry. If only the store can tell, the reading is listed for a lookup. */
+  #repeatsValues(index: number, mayBeReplay: boolean, { counts, resumedMs = 0, unseenMs = 0 }: Counting): boolean {
+    const { batch, loose } = this.decoded;
+    const { device: row } = batch.shapes[index] as Shape;
+    if (this.#hash === undefined || counts === undefined || row.isProbe) return false;
+    const recent = RECENT.get(row) ?? RECENT.set(row, new RecentReadings());
+    if (!recent.add(batch, index, this.#hash)) return true;
+    const tsMs = batch.tsMs[index] as number;
+    const mayBeStored = mayBeReplay || (batch.receivedMs[index] as number) < resumedMs;
+    counts.newestMs = Math.max(counts.newestMs, Math.ceil(tsMs));
+    if (tsMs <= recent.horizonMs || tsMs <= (unseenMs < Infinity ? unseenMs : resumedMs))
+      loose.push({ index, counts, mayBeStored });
+    return false;
   }
 
   /** Counts a reading with its own timestamp as uncertain or suspect, if it may repeat one that this gateway does not remember. */
@@ -176,6 +197,7 @@ function emptyDecoded(capacity: number): Decoded {
     refusals: [],
     old: [],
     repeated: [],
+    loose: [],
   };
 }
 

@@ -18,6 +18,7 @@ import type { Taken } from '../retime/index.ts';
 import type { Appendable } from './appender.ts';
 import type { CrashGuard } from './crash-guard.ts';
 import type { NameClaims } from './name-claims.ts';
+import type { ScratchStore } from './scratch-store.ts';
 
 export type Source = Pick<DeviceUpdate, 'site' | 'device'>;
 
@@ -77,6 +78,8 @@ export interface Decoded extends Appendable, Taken {
   old: { index: number; counts: Outcomes; isSuspect?: boolean; mayBeStored?: boolean }[];
   /** Readings that count as overwrites, although the earlier point may have been deleted. */
   repeated: Decoded['old'];
+  /** Loosely timed readings that count as new, but may repeat a stored point. */
+  loose: Decoded['old'];
   /** Where the next slice of the fetched batch begins; undefined after the last. */
   next?: Pick<Slice, 'from' | 'resumed'>;
 }
@@ -129,6 +132,8 @@ export interface DecoderOptions {
       }
     | undefined;
   claims?: NameClaims | undefined;
+  /** Keeps what is learned of the devices' clocks. Without it, each timestamp is judged by itself. */
+  declarations?: ScratchStore | undefined;
   filter?: EditFilter | undefined;
   /** The message formats and time zone to decode with. Default: only Lattice's own topics, with local times read as UTC. */
   decoding?: DecodeOptions;

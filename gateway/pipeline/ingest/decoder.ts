@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { NO_RULES, RuleHistory } from '../../../core/inputs/index.ts';
+import { DeviceClocks, NO_RULES, RuleHistory } from '../../../core/inputs/index.ts';
 import {
   countWork,
   type DecodeOptions,
@@ -20,6 +20,7 @@ import { GeneralDecoder, TIE_BREAKS } from './general-decoder.ts';
 import { NameResolver } from './name-resolver.ts';
 import { Plans } from './plans/plans.ts';
 import { Scanner } from './plans/template.ts';
+import { scratchStore } from './scratch-store.ts';
 
 const SLICE_CAPACITY = 512;
 const NO_HISTORY = new RuleHistory();
@@ -42,6 +43,8 @@ export class Decoder {
     this.#options = options;
     this.#edits = options.filter ?? NO_EDITS;
     const decoding: DecodeOptions = { site: '', timeZone: 'UTC', ...options.decoding };
+    const { declarations, isLiveOnly } = options;
+    decoding.clocks = declarations && new DeviceClocks(isLiveOnly ? scratchStore(declarations) : declarations);
     decoding.keepsMarker = (update, field, message: InputMessage & Partial<Arrival>) => {
       const { receivedMs, arrivedMs = receivedMs, era, afterEdit } = message;
       const key =

@@ -3,7 +3,7 @@ import { type InputDecoder, parseShardTopic } from '../../../core/protocol/index
 import type { Clock } from '../../../core/time/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
-import { FLAGS, NONE, type Shape } from '../../series/index.ts';
+import { FLAGS, NONE, ReadingBatch, type Shape } from '../../series/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import { NO_EDITS } from '../edit-filter.ts';
 import type { Taken } from '../retime/index.ts';
@@ -12,7 +12,7 @@ import { Decoder } from './decoder.ts';
 import type { Arrival, Decoded, DecoderOptions, Refusal } from './decoder-types.ts';
 import type { Fetched } from './fetched.ts';
 import { LiveIntake } from './live-intake.ts';
-import { DELETED, OverwriteLookup, STORED, VACATED } from './overwrites.ts';
+import { DELETED, OverwriteLookup, SAME_VALUES, STORED, VACATED } from './overwrites.ts';
 
 const REFILLED_MAX = 50_000;
 /**
@@ -21,7 +21,7 @@ const REFILLED_MAX = 50_000;
 const SLICE = { workMax: 300_000, refusals: 50 };
 
 export interface IntakeOptions extends DecoderOptions, Omit<AppenderOptions, 'observer'> {
-  declarations?: Pick<SharedStore, 'ready' | 'save'> | undefined;
+  declarations?: SharedStore | undefined;
   accountsReady?: ((accounts: string[], signal: AbortSignal) => Promise<void>) | undefined;
   /** Creates a copy of the decoder `decoding.inputs` that does not save what it learns from messages, such as units and aliases. */
   forkInputs?: (() => InputDecoder) | undefined;
@@ -101,6 +101,7 @@ export class Intake extends Appender {
       const saves: unknown[] = [declarations?.save(buffer.end)];
       if (next === undefined) decoded.records.push(...extra);
       if (decoded.old.length > 0 || decoded.batch.receipts) await this.#findResent(decoded);
+      if (decoded.loose.length > 0) await this.#dropRetries(decoded);
       if (!isEmpty(decoded)) await this.append(decoded, signal);
       for (const refusal of decoded.refusals)
         if (saves.push(onRefused(refusal)) % SLICE.refusals === 0) await Promise.all([...saves.splice(0), turn()]);
@@ -193,6 +194,36 @@ export class Intake extends Appender {
       if (counts !== undefined && !this.#refilled.has(key)) counts.overwritten--;
       this.#refilled.add(key);
     }
+  }
+
+  /** Removes the loosely timed readings that the store has from another message, and counts them as duplicates. */
+  async #dropRetries(decoded: Decoded): Promise<void> {
+    const { lookupStore, onRepeated, dedupIndex } = this.#options;
+    const { batch, loose, eras, traced } = decoded;
+    const store = lookupStore?.();
+    if (store === undefined) return;
+    const indexes = loose.map(({ index }) => index);
+    const found = await this.#overwrites.find(SAME_VALUES, batch, indexes, store);
+    const retries = new Set<number>();
+    for (const { index, counts, mayBeStored } of loose) {
+      if (!found.has(index)) continue;
+      // A message that is read again may find its own point. It is written again, since another output may lack it.
+      if (mayBeStored) await this.#overwrites.find({ ...SAME_VALUES, isExact: true }, batch, [index], store, retries);
+      else retries.add(index);
+      if (!retries.has(index)) continue;
+      counts.stored--;
+      counts.plain--;
+      counts.duplicates++;
+      dedupIndex.countDuplicate();
+      onRepeated?.((batch.shapes[index] as Shape).device, 'duplicate');
+    }
+    if (retries.size === 0) return;
+    const kept = [...batch.shapes.keys()].filter((index) => !retries.has(index));
+    decoded.batch = new ReadingBatch(kept.length);
+    for (const index of kept) decoded.batch.appendRange(batch, index, index + 1);
+    decoded.eras = kept.map((index) => eras[index]);
+    if (traced)
+      decoded.traced = new Map(kept.flatMap((index, at) => (traced.has(index) ? [[at, traced.get(index)!]] : [])));
   }
 
   #nowMs(): number {

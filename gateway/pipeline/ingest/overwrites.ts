@@ -10,7 +10,9 @@ interface Lookup {
   select: string;
   /** Other names under which to look for a device's rows. */
   aliasesOf?: (device: string) => readonly string[];
-  ofRow: (row: unknown[]) => unknown;
+  /** Looks only at the exact time of a single reading's point. */
+  isExact?: true;
+  ofRow: (row: unknown[], columns: string[]) => unknown;
   ofReading: (batch: ReadingBatch, index: number) => unknown;
 }
 
@@ -19,6 +21,16 @@ export const STORED: Lookup = {
   select: `SELECT "seq", "tq" FROM "${MEASUREMENTS.reading}"`,
   ofRow: ([timeMs, seq]) => stampOf(Number(timeMs), Number(seq)),
   ofReading: ({ tsMs, seq }, index) => stampOf(tsMs[index] as number, seq[index] as number),
+};
+
+/** Finds a stored point with a reading's millisecond and values. */
+export const SAME_VALUES: Lookup = {
+  select: `SELECT *::field FROM "${MEASUREMENTS.reading}"`,
+  ofRow: (row, columns) => {
+    const fields = row.flatMap((value, at) => (at === 0 || value === null ? [] : [[columns[at], value]]));
+    return `${row[0]} ${digestOf(Object.fromEntries(fields))}`;
+  },
+  ofReading: (batch, index) => DELETED.ofReading(batch, index),
 };
 
 /** Finds the marker point that a deletion left in place of a reading with the same timestamp and values. */
@@ -76,9 +88,12 @@ export class OverwriteLookup {
         const times = Float64Array.from(own, (index) => batch.tsMs[index] as number).sort();
         // Site and device names cannot contain characters that need escaping in the query.
         const names = [device, ...(lookup.aliasesOf?.(device) ?? [])].map((name) => `"device" = '${name}'`);
-        const where = `"site" = '${site}' AND (${names.join(' OR ')}) AND time >= ${times[0]}ms AND time < ${(times.at(-1) as number) + 1}ms`;
+        const span = lookup.isExact
+          ? `time = ${new ReadingPoint(batch.reading(own[0] as number)).timeNs}`
+          : `time >= ${times[0]}ms AND time < ${(times.at(-1) as number) + 1}ms`;
+        const where = `"site" = '${site}' AND (${names.join(' OR ')}) AND ${span}`;
         const [series] = await store.query(`${lookup.select} WHERE ${where} LIMIT ${ROWS_MAX}`, deadline.signal);
-        const rows = new Map(series?.values.map((row) => [lookup.ofRow(row), row]));
+        const rows = new Map(series?.values.map((row) => [lookup.ofRow(row, series.columns), row]));
         for (const index of own) {
           const row = rows.get(lookup.ofReading(batch, index));
           if (row !== undefined) found.set(index, row);

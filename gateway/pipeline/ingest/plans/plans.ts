@@ -1,4 +1,4 @@
-import { PAYLOAD_RULES } from '../../../../core/inputs/index.ts';
+import { PAYLOAD_RULES, WRONG_CLOCK_LAG_MS } from '../../../../core/inputs/index.ts';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import {
   type Basis,
@@ -207,6 +207,7 @@ export class Plans {
       timeQuality = time.tsMs === undefined ? UNTIMED : ESTIMATED;
       if (time.tsMs === undefined) flags |= FLAGS.receiveTimed;
     } else flags |= FLAGS.receiveTimed;
+    if (receivedMs - tsMs > WRONG_CLOCK_LAG_MS && TIME_QUALITIES[timeQuality] !== 'sync') return false;
     const seq = seqSlot === NONE ? NONE : (scanner.values[seqSlot] as number);
     if (seqSlot !== NONE && !isSeq(seq)) return false;
     batch.tsMs[index] = tsMs;
