@@ -28,12 +28,14 @@ export class LiveViews {
     this.registry = new DeviceRegistry(table, {
       recall: ({ key }) => devices.state?.devices.recall(key),
       onDescribed: (device) => this.discovery.noteDescribed(device),
+      onAvailability: (device) => this.discovery.noteValues(device, 0),
       beforeToggle: (device) => this.discovery.noteToggle(device),
       onSuperseded: (device, batch, index) => this.#decoded.noteSuperseded(device, batch, index),
       onNewest: (device, change, batch, index) => {
+        // First, since a reading can bring an offline device back online.
+        devices.state?.noteValues(device, change);
         this.discovery.noteValues(device, change);
         this.#decoded.noteReading(device, batch, index);
-        devices.state?.noteValues(device, change);
         latest?.note(batch, index);
       },
     });
@@ -65,7 +67,6 @@ export class LiveViews {
       registry: this.registry,
       softwareVersion: VERSION,
       form: config.discovery,
-      ownName: (device) => ownName(config.site, device),
       publish: (topic, payload, retain) => publish(topic, payload, retain, retain ? 1 : 0),
       isInUse,
       retainIntervalMs: PACES[config.buffer.wear].retainStatesMs,

@@ -14,7 +14,7 @@ export const deviceLabelSchema = z.strictObject({ label: text.optional(), locati
 export type DeviceLabel = z.infer<typeof deviceLabelSchema>;
 
 export const ATTRIBUTES_MAX = 32;
-const RESERVED_KEYS = [...BUILT_IN_KEYS, ...OTHER_KEYS];
+export const RESERVED_KEYS = [...BUILT_IN_KEYS, ...OTHER_KEYS];
 export const attributeKeySchema = z
   .string()
   .regex(/^\p{L}[\p{L}\p{N}_]{0,31}$/u, 'must start with a letter, and have at most 32 letters, digits and underscores')

@@ -38,8 +38,6 @@ export interface DiscoveredDevice {
   removed?: readonly string[] | undefined;
   /** Whether the device publishes `availability`. Announcing an unused topic would show the device as unavailable forever. */
   hasAvailability: boolean;
-  /** The name in the device's own topics, if it was renamed. */
-  ownName?: string | undefined;
   softwareVersion: string;
 }
 
@@ -48,7 +46,7 @@ export function discoveryMessages(
   input: DiscoveredDevice,
   form: DiscoveryForm,
 ): { topic: string; payload: Record<string, unknown> }[] {
-  const { site, device, hasAvailability, ownName = device } = input;
+  const { site, device, hasAvailability } = input;
   const id = objectId(site, device);
   // Component ids have no dash, so `kitchen` + `air_humidity` cannot collide with `kitchen_air` + `humidity`.
   const idOf = (name: string): string => `${id}${device.includes('_') ? '-' : '_'}${componentId(name)}`;
@@ -56,7 +54,7 @@ export function discoveryMessages(
   // The device-level state topic is that of the raw readings; each sensor overrides it with its own.
   const common = { ...aboutDevice(input, id), stat_t: meshTopic(site, device, 'state'), qos: 1 };
   if (form === 'openhab') {
-    const deviceAvailability = hasAvailability ? { avty_t: meshTopic(site, ownName, 'availability') } : {};
+    const deviceAvailability = hasAvailability ? { avty_t: entityAvailabilityTopic(site, device) } : {};
     return names.map((name) => {
       const { p: platform, ...sensor } = component(idOf(name), name, input);
       return {
@@ -83,6 +81,11 @@ export function entityStateTopic(site: string, device: string): string {
   return `homeassistant/lattice/${objectId(site, device)}/state`;
 }
 
+/** Where gateways retain whether a device is online. The device may not retain its own `online`, which Home Assistant would then miss. */
+export function entityAvailabilityTopic(site: string, device: string): string {
+  return `homeassistant/lattice/${objectId(site, device)}/availability`;
+}
+
 /** The discovery topic of a numeric metric. The default serves to test whether anyone subscribes to the device's discovery. */
 export function discoveryTopicLike(site: string, device: string, form: DiscoveryForm, metric = 'value'): string {
   return form === 'openhab'
@@ -90,10 +93,15 @@ export function discoveryTopicLike(site: string, device: string, form: Discovery
     : `homeassistant/device/${objectId(site, device)}/config`;
 }
 
-/** Filters that match a device's discovery topics in either form, and its latest values. */
+/** Filters that match a device's discovery topics in either form, and its latest values and availability. */
 export function discoveryFilters(site: string, device: string): string[] {
   const id = objectId(site, device);
-  return [`homeassistant/device/${id}/config`, `homeassistant/+/${id}/+/config`, entityStateTopic(site, device)];
+  return [
+    `homeassistant/device/${id}/config`,
+    `homeassistant/+/${id}/+/config`,
+    entityStateTopic(site, device),
+    entityAvailabilityTopic(site, device),
+  ];
 }
 
 function aboutDevice({ device, meta, softwareVersion }: DiscoveredDevice, id: string): Record<string, unknown> {
@@ -218,14 +226,11 @@ function shortHash(text: string): string {
 }
 
 /** A sensor is available while its device is online and its value is not null. */
-function availability(
-  { site, device, hasAvailability, ownName = device }: DiscoveredDevice,
-  name: string,
-): Record<string, unknown> {
+function availability({ site, device, hasAvailability }: DiscoveredDevice, name: string): Record<string, unknown> {
   const ofSensor = template(name, `'offline' if ${lookup(name)} is none else 'online'`);
   return {
     avty: [
-      ...(hasAvailability ? [{ t: meshTopic(site, ownName, 'availability') }] : []),
+      ...(hasAvailability ? [{ t: entityAvailabilityTopic(site, device) }] : []),
       { t: entityStateTopic(site, device), val_tpl: ofSensor },
     ],
     avty_mode: 'all',
@@ -240,7 +245,7 @@ function availability(
 export function entityDeviceFinder(site: string, known: readonly string[]): (topic: string) => string | undefined {
   const byId = new Map(known.map((device) => [objectId(site, device), device]));
   return (topic) => {
-    const id = /^homeassistant\/\w+\/(lattice_[\w-]+)\/(?:state|(?:\w+\/)?config)$/.exec(topic)?.[1];
+    const id = /^homeassistant\/\w+\/(lattice_[\w-]+)\/(?:state|availability|(?:\w+\/)?config)$/.exec(topic)?.[1];
     if (id === undefined) return undefined;
     const plain = id.slice(`lattice_${site}_`.length).replace(/_[0-9a-f]{8}$/, '');
     const dotted = [...plain.matchAll(/_/g)].map(({ index }) => `${plain.slice(0, index)}.${plain.slice(index + 1)}`);

@@ -14,6 +14,8 @@ export interface RegistryListener {
   recall?: Recall;
   /** Called when the device's Home Assistant discovery data has changed. */
   onDescribed?(device: LiveDevice): void;
+  /** Called when a device whose availability is known states it again. */
+  onAvailability?(device: LiveDevice): void;
   /** Called before a reading changes the value of one of the device's boolean metrics. */
   beforeToggle?(device: LiveDevice): void;
   /** Called after the device's newest reading is applied. `change` is a bit mask of CHANGE flags for what the reading changed. */
@@ -119,6 +121,7 @@ export class DeviceRegistry {
     const isFirst = known.availability === undefined;
     known.availability = availability;
     if (isFirst) this.#listener.onDescribed?.(known);
+    else this.#listener.onAvailability?.(known);
   }
 
   noteMeta(site: string, device: string, meta: DeviceMeta): void {

@@ -2,6 +2,7 @@ import {
   type DiscoveryForm,
   discoveryMessages,
   discoveryTopicLike,
+  entityAvailabilityTopic,
   entityStateTopic,
   type MetricValue,
 } from '../../../core/protocol/index.ts';
@@ -32,8 +33,6 @@ export interface DiscoveryOptions extends EntityStatesOptions {
     placeholder?(site: string, device: string, metric: string): MetricValue | undefined;
     owned(): Iterable<DeviceEntry>;
   };
-  /** The name in the topics of a renamed device. */
-  ownName?: (device: string) => string;
   softwareVersion: string;
   form: DiscoveryForm;
   /** Whether the topic has a subscriber or a retained message. Default: always. */
@@ -93,7 +92,8 @@ export class Discovery {
 
   /** Schedules publishing the device's state. `change` is a bit mask of CHANGE flags. */
   noteValues(device: LiveDevice, change: number): void {
-    if (change === 0 || !isAnnounced(device) || this.#deferred.has(device)) return;
+    if (!isAnnounced(device) || (change === 0 && !this.#states.isOutdated(device)) || this.#deferred.has(device))
+      return;
     this.#states.schedule(device, (change & CHANGE.toggle) !== 0);
   }
 
@@ -168,6 +168,7 @@ export class Discovery {
     if (Object.keys(device.values()).length === 0) return;
     await Promise.all(this.#messages(device).map(({ topic }) => publish(topic, '', true)));
     await publish(entityStateTopic(device.row.site, device.row.device), '', true);
+    if (device.availability) await publish(entityAvailabilityTopic(device.row.site, device.row.device), '', true);
   }
 
   #messages(device: LiveDevice, entry?: DeviceEntry, removed?: string[]): ReturnType<typeof discoveryMessages> {
@@ -190,7 +191,6 @@ export class Discovery {
         kinds: known?.kinds,
         settings: known?.settings,
         removed,
-        ownName: this.#options.ownName?.(device.row.device),
         hasAvailability: device.availability !== undefined,
         softwareVersion,
       },

@@ -1,4 +1,4 @@
-import { entityStateTopic } from '../../../core/protocol/index.ts';
+import { entityAvailabilityTopic, entityStateTopic } from '../../../core/protocol/index.ts';
 import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { DeviceQueue } from './device-queue.ts';
 import type { LiveDevice } from './live-device.ts';
@@ -29,6 +29,8 @@ export class EntityStates {
   readonly #transitions = new WeakMap<LiveDevice, string[]>();
   /** Devices whose retained MQTT state message may be outdated. */
   readonly #stale = new DeviceQueue('stale');
+  /** Each device's availability as last published. */
+  readonly #availability = new WeakMap<LiveDevice, string>();
   readonly #retainTimer: OnDemandTimer;
   readonly #onPending: () => void;
 
@@ -49,6 +51,11 @@ export class EntityStates {
     const transitions = this.#transitions.get(device) ?? [];
     if (transitions.length < TRANSITIONS_MAX) transitions.push(JSON.stringify(device.values()));
     this.#transitions.set(device, transitions);
+  }
+
+  /** Whether the device's availability has changed since it was published. */
+  isOutdated(device: LiveDevice): boolean {
+    return device.availability !== undefined && device.availability !== this.#availability.get(device);
   }
 
   schedule(device: LiveDevice, retain: boolean): void {
@@ -82,6 +89,10 @@ export class EntityStates {
     try {
       for (const payload of transitions) if (!row.isDeleted) await publish(topic, payload, false);
       if (!row.isDeleted) await publish(topic, JSON.stringify(device.values()), retain);
+      const { availability = '' } = device;
+      if (row.isDeleted || !this.isOutdated(device)) return;
+      await publish(entityAvailabilityTopic(row.site, row.device), availability, true);
+      this.#availability.set(device, availability);
     } catch {
       this.schedule(device, retain);
     }

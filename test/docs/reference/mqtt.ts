@@ -175,6 +175,7 @@ export const OTHERS: Record<string, Topic> = {
     'Per-sensor discovery, with `discovery: openhab`. Retained.',
   ],
   'homeassistant/lattice/{id}/state': ['gateway', 'The [latest values](../home-assistant.md#values) of a device.'],
+  'homeassistant/lattice/{id}/availability': ['gateway', 'Whether a device is `online` or `offline`. Retained.'],
   [HOME_ASSISTANT_STATUS_TOPIC]: ['Home Assistant', 'Its birth message and last will. Readers may publish it too.'],
   'lattice/v1/{site}/influxdb/{account}/{device}': [
     'broker',

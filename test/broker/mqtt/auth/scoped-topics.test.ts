@@ -32,6 +32,7 @@ const RULES = {
     'homeassistant/device/{id}/config',
     'homeassistant/{platform}/{id}/{metric}/config',
     'homeassistant/lattice/{id}/state',
+    'homeassistant/lattice/{id}/availability',
   ],
   refuse: [
     ...kinds('cmd reply health linkgap access deadletter time now sync'),

@@ -4,14 +4,17 @@ import { Discovery } from '../../../../gateway/devices/registry/index.ts';
 import { liveRegistry } from './live-registry.ts';
 
 const STATE = 'homeassistant/lattice/lattice_home_d1/state';
+const AVAILABILITY = 'homeassistant/lattice/lattice_home_d1/availability';
 
 function setUp(isInUse?: (topic: string) => boolean, form: 'home-assistant' | 'openhab' = 'home-assistant') {
   const clock = new VirtualClock();
   const published: { topic: string; payload: Record<string, unknown> }[] = [];
   const states: [values: unknown, retain: boolean][] = [];
+  const availability: [state: string, retain: boolean][] = [];
   let failures = 0;
   const { registry, note } = liveRegistry({
     onDescribed: (device) => discovery.noteDescribed(device),
+    onAvailability: (device) => discovery.noteValues(device, 0),
     beforeToggle: (device) => discovery.noteToggle(device),
     onNewest: (device, change) => discovery.noteValues(device, change),
   });
@@ -23,7 +26,8 @@ function setUp(isInUse?: (topic: string) => boolean, form: 'home-assistant' | 'o
     isInUse,
     publish: async (topic, payload, retain) => {
       if (failures-- > 0) throw new Error('not connected');
-      if (topic === STATE) states.push([JSON.parse(payload), retain]);
+      if (topic === STATE) states.push([payload && JSON.parse(payload), retain]);
+      else if (topic === AVAILABILITY) availability.push([payload, retain]);
       else published.push({ topic, payload: payload && JSON.parse(payload) });
     },
   });
@@ -35,7 +39,7 @@ function setUp(isInUse?: (topic: string) => boolean, form: 'home-assistant' | 'o
   const failNext = (times: number): void => {
     failures = times;
   };
-  return { note, clock, states, registry, discovery, published, round, failNext };
+  return { note, clock, states, availability, registry, discovery, published, round, failNext };
 }
 
 let stop = (): void => {};
@@ -113,7 +117,21 @@ describe('Discovery', () => {
     expect(topicsOf(0)).toEqual([STATE]);
     registry.noteAvailability('home', 'd1', 'online');
     await round();
-    expect(topicsOf(1)).toEqual(['mesh/v1/home/d1/availability', STATE]);
+    expect(topicsOf(1)).toEqual([AVAILABILITY, STATE]);
+  });
+
+  it("retains each change of a device's availability, since the device may not, and clears it on removal", async () => {
+    const { note, registry, discovery, availability, round, failNext } = setUp();
+    note({ temperature: 20 });
+    for (const state of ['online', 'online', 'offline', 'online'] as const) {
+      registry.noteAvailability('home', 'd1', state);
+      if (state === 'offline') failNext(1);
+      await round();
+      await round();
+    }
+    discovery.noteRemoved(registry.find('home', 'd1')!);
+    await round();
+    expect(availability).toEqual(['online', 'offline', 'online', ''].map((state) => [state, true]));
   });
 
   it("keeps a sensor's type while it is unavailable", async () => {
