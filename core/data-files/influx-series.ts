@@ -15,6 +15,8 @@ export interface SeriesTarget {
   unit: string;
   /** Whether the field is an attribute of a Home Assistant entity, such as its icon, rather than a reading. */
   isAttribute: boolean;
+  /** The metric's name if another sensor of the device has the same quantity. Set only where a decoder has named the metric. */
+  source?: string;
 }
 
 /** Tags that identify a device by themselves. `sensor` is not one: it is as often a model, such as `dht22`. */

@@ -1,3 +1,5 @@
+import type { InfluxSeries, SeriesTarget } from './influx-series.ts';
+
 export const NS_PER_UNIT = {
   ns: 1n,
   us: 1_000n,
@@ -32,6 +34,8 @@ export interface FileOptions {
   drop?: readonly string[] | undefined;
   /** Keeps headings as field names; only an exact metric name is recognized as a quantity. */
   keepNames?: boolean | undefined;
+  /** Names an InfluxDB series that was recorded from MQTT as the device's own reports are named. `value` is one of its values. */
+  liveTarget?: ((series: InfluxSeries, value?: number) => SeriesTarget | undefined) | undefined;
   /**
    * For tables whose headings are the end times of intervals: timestamps each value at its interval's end instead of its start. Set it for
    * instantaneous measurements, as opposed to totals over the interval.

@@ -32,6 +32,7 @@ export {
 } from './http/kinds.ts';
 export { createInputs, PAYLOAD_RULES } from './inputs.ts';
 export { hearsPassersBy } from './passers-by.ts';
+export { liveTarget } from './recorded-fields.ts';
 export { createInputRouter, type InputRouter } from './router.ts';
 export { ruleOptions } from './rule-text.ts';
 export { sourceOf, withoutSource } from './sources.ts';

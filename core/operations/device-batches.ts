@@ -11,6 +11,11 @@ const KINDS = ['lattice', 'none', ...CONVENTIONS, ...HTTP_KIND_NAMES] as const;
 /** What a device should be like. An absent field is kept, and an empty text removes its value. */
 export const deviceRowSchema = deviceSettingsSchema.extend({
   device: meshName,
+  name: z
+    .string()
+    .max(256)
+    .optional()
+    .describe('Its name in another system, such as `Hall lamp`, if `device` is derived from that.'),
   kind: z
     .enum(KINDS, `must be one of ${KINDS.join(', ')}`)
     .optional()
@@ -20,6 +25,7 @@ export type BatchRow = z.infer<typeof deviceRowSchema>;
 export type RowKind = (typeof KINDS)[number];
 
 export interface RowOutcome {
+  /** The name on this site, which may differ from the row's. */
   device: string;
   action: 'add' | 'update' | 'unchanged' | 'invalid';
   /** Set if the device gets a login. */

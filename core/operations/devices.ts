@@ -137,6 +137,12 @@ export const DEVICES = {
   name: operation('GET /devices/:site/:device/name', "The name in a device's login and topics.", {
     scope: 'device',
     console: true,
+    query: z.object({
+      isNew: z
+        .literal('true')
+        .optional()
+        .describe('Refuse a new name that differs from that of a device only in case.'),
+    }),
     response: z.object({ ownName: z.string(), warning: z.string().describe('Empty if a device has the name.') }),
   }),
   reserve: operation('POST /device-names', 'Derive a name that was never used from a label, and give it that label.', {

@@ -3,11 +3,22 @@ import { parseNumber, readHeadedList, type TextFile } from '../../core/data-file
 import { LatticeError } from '../../core/errors/index.ts';
 import { unguarded } from '../../core/history/text-formats.ts';
 import { type BatchRow, type DeviceFile, deviceRowSchema } from '../../core/operations/device-batches.ts';
-import { attributeKeySchema, looksLikeSecret, secretText } from '../../core/protocol/index.ts';
+import {
+  attributeKeySchema,
+  deviceId,
+  isMeshName,
+  looksLikeSecret,
+  RESERVED_KEYS,
+  secretText,
+} from '../../core/protocol/index.ts';
 import { grantsOfRow } from './device-kinds.ts';
 
 const ROWS_MAX = 200_000;
-const DEVICE_HEADINGS = ['device', 'device_id', 'device_name', 'name'];
+/** The headings of the column that identifies a device, best first. Under those of names, any text is taken. */
+const NAME_HEADINGS = ['device_name', 'name', 'friendly_name'];
+const DEVICE_HEADINGS = ['device', 'device_id', ...NAME_HEADINGS, 'id', 'dev_eui', 'deveui', 'ieee_address'];
+/** A database's own key, by which no device publishes. */
+const SURROGATE_ID = /^(?:\d*|[\da-f]{8}-[\da-f-]{27})$/i;
 const FIELDS = ['device', 'kind', 'label', 'location'];
 const DECIMAL_COMMA = /^[-−+]?\d+,\d+$/;
 /** The comma may also separate thousands. */
@@ -30,11 +41,36 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
   const rankOf = (heading: string): number => DEVICE_HEADINGS.indexOf(keyOf(heading));
   const list = await readHeadedList(file, rankOf);
   if (list === undefined) throw deviceFileError(file, 'no header row with a column named "device" was found');
-  const { header, keyColumn, separator } = list;
-  const isSecret = header.cells.map((heading) => looksLikeSecret(heading) || looksLikeSecret(keyOf(heading)));
-  const keys = header.cells.map((heading, at) => (isSecret[at] ? '' : keyOf(heading))).with(keyColumn, 'device');
-  for (const heading of header.cells.filter((_, at) => isSecret[at]))
-    report.warn(`left out a column: ${secretText(heading)}`, header.line);
+  const { header, separator } = list;
+  const records = [];
+  for await (const some of list.records) {
+    for (const record of some) records.push(record);
+    if (records.length > ROWS_MAX) throw deviceFileError(file, `the file has over ${ROWS_MAX} rows; split it`);
+  }
+  const headings = header.cells.map(keyOf);
+  const [euiColumn, idColumn] = [headings.findIndex((key) => /^dev_?eui$/.test(key)), headings.indexOf('id')];
+  // Beside an id, a name is a label if it is free text, as it always is on a LoRaWAN server.
+  const isById =
+    NAME_HEADINGS.includes(headings[list.keyColumn] as string) &&
+    idColumn >= 0 &&
+    (euiColumn >= 0 ||
+      (records.some(({ cells }) => !isMeshName(cells[list.keyColumn] ?? '')) &&
+        !records.every(({ cells }) => SURROGATE_ID.test(cells[idColumn] ?? ''))));
+  const keyColumn = isById ? idColumn : list.keyColumn;
+  const isByName = NAME_HEADINGS.includes(headings[keyColumn] as string);
+  const isByAddress = DEVICE_HEADINGS.indexOf(headings[keyColumn] as string) > DEVICE_HEADINGS.indexOf('id');
+  const labelColumn = isById ? list.keyColumn : headings.indexOf('name');
+  const isLeftOut = header.cells.map((heading, at) => {
+    const key = headings[at] as string;
+    const isSecret = looksLikeSecret(heading) || looksLikeSecret(key);
+    if (isSecret) report.warn(`left out a column: ${secretText(heading)}`, header.line);
+    if (isSecret || at === keyColumn || at === labelColumn) return true;
+    const isReserved = RESERVED_KEYS.includes(key) && !FIELDS.includes(key);
+    if (isReserved)
+      report.warn(`left out the column "${heading}", whose name is reserved; rename it to keep it`, header.line);
+    return isReserved;
+  });
+  const keys = headings.map((key, at) => (isLeftOut[at] ? '' : key)).with(keyColumn, 'device');
   for (const [at, key] of keys.entries()) {
     const fault = FIELDS.includes(key) ? undefined : attributeKeySchema.safeParse(key).error?.issues[0]?.message;
     const reason = keys.indexOf(key) < at ? 'occurs twice' : fault;
@@ -55,14 +91,22 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
   const found = new Map<string, { row: BatchRow; line: number }>();
   const problems: DeviceFile['problems'] = [];
   const read = (cells: string[], line: number, width: number): string | undefined => {
-    const stray = cells.find((cell, at) => cell !== '' && !keys[at] && !isSecret[at]);
+    const stray = cells.find((cell, at) => cell !== '' && !keys[at] && !isLeftOut[at]);
     if (stray !== undefined) return `${JSON.stringify(stray)} is in a column without a heading.`;
     const named = keys.flatMap((key, at) => (key ? [[key, unguarded(cells[at] ?? '', separator)] as const] : []));
     const { kind, ...fields } = Object.fromEntries(named.filter(([key]) => FIELDS.includes(key)));
     const others = named.flatMap(([key, cell]) => (FIELDS.includes(key) ? [] : [[key, numberIn(cell, line)]]));
+    if (isByAddress) others.push([headings[keyColumn] as string, fields['device'] ?? '']);
     const attributes = others.length > 0 ? Object.fromEntries(others) : undefined;
+    const given = fields['device'] || (isById ? cells[euiColumn]?.toLowerCase() : undefined) || '';
+    const name = isByName && given !== '' && !isMeshName(given) ? given : undefined;
+    const label =
+      fields['label'] || name || (labelColumn !== keyColumn && unguarded(cells[labelColumn] ?? '', separator));
     const { data: row, error } = deviceRowSchema.safeParse({
       ...fields,
+      device: name === undefined ? (isByAddress ? given.toLowerCase() : given) : deviceId(name),
+      ...(name && { name }),
+      ...(label && { label }),
       kind: kind?.toLowerCase() || undefined,
       attributes,
     });
@@ -82,13 +126,10 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
     else return `${row.device} is also on line ${first.line}, with other values.`;
     return undefined;
   };
-  for await (const records of list.records)
-    for (const { cells, line, width } of records) {
-      if (found.size + problems.length >= ROWS_MAX)
-        throw deviceFileError(file, `the file has over ${ROWS_MAX} rows; split it`);
-      const message = read(cells, line, width);
-      if (message !== undefined) problems.push({ line, message });
-    }
+  for (const { cells, line, width } of records) {
+    const message = read(cells, line, width);
+    if (message !== undefined) problems.push({ line, message });
+  }
 
   // The site cannot tell that a device is behind a hub that this file adds.
   for (const { row, line } of found.values()) {

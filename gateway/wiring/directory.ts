@@ -134,6 +134,7 @@ export function deviceDirectory(
     entries: () => ofAllSites().filter(({ site }) => site === ownSite),
     names: () => [...eachName()],
     eachName,
+    everyName,
     otherSites() {
       const sites = new Set<string>();
       for (const each of listed()) if (each.site !== ownSite && each.lastSeenMs !== undefined) sites.add(each.site);
@@ -177,6 +178,8 @@ export interface DeviceDirectory {
   names: () => string[];
   /** Like `names`, but one by one, for a search that may end early. */
   eachName: () => Generator<string>;
+  /** Like `eachName`, but with the devices that have a login and have never reported. */
+  everyName: () => Generator<string>;
   /** The other site names under which devices have sent readings, as over a bridge. */
   otherSites: () => string[];
   /** Like `entry` and `entries`, but including the devices of linked sites. */

@@ -2,10 +2,12 @@ import { printWarning } from '../../../core/data-files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { applyEdits, msOf, ofRollup } from '../../../core/history/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import { bucketStart, systemClock as clock, delay } from '../../../core/time/index.ts';
 import { lineEditor, parseEditLog } from '../../../gateway/features/imports/edited.ts';
+import type { Select } from '../../../gateway/features/imports/stored-times.ts';
 import { listedEdits } from '../../clients/device-names.ts';
 
 /**
@@ -81,8 +83,12 @@ export async function awaitEdits(endpoints: Endpoints): Promise<void> {
   }
 }
 
-export async function importEditor(endpoints: Endpoints, moved = new Map<string, Set<string>>()) {
+export async function importEditor(endpoints: Endpoints, moved = new Map<string, Set<string>>(), select?: Select) {
   const { edits = [], renamed = [] } = (await listedEdits(endpoints)) ?? {};
   const log = (edits[0] ?? renamed[0]) && (await editLog(endpoints));
-  return lineEditor({ site: endpoints.site, edits, renamed, log }, moved, printWarning);
+  const named = endpoints.gateways.map((at) => callGateways(endpoints, DEVICES.matching, { at, query: {} }));
+  const stored = select?.(`SHOW TAG VALUES FROM "reading" WITH KEY = "device" WHERE "site" = '${endpoints.site}'`);
+  const [live, all] = await Promise.all([Promise.any(named).catch(() => undefined), stored?.catch(() => undefined)]);
+  const devices = [...(live?.devices ?? []), ...(all?.values.map(([, name]) => String(name)) ?? [])];
+  return lineEditor({ site: endpoints.site, edits, renamed, log, devices }, moved, printWarning);
 }

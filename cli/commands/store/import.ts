@@ -132,7 +132,7 @@ export async function storePieces(
     const [remote] = stores;
     const keepBytes = keepBytesOf(data);
     const endpoints = loadEndpoints(resolve(data));
-    const edit = await importEditor(endpoints, moved);
+    const edit = await importEditor(endpoints, moved, remote.select);
     if (meters && (db ?? remote.database) === remote.database) meters.stored = storedHistory(remote.select, edit);
     const place = (lines: string, isDeleting: boolean) => atStoredTimes(lines, remote.select, isDeleting);
     const written: Written = { lines: 0, refusals: [] };

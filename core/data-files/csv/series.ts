@@ -1,5 +1,6 @@
 import { standardUnit } from '../../protocol/index.ts';
 import { mapSeries } from '../influx-series.ts';
+import type { FileOptions } from '../options.ts';
 import { recognize } from '../quantities.ts';
 import { firstSpellings } from '../spellings.ts';
 import type { Columns } from './columns.ts';
@@ -16,12 +17,18 @@ export interface Series {
   unit: string;
   /** Whether the series is an attribute of a Home Assistant entity rather than a reading. */
   isAttribute?: boolean;
+  /** The metric's name if another series has taken `metric`. */
+  source?: string;
 }
 
 const WHOLE_TABLE: Series = { device: '', metric: '', key: '', unit: '' };
 
 /** Returns a function that maps a row to its series. It caches every series, so the caller must limit their number. */
-export function seriesReader(headings: readonly string[], columns: Columns): (cells: readonly string[]) => Series {
+export function seriesReader(
+  headings: readonly string[],
+  columns: Columns,
+  options: FileOptions,
+): (cells: readonly string[]) => Series {
   const { device, metric, influxTags } = columns;
   const identity = [...device, ...metric, ...(influxTags ?? [])];
   if (identity.length === 0) return () => WHOLE_TABLE;
@@ -33,8 +40,9 @@ export function seriesReader(headings: readonly string[], columns: Columns): (ce
     for (let at = 1; at < identity.length; at++) key += `\n${cellAt(cells, identity[at])}`;
     const found = known.get(key) ?? known.get(key.normalize());
     if (found !== undefined) return found;
-    const series = { key, ...(influxTags ? influxSeries : plainSeries)(cells, headings, columns) };
+    const series = { key, ...(influxTags ? influxSeries : plainSeries)(cells, headings, columns, options) };
     [series.device, series.metric] = [spelled(series.device), spelled(series.metric)];
+    if (taken.has(`${series.device}\n${series.metric}`)) series.metric = series.source ?? series.metric;
     // If different labels map to one device and metric (two hosts with one topic), name the device after all the labels.
     for (const among of [influxTags ?? [], identity])
       if (taken.has(`${series.device}\n${series.metric}`))
@@ -59,12 +67,19 @@ function plainSeries(cells: readonly string[], headings: readonly string[], colu
   return { device: join(columns.device), metric: (unit && recognize(metric)?.metric) || metric, unit: '' };
 }
 
-function influxSeries(cells: readonly string[], headings: readonly string[], columns: Columns): Omit<Series, 'key'> {
+function influxSeries(
+  cells: readonly string[],
+  headings: readonly string[],
+  columns: Columns,
+  { liveTarget }: FileOptions,
+): Omit<Series, 'key'> {
   const tags = new Map(columns.influxTags?.flatMap((at) => (cells[at] ? [[cellAt(headings, at), cells[at]]] : [])));
   const [measurement = '', field] = [tags.get('_measurement'), cellAt(cells, columns.metric[0])];
   tags.delete('_measurement');
   const deviceTags = columns.device.map((at) => cellAt(headings, at));
   const target = mapSeries({ measurement, tags, field }, { deviceTags });
+  const live = liveTarget?.({ measurement, tags, field }, Number(cellAt(cells, columns.value)) || undefined);
+  if (live !== undefined) return { ...live, device: deviceTags.length > 0 ? target.device : live.device };
   // Treat a Home Assistant entity as a metric rather than a device, as in Home Assistant's own CSV export.
   const entity = tags.has('domain') && deviceTags.length === 0 ? tags.get('entity_id') : undefined;
   return entity === undefined

@@ -176,7 +176,7 @@ class RowReader {
       time.length === 0 || ignoresTime
         ? undefined
         : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report);
-    this.#seriesOf = seriesReader(headings, columns);
+    this.#seriesOf = seriesReader(headings, columns, options);
     const isRepeatedHour = (position: number): boolean => this.#time?.isRepeatedHour(position) ?? false;
     this.finder =
       !this.#time || oneSeries || influxTags ? undefined : new SeriesFinder(layout, columns, isRepeatedHour);

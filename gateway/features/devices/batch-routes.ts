@@ -23,6 +23,7 @@ import { adminAccess, router } from '../../api/index.ts';
 import { Collection } from '../../collections/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { filterDevices } from './filter.ts';
+import { underKnownNames } from './known-names.ts';
 import { planRow, type RowPlan } from './row-plan.ts';
 
 const READS_AT_ONCE = 100;
@@ -79,7 +80,8 @@ export function batchRoutes(app: FastifyInstance, parts: Site, writesOfMove: Wri
     return readDeviceFile(openTextFile(name, { bytes, encoding, report, unreadable: 'FILE_INVALID' }));
   });
 
-  route(DEVICE_BATCHES.apply, async ({ body: { rows, dryRun, loginsOnly, ...body } }, request) => {
+  route(DEVICE_BATCHES.apply, async ({ body: { dryRun, loginsOnly, ...body } }, request) => {
+    const rows = underKnownNames(parts, body.rows);
     const names = rows.map(({ device }) => device);
     const leftOut = rows.map(({ attributes = {} }) => {
       const secrets = secretAttributes(attributes);

@@ -8,6 +8,7 @@ import { alerts } from '../alerts/feature.ts';
 import { listBatteries } from '../alerts/index.ts';
 import { batchRoutes } from './batch-routes.ts';
 import { filterDevices } from './filter.ts';
+import { assertNoTwin } from './known-names.ts';
 import { warnOfNames } from './name-warnings.ts';
 import { reserveName } from './new-name.ts';
 import { deviceRoutes } from './routes.ts';
@@ -40,6 +41,7 @@ function start(parts: Site): Running {
     routes(app) {
       warnOfNames(app, async (names, use, imports) => {
         const own = names.map((name) => (name.startsWith(`${site}/`) ? name.slice(site.length + 1) : name));
+        for (const name of use === 'own' ? own : []) await assertNoTwin(parts, name);
         const imported = imports ? await importedAmong(parts, own) : [];
         const warning = devices.warning(
           own.filter((name) => !imported.includes(name)),
@@ -73,10 +75,13 @@ function start(parts: Site): Running {
       }));
       totalsRoutes(router(app), parts, stopped.signal);
       router(app)(DEVICES.otherSites, ({ sees }) => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX)));
-      router(app)(DEVICES.name, ({ params: { site, device }, sees }) => ({
-        ownName: devices.ownName(device, site),
-        warning: sees ? '' : devices.warning([`${site}/${device}`]),
-      }));
+      router(app)(DEVICES.name, async ({ params: { site, device }, query, sees }) => {
+        if (query.isNew && !sees) await assertNoTwin(parts, device);
+        return {
+          ownName: devices.ownName(device, site),
+          warning: sees ? '' : devices.warning([`${site}/${device}`]),
+        };
+      });
     },
     filterDevices: (filter, sees) => filterDevices(parts, filter, sees),
     findings: () => state.budget.refused.problems((key) => state.devices.hasReported(key)),

@@ -23,15 +23,17 @@ export function parseEditLog(log: z.output<typeof EDITS.log.response>) {
 export interface KnownEdits extends z.output<typeof EDITS.list.response> {
   site: string;
   log: ReturnType<typeof parseEditLog> | undefined;
+  /** The names of the site's devices. */
+  devices?: readonly string[] | undefined;
 }
 
 /**
- * Returns a function that applies the site's renames and merges to imported lines. If a running deletion would erase a line, the function
+ * Returns a function that applies the site's renames and merges to imported lines, and the case of its devices' names. If a running deletion would erase a line, the function
  * adds a mark that exempts it, or throws if it cannot. `moved` collects the names under which each former `SITE/DEVICE` was stored.
  * The function's `place` may change the timestamps of the renamed lines, before they are marked.
  */
 export function lineEditor(
-  { site, edits, renamed, log }: KnownEdits,
+  { site, edits, renamed, log, devices = [] }: KnownEdits,
   moved: Map<string, Set<string>>,
   warn: (text: string) => void,
 ) {
@@ -49,6 +51,22 @@ export function lineEditor(
     if (!names.has(edit.from) && (isVacated || given.length === 0))
       former.set(edit.from, { own: given[0]?.[0] ?? '', start });
   }
+  const byLowerCase = Map.groupBy(devices, (device) => device.toLowerCase());
+  const behindHubs = new Map(devices.map((device) => [device.slice(device.indexOf('.') + 1).toLowerCase(), device]));
+  const spellings = new Map<string, string>();
+  const spellingOf = (typed: string): string => {
+    const same = byLowerCase.get(typed.toLowerCase());
+    if (former.has(typed) || same?.includes(typed)) return typed;
+    const similar = behindHubs.get(typed.toLowerCase());
+    if (same) warn(`${typed} is spelled ${same[0]} on this site, so its readings are stored under that name`);
+    else if (similar) warn(`${typed} is not the device ${similar}; if it should be, merge the two`);
+    if (same) moved.set(`${site}/${typed}`, new Set(same.slice(0, 1)));
+    return same?.[0] ?? typed;
+  };
+  const respell = (line: string, typed: string): string => {
+    if (spellings.get(typed) === typed || /,site=([^\s,]+)/.exec(line)?.[1] !== site) return line;
+    return line.replace(`,device=${typed}`, `,device=${spellings.getOrInsertComputed(typed, spellingOf)}`);
+  };
   const rename = (line: string, typed: string): string => {
     const { own, start } = former.get(typed) ?? {};
     if (own === undefined || /,site=([^\s,]+)/.exec(line)?.[1] !== site) return line;
@@ -68,7 +86,8 @@ export function lineEditor(
     return line.replace(`,device=${typed}`, `,device=${name}`);
   };
   return async (text: string, isRaw: boolean, place?: (lines: string, isDeleting: boolean) => Promise<string>) => {
-    const named = former.size === 0 ? text : text.replace(WHOLE_READING, rename);
+    const spelled = devices.length === 0 ? text : text.replace(WHOLE_READING, respell);
+    const named = former.size === 0 ? spelled : spelled.replace(WHOLE_READING, rename);
     const lines = (await place?.(named, pending.length > 0)) ?? named;
     if (isRaw && unfinished) return [...markLines(lines, unfinished), lines].join('\n');
     checkNotDeleted(lines, pending);

@@ -4,7 +4,7 @@ import { IMPORT } from '../../../core/operations/adding.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { aborted } from '../../../core/time/index.ts';
 import { auditedRequest, router } from '../../api/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
 import { fullEdits, recentEdits } from '../edits/routes.ts';
 import type { Upload } from './upload.ts';
 
@@ -13,7 +13,9 @@ const IMPORT_MS_MAX = 240_000;
 /** Files of history that an operator uploads, one at a time. The code for that is loaded on first use. */
 export const dataImport: Feature = { name: 'import', start };
 
-function start({ config: { site, store, buffer }, admin, clock, decoding, devices, features, fleet }: Site): Running {
+function start(parts: Site): Running {
+  const { config, admin, clock, decoding, devices, features, fleet } = parts;
+  const { site, store, buffer } = config;
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
     const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import('./store-remote.ts');
@@ -35,9 +37,10 @@ function start({ config: { site, store, buffer }, admin, clock, decoding, device
         if (!outputOf(store).isEmbedded)
           throw new LatticeError('USAGE', 'This site has an external database. Import on the command line of a node.');
         const { parseEditLog } = await import('./edited.ts');
+        const names = [...devices.everyName(), ...(await importedAmong(parts))];
         if (running) throw new LatticeError('QUOTA_EXCEEDED', 'Another file is being read. Try again in a moment.');
         const log = parseEditLog(fullEdits(fleet.edits, devices.has));
-        const known = { ...recentEdits(fleet.edits, fleet.names), site, log };
+        const known = { ...recentEdits(fleet.edits, fleet.names), site, log, devices: names };
         running = new AbortController();
         const timer = clock.setTimer(IMPORT_MS_MAX, () => running?.abort());
         const work = run.bind(undefined, { ...body, known, timeZone: decoding.timeZone }, running.signal);

@@ -7,6 +7,7 @@ import {
   quantityOf,
 } from '../../../core/data-files/index.ts';
 import { BOOKKEEPING } from '../../../core/history/export.ts';
+import { liveTarget } from '../../../core/inputs/index.ts';
 import { type ParsedLine, parseLines, parseSeriesKey } from '../../../core/line-protocol/index.ts';
 import {
   type Converter,
@@ -47,10 +48,14 @@ interface Route {
   isText: boolean;
   unit: string;
   convert: Converter | undefined;
+  /** The metric's name beside another sensor's, if a decoder has named it. */
+  source: string | undefined;
+  /** The first and last timestamp; undefined without a survey. */
+  span?: [bigint, bigint];
   field?: string;
 }
 
-/** Copies InfluxDB series into readings. Two series never share a device's field, unless the user drops the tag that differs. */
+/** Copies InfluxDB series into readings. Two series share a device's field only if one follows the other in time, or the user drops the tag that differs. */
 export class InfluxMapping {
   isFull = false;
   readonly #options: MappingOptions;
@@ -75,7 +80,12 @@ export class InfluxMapping {
 
   /** An optional first pass that finds series mapping to the same metric. Without it, the first of them keeps the plain name. */
   survey(piece: Lines): void {
-    this.#parse(piece, () => {});
+    this.#parse(piece, (route, _, stamp) => {
+      if (stamp === undefined) return;
+      route.span ??= [stamp, stamp];
+      if (stamp < route.span[0]) route.span[0] = stamp;
+      if (stamp > route.span[1]) route.span[1] = stamp;
+    });
   }
 
   /**
@@ -164,7 +174,7 @@ export class InfluxMapping {
           if (typeof series === 'string') return series;
           if (!hasForeignLines(key)) return void own++;
           if (this.#cache.size >= SERIES_MAX) this.#cache.clear();
-          route = this.#routeOf({ ...series, field }, isText, [database, policy]);
+          route = this.#routeOf({ ...series, field }, value, [database, policy]);
           this.#cache.set(spelling, route);
         }
         if (route !== null) use(route, value, stamp);
@@ -175,7 +185,8 @@ export class InfluxMapping {
     return own;
   }
 
-  #routeOf(series: InfluxSeries, isText: boolean, context: string[]): Route | null {
+  #routeOf(series: InfluxSeries, value: ParsedLine['values'][number], context: string[]): Route | null {
+    const isText = typeof value === 'string';
     const { measurement, field } = series;
     const tags = new Map([...series.tags].filter(([key]) => !this.#choices.of(key).isDropped));
     const parts = [...context, measurement, ...[...tags].map((tag) => tag.join('_')), field];
@@ -184,7 +195,7 @@ export class InfluxMapping {
     else for (const key of series.tags.keys()) this.#tagKeys.add(key);
     if (this.isFull) return this.#routes.get(id) ?? null;
     return this.#routes.getOrInsertComputed(id, () => {
-      const target = this.#targetOf({ measurement, tags, field }, context);
+      const target = this.#targetOf({ measurement, tags, field }, context, isText ? undefined : Number(value));
       if (target === undefined) return null;
       const from = `${[measurement, ...[...tags].map((tag) => tag.join('='))].join()} ${field}`;
       const route = {
@@ -200,11 +211,22 @@ export class InfluxMapping {
     });
   }
 
-  #targetOf(series: InfluxSeries, context: string[]): Omit<Route, 'from' | 'parts' | 'isText'> | undefined {
+  #targetOf(
+    series: InfluxSeries,
+    context: string[],
+    value: number | undefined,
+  ): Omit<Route, 'from' | 'parts' | 'isText'> | undefined {
     const { device: onlyDevice, deviceColumn, metricColumn, keepNames } = this.#options;
-    const usual = mapSeries(series, { deviceTags: deviceColumn?.split(','), metricTag: metricColumn });
+    const plain = mapSeries(series, { deviceTags: deviceColumn?.split(','), metricTag: metricColumn });
+    const live = value === undefined || keepNames || metricColumn ? undefined : liveTarget(series, value);
+    const usual = live ? { ...live, device: deviceColumn ? plain.device : live.device } : plain;
     const choices = (...names: string[]) => names.map((name) => this.#choices.of(name));
-    const ofMetric = choices(`${usual.device}.${usual.metric}`, usual.metric, series.field);
+    const ofMetric = choices(
+      `${usual.device}.${usual.metric}`,
+      usual.metric,
+      `${plain.device}.${plain.metric}`,
+      series.field,
+    );
     const wider = choices(usual.device, series.measurement, ...context);
     if ([...ofMetric, ...wider].some(({ isDropped }) => isDropped)) return undefined;
     const renamed = ofMetric.find(({ name }) => name)?.name;
@@ -215,7 +237,7 @@ export class InfluxMapping {
     const name = renamed ?? usual.metric;
     const given = [...ofMetric, ...choices(name), ...wider].find(({ unit }) => unit)?.unit;
     const stated = standardUnit(given ?? usual.unit);
-    const isNamed = keepNames || renamed !== undefined || metricOf(name) !== undefined;
+    const isNamed = keepNames || renamed !== undefined || live?.source !== live?.metric || metricOf(name) !== undefined;
     const { metric, unit } = (isNamed ? undefined : quantityOf(name, stated)) ?? { metric: name, unit: stated };
     const convert = unit === '' ? undefined : converterOf(metric, unit);
     // An export has each field on its own line, apart from the attributes that state its unit.
@@ -232,25 +254,48 @@ export class InfluxMapping {
     // Appends the unit to the name if it does not fit the metric, so that a battery in volts is not charted as a percentage.
     const isOtherQuantity = unit !== '' && convert === undefined && metricOf(metric) !== undefined;
     const device = deviceId(onlyDevice ?? wider[0]?.name ?? usual.device);
-    return { device, metric: isOtherQuantity ? `${metric}_${unit}` : metric, unit, convert };
+    return {
+      device,
+      metric: isOtherQuantity ? `${metric}_${unit}` : metric,
+      unit,
+      convert,
+      source: renamed ? undefined : live?.source,
+    };
   }
 
   #assign(route: Route): string {
     const rivals = this.#rivals.get(targetKey(route)) as Route[];
-    const own = route.parts.filter((part) => part && !rivals.every(({ parts }) => parts.includes(part)));
-    if (rivals.length > 1) {
+    const sameSource = rivals.filter(({ source }) => source === route.source);
+    const joined = [rivals, sameSource].find(followEachOther) ?? [route];
+    const others = joined === sameSource || sameSource.length === 1 ? [] : sameSource;
+    const own = route.parts.filter((part) => part && !others.every(({ parts }) => parts.includes(part)));
+    if (joined.length > 1)
+      this.#report.warn(
+        `${joined.length} series follow each other in time, and became one: ${route.metric} of ${route.device}`,
+      );
+    if (joined !== rivals && others.length > 0) {
       const advice = `${this.#report.option('deviceColumn', 'TAG')} makes devices of them, and ${this.#report.option('drop', 'TAG')} one series`;
       this.#report.warn(`several series are ${route.metric} of ${route.device}, and each got its own field; ${advice}`);
     }
-    const wanted = [...own, route.metric].join('.');
+    const name = sameSource.length === rivals.length ? route.metric : (route.source ?? route.metric);
+    const wanted = joined === rivals ? route.metric : [...own, name].join('.');
     for (let number = 1; route.field === undefined; number++) {
-      const name = fieldName(number === 1 ? wanted : `${wanted}_${number}`);
-      const field = route.isText ? textField(name) : RESERVED.test(name) ? fieldName(`${name}_value`) : name;
+      const free = fieldName(number === 1 ? wanted : `${wanted}_${number}`);
+      const field = route.isText ? textField(free) : RESERVED.test(free) ? fieldName(`${free}_value`) : free;
       if (!this.#taken.has(`${route.device} ${field}`)) route.field = field;
     }
     this.#taken.add(`${route.device} ${route.field}`);
+    for (const each of joined) each.field = route.field;
     return route.field;
   }
+}
+
+/** Whether the series are one sensor's over time, as when Telegraf's host was renamed: none overlaps another, and their units agree. */
+function followEachOther(routes: readonly Route[]): boolean {
+  const spans = routes.flatMap(({ span }) => (span ? [span] : [])).sort(([one], [other]) => Number(one - other));
+  const units = new Set(routes.map(({ unit, convert }) => (convert ? '' : unit)));
+  const isApart = spans.every(([first], at) => at === 0 || first > (spans[at - 1]?.[1] as bigint));
+  return routes.length === 1 || (spans.length === routes.length && units.size === 1 && isApart);
 }
 
 export function hasForeignLines(text: string): boolean {

@@ -1,5 +1,6 @@
 import type { FileOptions, TextFile } from '../../../core/data-files/index.ts';
 import type { MetricUnit } from '../../../core/data-files/units.ts';
+import { liveTarget } from '../../../core/inputs/index.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
 import { bodiesOf } from './bodies.ts';
 import { csvHistory } from './csv-history.ts';
@@ -31,7 +32,17 @@ export async function readImport(file: TextFile, options: ReadOptions, ownSite: 
     own
       ? ownPieces(own, options, { site, report, devices, units })
       : format === 'csv'
-        ? bodiesOf(pointLines(csvHistory(file, { ...options, isInstant }, timeZone, meters), { site, report, devices }))
+        ? bodiesOf(
+            pointLines(
+              csvHistory(
+                file,
+                { ...options, isInstant, liveTarget: options.keepNames ? undefined : liveTarget },
+                timeZone,
+                meters,
+              ),
+              { site, report, devices },
+            ),
+          )
         : laidOut(file, options, scaler, series),
   );
   return { format, scaler, devices, series, kinds, units, meters, pieces };

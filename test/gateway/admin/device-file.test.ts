@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { openTextFile } from '../../../core/data-files/index.ts';
 import { devicesCsv } from '../../../core/operations/device-batches.text.ts';
+import { deviceId } from '../../../core/protocol/index.ts';
 import { readDeviceFile } from '../../../gateway/admin/device-file.ts';
 
 const read = (text: string, encoding: BufferEncoding = 'utf8') =>
@@ -30,7 +31,7 @@ it.each([
   ['device;imei\na;8,61235E+14', 'line 2: a spreadsheet may have rounded'],
   ['device,max\na,1\nTotal,1', 'looks like a total'],
   ['device,max,MAX\na,1,2', 'occurs twice'],
-  ['device,model\na,x', 'is reserved'],
+  ['device,model\na,x', 'left out the column \\"model\\"'],
   ['device,kind\nhub,zigbee2mqtt\nhub.lamp,tasmota', 'is behind hub'],
 ])('names what is doubtful in %j', async (text, message) => {
   expect(await read(text).then(JSON.stringify, String)).toContain(message);
@@ -50,6 +51,24 @@ it.each(['dev_eui', 'key_holder', 'keypad', 'bypass', 'passage', 'turkey', 'auth
   'keeps the column %s',
   async (key) => expect((await read(`device,${key}\na,x`)).rows[0]?.attributes).toEqual({ [key]: 'x' }),
 );
+
+const EUI = '70B3D57ED0000001';
+// biome-ignore format: one case per line
+it.each([
+  ['name,type,label\nDevice 1,probe,', { device: deviceId('Device 1'), name: 'Device 1', label: 'Device 1', attributes: { type: 'probe' } }],
+  ['name,label\nDevice 1,Fridge', { device: deviceId('Device 1'), name: 'Device 1', label: 'Fridge' }],
+  [`id;dev_eui;name;app_key\nshed;${EUI};Shed;00`, { device: 'shed', label: 'Shed', attributes: { dev_eui: EUI } }],
+  [`id;dev_eui;name\n;${EUI};`, { device: EUI.toLowerCase(), attributes: { dev_eui: EUI } }],
+  [`dev_eui;join_eui\n${EUI};00`, { device: EUI.toLowerCase(), attributes: { dev_eui: EUI, join_eui: '00' } }],
+  ['ieee_address,friendly_name,model,vendor\n0x01,lamp,E27,Acme', { device: 'lamp', attributes: { ieee_address: '0x01', vendor: 'Acme' } }],
+  ['device_id,name\nfr-1,Freezer 1', { device: 'fr-1', label: 'Freezer 1' }],
+  ['id,name\nfr-1,Freezer 1', { device: 'fr-1', label: 'Freezer 1' }],
+  ['id,name\nA7,fr-1', { device: 'fr-1', attributes: { id: 'A7' } }],
+  ['id,name\n7,Freezer 1', { device: deviceId('Freezer 1'), name: 'Freezer 1', label: 'Freezer 1', attributes: { id: '7' } }],
+])("reads another system's list %j", async (text, row) => {
+  const { rows, problems } = await read(text);
+  expect([rows, problems]).toEqual([[row], []]);
+});
 
 it('reads back every text that an export writes', async () => {
   const texts = ['=1+1', "'=1", "''+x", "'", '-15', '-1e3', '- x', '@a', 'a;=b', 'a,"b"', '1,5', '# é', 'sep=;'];

@@ -1,10 +1,13 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { callGateways } from '../../../../core/gateway-client/index.ts';
 import { DEVICE_BATCHES } from '../../../../core/operations/device-batches.ts';
+import { DEVICES } from '../../../../core/operations/devices.ts';
+import { deviceId } from '../../../../core/protocol/index.ts';
 import { addDevices } from '../../../gateway/features/uses/site.ts';
-import { mqttLogin } from '../../../server/served-node.ts';
+import { connect, mqttLogin } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { fleetCsv, loginsIn } from '../../../support/fleet-file.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
@@ -55,6 +58,44 @@ it('previews, imports, and reads its own export as unchanged', async () => {
   const second = await imported('device,max\na-1,\na-3,7\n');
   expect(second.devices[0].changes).toEqual([{ field: 'max', from: '-15', to: '' }]);
   expect([second.loginsFile, readFileSync(loginsFile, 'utf8')]).toEqual([pathOf('logins-2.csv'), saved]);
+});
+
+it('gives a device no twin in another case, by any path', async () => {
+  await node.cli('device add cold-room');
+  const refused = await run('device add Cold-Room');
+  expect([refused.code > 0, refused.stderr]).toEqual([
+    true,
+    expect.stringContaining('There is a device named cold-room'),
+  ]);
+  const params = { site: 'home', device: 'COLD-ROOM' };
+  await expect(callGateways(node.endpoints, DEVICES.add, { params, body: {} })).rejects.toThrow('only in case');
+  for (const text of ['device,location\nCold-Room,Cellar', 'name,location\nCold Room,Yard'])
+    expect(await imported(text)).toMatchObject({ added: 0, devices: [{ device: 'cold-room', action: 'update' }] });
+  expect((await run('device import', ...fileArgs('device\nShed\nshed'))).stderr).toContain('occurs twice');
+
+  writeFileSync(pathOf('Cold-Room.csv'), 'time,temperature\n2026-03-01T10:00:00Z,4\n');
+  const flux =
+    ',result,table,_time,_value,_field,_measurement,topic\n,,0,2026-03-01T10:00:00Z,57,ENERGY_Total,m,tele/COLD-room/SENSOR\n';
+  writeFileSync(pathOf('flux.csv'), flux);
+  for (const file of ['Cold-Room.csv', 'flux.csv']) await node.cli('store import', pathOf(file));
+  const series = await queryStore(node.endpoints, 'SELECT temperature, energy FROM reading GROUP BY device');
+  expect(series).toMatchObject([{ tags: { device: 'cold-room' }, values: [[expect.anything(), 4, 57]] }]);
+});
+
+it("describes the devices behind a hub from that system's own list", async () => {
+  const zigbee = await connect(node, await node.json('device add zigbee --kind zigbee2mqtt'));
+  await zigbee.publishAsync('zigbee2mqtt/Hall lamp', '{"brightness":5}', { qos: 1 });
+  await zigbee.endAsync();
+  await node.cli('device add lora --kind ttn');
+  const lamp = deviceId('zigbee.Hall lamp');
+  await eventually(() => node.cli('device show', lamp).then((text) => expect(text).toContain('brightness')));
+  for (const [text, device] of [
+    ['friendly_name,model,location\nHall lamp,E27,Hall', lamp],
+    ['friendly_name,ieee_address,model,location\ndoor,0x01,D1,Hall', 'zigbee.door'],
+    ['id;dev_eui;name\nsilo;70B3D57ED0000001;Silo 1', 'lora.silo'],
+  ])
+    expect(await imported(text as string)).toMatchObject({ added: 0, devices: [{ device, action: 'update' }] });
+  expect(await imported('name,type\nDevice 1,probe')).toMatchObject({ added: 1 });
 });
 
 it('changes the selected devices only after a confirmation, and audits that', async () => {
