@@ -27,6 +27,11 @@ export function decimal(text: string): number {
   throw new InvalidArgumentError('Give a number, such as -0.5.');
 }
 
+/** A limit with an optional unit, which the gateway converts. */
+export function amount(text: string): number | string {
+  return /^\s*[-+−]?[\d.]/.test(text) && !Number.isFinite(Number(text)) ? text : decimal(text);
+}
+
 export const dataOption = (): Option =>
   new Option('--data <dir>', 'data folder of the mesh').default(serviceFolder() ?? '.lattice');
 export const jsonOption = (): Option => new Option('--json', 'machine-readable output').default(false);

@@ -4,6 +4,7 @@ import * as rules from '../protocol/alerts/alert-rules.ts';
 import { contactAddressSchema, servicesChangeSchema, servicesViewSchema } from '../protocol/alerts/contact-services.ts';
 import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/alerts/heartbeat.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
+import { ruleLimits } from './limits.ts';
 import { pageQuery } from './totals.ts';
 
 const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;
@@ -78,17 +79,17 @@ export const ALERTS = {
   add: operation('POST /alerts/rules', 'Add or replace an alert rule.', {
     ...change,
     audit: 'alert.add',
-    body: rules.alertRuleRequestSchema.extend({ silences, recurringSilences: silences }),
+    body: rules.alertRuleRequestSchema.extend({ ...ruleLimits, silences, recurringSilences: silences }),
   }),
   preview: operation('POST /alerts/preview', 'How often a rule would have fired in the last 7 days.', {
     console: true,
-    body: previewRequest,
+    body: previewRequest.extend(ruleLimits),
     response: preview,
   }),
   edit: operation('POST /alerts/rules/:name', "Change some of an alert rule's settings.", {
     ...ofRule,
     audit: 'alert.edit',
-    body: rules.alertRuleChangeSchema,
+    body: rules.alertRuleChangeSchema.extend({ ...ruleLimits, hysteresis: ruleLimits.hysteresis.nullable() }),
   }),
   remove: operation('DELETE /alerts/rules/:name', 'Remove an alert rule.', {
     ...ofRule,

@@ -3,6 +3,7 @@ import { operation } from '../gateway-client/index.ts';
 import { alertNameSchema } from '../protocol/alerts/alert-rules.ts';
 import * as schemas from '../protocol/automations/automations.ts';
 import { ofDevice } from './devices.ts';
+import { ruleLimits } from './limits.ts';
 
 const change = { console: true, isSelfAudited: true, response: schemas.automationSchema } as const;
 const ofRule = { ...change, params: z.object({ name: alertNameSchema }) };
@@ -25,11 +26,11 @@ export const AUTOMATIONS = {
     ...change,
     access: 'admin',
     audit: 'automation.add',
-    body: schemas.automationRequestSchema,
+    body: schemas.automationRequestSchema.extend(ruleLimits),
   }),
   preview: operation('POST /automations/preview', 'What an automation would have done over the last 24 hours.', {
     console: true,
-    body: schemas.automationRequestSchema,
+    body: schemas.automationRequestSchema.extend(ruleLimits),
     response: schemas.automationPreviewSchema,
   }),
   switches: operation('GET /automations/switches', 'List the first 1,000 switchable outputs, as DEVICE:OUTPUT.', {

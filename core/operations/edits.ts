@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { meshName, ofDevice } from './devices.ts';
+import { storedUnits, typedLimit } from './limits.ts';
 
 const change = { console: true, isSelfAudited: true, timeoutMs: 80_000 } as const;
 const patterns = z.array(z.string().min(1).max(200)).min(1).max(1_000).optional();
@@ -19,6 +20,12 @@ const deleteRequest = z.strictObject({
   above: z.number().optional(),
   below: z.number().optional(),
   dryRun,
+});
+const typedDeleteRequest = deleteRequest.extend({
+  value: typedLimit.optional(),
+  above: typedLimit.optional(),
+  below: typedLimit.optional(),
+  storedUnits,
 });
 export type DeleteRequest = z.output<typeof deleteRequest>;
 
@@ -64,7 +71,7 @@ export const EDITS = {
   delete: operation('POST /data/delete', 'Delete readings or single values, with their rollups, from every store.', {
     ...change,
     audit: 'data.delete',
-    body: deleteRequest,
+    body: typedDeleteRequest,
     response: deleteResponse,
   }),
   rename: operation('POST /devices/:site/:device/rename', 'Rename a device, with its history, settings and rules.', {

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { NUMBER_KINDS } from '../protocol/index.ts';
+import { storedUnits, typedLimit } from './limits.ts';
 
 const text = z.string().max(256);
 const patterns = z.array(text).max(1_000).optional();
@@ -31,8 +32,9 @@ export const EXPORT = {
           .boolean()
           .optional()
           .describe('With `cost`: add the standing charge and the credit that it includes.'),
-        above: z.number().optional().describe("Add the hours and degree days above this limit, in the metric's unit."),
-        below: z.number().optional().describe('Likewise, below this limit.'),
+        above: typedLimit.optional().describe('Add the hours and degree days above this limit, such as `41 °F`.'),
+        below: typedLimit.optional().describe('Likewise, below this limit.'),
+        storedUnits,
         approximate: z
           .boolean()
           .optional()

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { metricSettingSchema } from '../protocol/index.ts';
 import { meshName, ofDevice } from './devices.ts';
+import { storedUnits, typedLimit } from './limits.ts';
 
 const value = z.union([z.number(), z.boolean(), z.string()]).nullable();
 const metricViewSchema = z.object({
@@ -52,6 +53,7 @@ const addRequestSchema = namedSchema.extend({
 });
 export type AddRequest = z.output<typeof addRequestSchema>;
 
+const limit = typedLimit.nullish();
 const change = { ...ofDevice, isSelfAudited: true, response: metricChangedSchema } as const;
 
 export const METRIC_SETTINGS = {
@@ -64,12 +66,16 @@ export const METRIC_SETTINGS = {
   set: operation(
     'POST /devices/:site/:device/metrics',
     "Change a metric's calibration, valid range, kind, unit or label. An absent option is kept, and null clears one.",
-    { ...change, audit: 'metric.set', body: setRequestSchema.extend({ formula, maxAgeMs }) },
+    {
+      ...change,
+      audit: 'metric.set',
+      body: setRequestSchema.extend({ formula, maxAgeMs, offset: limit, min: limit, max: limit, storedUnits }),
+    },
   ),
   add: operation(
     'POST /devices/:site/:device/metrics/add',
     'Add a metric that a formula computes, or replace its formula. The response has its present value.',
-    { ...change, audit: 'metric.add', body: addRequestSchema },
+    { ...change, audit: 'metric.add', body: addRequestSchema.extend({ storedUnits }) },
   ),
   remove: operation('POST /devices/:site/:device/metrics/remove', 'Remove a computed metric. Its stored values stay.', {
     ...change,

@@ -1,16 +1,18 @@
 import { z } from 'zod';
 import { objectOf, operation } from '../gateway-client/index.ts';
+import { amountOf } from '../protocol/amounts.ts';
 import type { Report } from '../report/index.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 
 const name = z.string().min(1).max(128);
 const month = z.string().regex(/^(?:19[7-9]|2[01]\d)\d-(?:0[1-9]|1[0-2])$/, 'must be a month, such as 2026-11');
-const limit = z.union([z.number(), z.string().trim().min(1)]).pipe(z.coerce.number('must be a number'));
+const bare = z.union([z.number(), z.string().trim().min(1)]).pipe(z.coerce.number());
+const limit = z.union([bare, z.string().refine((text) => amountOf(text), 'must be a number')], 'must be a number');
 const subject = z.strictObject({
   site: name.optional().describe('A site that is connected to this hub. Default: this site.'),
   device: name,
   metric: name.optional().describe("Default: the device's measurements and counters."),
-  min: limit.optional().describe('Lower limit, in `units`. Default: from the alert rules.'),
+  min: limit.optional().describe('Lower limit, in `units` or with a unit of its own. Default: from the alert rules.'),
   max: limit.optional().describe('Upper limit, likewise.'),
   units: z.enum(UNIT_SYSTEMS).optional().describe("Default: the site's."),
 });

@@ -1,4 +1,5 @@
 /* Reads the numbers in a device's attributes, for a condition such as `temperature > @max`. The console's browser code uses this too. */
+import { type Amount, amountOf } from '../protocol/amounts.ts';
 import { type Attributes, factOf } from '../protocol/devices/selector.ts';
 import { locationKey } from '../protocol/locations.ts';
 
@@ -8,22 +9,26 @@ export const ATTRIBUTE = /"[^"]*"|'[^']*'|`[^`]*`|(?<![\p{L}\p{N}_`])@(\p{L}[\p{
 /** A whole limit that adds two numbers. */
 const SUM = /(?<=[<>=]\s*)(-?[\d.]+)\s*([+-])\s*([\d.]+)(?=\s*(?:$|\)|and\b|or\b))/gi;
 
+/** Converts an attribute's amount to the unit that the condition compares it in. */
+export type Convert = (amount: Amount, key: string) => number | undefined;
+
 export const rounded = (value: number): number => Number(value.toPrecision(12));
 
-/** NaN unless the attribute is a number without a unit. A comma before one or two last digits is a decimal one; `1,500` is ambiguous. */
-export function numberIn(attributes: Attributes | undefined, key: string): number {
-  const text = factOf(key, '', { attributes })
-    .trim()
-    .replace('−', '-')
-    .replace(/(?<=\d),(?=\d\d?$)/, '.');
-  return NUMBER.test(text) ? Number(text) : Number.NaN;
+/** An attribute's number. One with a unit is converted by `convert`. NaN if there is no such number. */
+export function numberIn(attributes: Attributes | undefined, key: string, convert?: Convert): number {
+  const amount = amountOf(factOf(key, '', { attributes }));
+  return (amount?.symbol === undefined ? amount?.value : convert?.(amount, key)) ?? Number.NaN;
 }
 
 /** The text of a condition with a device's numbers. Undefined if the device lacks one. */
-export function withAttributes(when: string, attributes: Attributes | undefined): string | undefined {
+export function withAttributes(
+  when: string,
+  attributes: Attributes | undefined,
+  convert?: Convert,
+): string | undefined {
   const values: number[] = [];
   const filled = when.replace(ATTRIBUTE, (match, key?: string) => {
-    if (key) values.push(numberIn(attributes, locationKey(key)));
+    if (key) values.push(numberIn(attributes, locationKey(key), convert));
     return key ? String(values.at(-1)) : match;
   });
   if (values.length === 0) return when;

@@ -12,3 +12,4 @@ export { Readings } from './readings.ts';
 export { trialName } from './shared-names.ts';
 export { Site } from './site.ts';
 export { localStatus, wholeStatus } from './status.ts';
+export { TypedLimits } from './typed-limits.ts';

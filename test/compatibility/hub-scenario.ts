@@ -42,13 +42,14 @@ const USERS = [
   'keeper --role staff',
 ];
 const SETTINGS = [
-  `site set --time-zone Europe/Berlin --units us --retention 90d --public-url ${PUBLIC_URL} --trusted-proxy 192.0.2.5 --yes`,
+  `site set --time-zone Europe/Berlin --retention 90d --public-url ${PUBLIC_URL} --trusted-proxy 192.0.2.5 --yes`,
   'device set greenhouse --location Greenhouse',
   'device set freezer --label Tiefkühler',
   ...['owner', 'plumber'].map(
     (name) => `alert contact add ${name} --webhook http://127.0.0.1:${PORTS.webhook}/${name}`,
   ),
   `alert add hot --when 'temperature > 30' --severity warning --contact owner --repeat 1h --escalate 15m:plumber`,
+  'site set --units us',
   'alert silence hot --device freezer --for 7d --reason repair',
   'alert silence hot --device greenhouse --between 09:30-11:00 --days sat --reason airing',
   'price set electricity 0.30 --currency EUR --from 2054-01-01 --rate 22:00-02:00=0.10',

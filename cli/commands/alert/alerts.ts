@@ -2,6 +2,7 @@ import { oneLine, printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { type AlertRuleRequest, type AlertSilenceRequest, alertNameSchema } from '../../../core/protocol/index.ts';
+import { limitsIn } from '../../../core/units/limits.ts';
 import { settingsOf } from '../../../gateway/features/alerts/core/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
@@ -27,7 +28,7 @@ interface SettingOptions extends Options, DestinationOptions {
   exclude?: string[];
   location?: string[];
   where?: string[];
-  hysteresis?: number | 'default';
+  hysteresis?: number | string;
   severity?: AlertRuleRequest['severity'];
   contact?: string[];
   notifyScopes?: boolean;
@@ -65,17 +66,16 @@ export async function addRule(options: SettingOptions & { when: string; replace:
     exclude,
     locations,
     where: options.where,
-    hysteresis: hysteresis === 'default' ? undefined : hysteresis,
+    hysteresis: typeof hysteresis === 'number' ? hysteresis : undefined,
     replace,
     ...policyOf(options),
     repeatMs: options.repeat || undefined,
     destinations: destinationsOf(options),
   };
-  // Validates the condition locally, so that a mistake is reported even while the site is down.
-  settingsOf(request);
-  return printResult(options.json, await callSite(options, ALERTS.add, { body: request }), (rule) =>
-    ruleText('Added', rule),
-  );
+  const body = { ...request, hysteresis: hysteresis === 'default' ? undefined : hysteresis };
+  // Validates the condition locally, so that a mistake is reported even while the site is down. Only the site can convert units.
+  if (![when, options.until].flatMap(limitsIn).some(({ symbol }) => symbol)) settingsOf(request);
+  return printResult(options.json, await callSite(options, ALERTS.add, { body }), (rule) => ruleText('Added', rule));
 }
 
 export async function editRule(options: SettingOptions & { removeDestination?: string[] }): Promise<number> {

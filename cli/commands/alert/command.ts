@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { meshOptions, whole } from '../../../core/command/options.ts';
+import { amount, meshOptions, whole } from '../../../core/command/options.ts';
 import { ALERT_SEVERITIES } from '../../../core/protocol/alerts/alert-selection.ts';
 import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
@@ -13,11 +13,7 @@ const load = () => import('./alerts.ts');
 
 const expiryOf = (text: string): number => (text === '' || text === 'never' ? 0 : durationOf(text));
 
-function hysteresisOf(text: string): number | 'default' {
-  if (text === 'default') return text;
-  if (!/^(\d+\.?\d*|\.\d+)$/.test(text)) throw new InvalidArgumentError('Expected a number such as 0.5.');
-  return Number(text);
-}
+const hysteresisOf = (text: string): number | string => (text === 'default' ? text : amount(text));
 
 /** A repeatable option. An empty value gives an empty list. */
 const gather = (value: string, before: string[] = []): string[] => (value === '' ? before : [...before, value]);

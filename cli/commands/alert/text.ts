@@ -26,12 +26,13 @@ function silenceLines({ name, silences, recurringSilences = [], timeZone }: Aler
 }
 
 export function ruleText(verb: string, rule: AlertRule): string {
-  const { name, when, forMs, device, hysteresis, destinations, contacts = [], escalations = [], warnings } = rule;
+  const { name, forMs, device, destinations, contacts = [], escalations = [], warnings } = rule;
+  const { when, until, hysteresis } = { ...rule, ...rule.shown };
   const terms = [
     `${when}${forMs > 0 ? ` for ${span(forMs)}` : ''}`,
-    ...(rule.until ? [`until ${rule.until}`] : []),
+    ...(until ? [`until ${until}`] : []),
     ...(device === '*' ? [] : [`on ${selectionText(rule)}`]),
-    ...(hysteresis > 0 ? [`with a hysteresis of ${hysteresis}`] : []),
+    ...(hysteresis ? [`with a hysteresis of ${hysteresis}`] : []),
   ];
   return [
     `${verb} the rule ${name}: ${terms.join(', ')}.`,
@@ -57,7 +58,7 @@ export function listText({ rules, active, deliveries, away }: AlertsView): strin
       .join(', ') || (isUnmatched ? 'nothing to watch' : 'ok');
   const ruleRows = rules.map((rule) => [
     rule.name,
-    rule.until ? `${rule.when} until ${rule.until}` : rule.when,
+    [rule.shown?.when ?? rule.when, rule.shown?.until ?? rule.until].filter(Boolean).join(' until '),
     span(rule.forMs),
     selectionText(rule),
     `${stateOf(rule)}${rule.isUnconfirmed ? ' (unconfirmed)' : ''}`,

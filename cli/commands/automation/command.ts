@@ -1,5 +1,5 @@
 import { Argument, InvalidArgumentError, Option } from 'commander';
-import { meshOptions, whole } from '../../../core/command/options.ts';
+import { amount, meshOptions, whole } from '../../../core/command/options.ts';
 import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
@@ -12,11 +12,6 @@ const TIMER_HELP =
   "the device's own timer switches it off this long after Lattice fails; `off` for none (default: 5m, where it is certain to work)";
 const examples = (...lines: string[]): string =>
   `\nExamples:\n${lines.map((line) => `  $ lattice ${line}`).join('\n')}`;
-
-function amountOf(text: string): number {
-  if (!/^(\d+\.?\d*|\.\d+)$/.test(text)) throw new InvalidArgumentError('Expected a number such as 0.5.');
-  return Number(text);
-}
 
 /** Adds one `INPUT=DURATION` argument to the durations by input. A bare `DURATION` is the default, stored under the key ''. */
 function staleOf(text: string, before: Record<string, number> | undefined): Record<string, number> {
@@ -70,7 +65,7 @@ export function addAutomationCommands(program: Command): void {
     .option('--exclude <pattern>', 'leave out these sensors; repeatable', gather)
     .option('--location <name>', 'only sensors in this location; repeatable', gather)
     .option('--for <duration>', 'how long the condition must hold first', durationOf)
-    .option('--hysteresis <amount>', 'how far back past the threshold to switch off (default: by metric)', amountOf)
+    .option('--hysteresis <amount>', 'how far back past the threshold to switch off (default: by metric)', amount)
     .option('--between <window>', 'only at these times of day, as in 22:00-06:00; repeatable', gatherList)
     .option('--at <times>', 'only for --duration from these times of day, as in 06:00,18:30; repeatable', gatherList)
     .option('--days <days>', 'the weekdays of --at, as in mon,thu (default: all)', daysOf)

@@ -1,4 +1,4 @@
-import { decimal, meshOptions } from '../../../core/command/options.ts';
+import { amount, meshOptions } from '../../../core/command/options.ts';
 import { withPreview } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
@@ -16,9 +16,9 @@ Examples:
   withPreview(selectionOptions(meshOptions(data.command('delete'))))
     .description('delete readings or single values')
     .details(`\n${help}`)
-    .option('--value <n>', 'only values equal to this', decimal)
-    .option('--above <n>', 'only values above this; needs --metric', decimal)
-    .option('--below <n>', 'only values below this; with --above, those outside the range', decimal)
+    .option('--value <n>', 'only values equal to this', amount)
+    .option('--above <n>', 'only values above this; needs --metric', amount)
+    .option('--below <n>', 'only values below this; with --above, those outside the range', amount)
     .run(async (options) => (await import('./delete.ts')).dataDelete(options));
   meshOptions(data.command('edits'))
     .description('list unfinished and recent deletions, renames and merges')

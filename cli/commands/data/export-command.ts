@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { decimal, meshOptions } from '../../../core/command/options.ts';
+import { amount, meshOptions } from '../../../core/command/options.ts';
 import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
@@ -14,15 +14,15 @@ function exportOptions(command: Command, every: string, format: string): Command
     .addOption(kindOption('read the metrics as this kind; `lattice metric set --kind` keeps it').conflicts('counter'))
     .option('--cost', "add each counter's cost, by the prices of `lattice price`")
     .addOption(new Option('--format <name>', `(default: by the file's extension; ${format})`).choices(FORMATS))
-    .option('--locale <tag>', 'write CSV for a spreadsheet in this locale: de gives semicolons and a decimal comma')
+    .option('--locale <tag>', 'write CSV for a spreadsheet in this locale: de gives semicolons and a amount comma')
     .option('-o, --output <file>', 'write this file instead of standard output');
 }
 
 export function addExportCommands(data: Command): void {
   exportOptions(data.command('export'), 'each reading', 'table with --every at a terminal; else csv')
     .option('--no-counter', 'give min, mean and max for counters too')
-    .option('--above <limit>', "add the hours and degree days above this limit, in the metric's unit", decimal)
-    .option('--below <limit>', 'add the hours and degree days below this limit', decimal)
+    .option('--above <limit>', 'add the hours and degree days above this limit, such as 10 or 50F', amount)
+    .option('--below <limit>', 'add the hours and degree days below this limit', amount)
     .description('export readings as CSV, NDJSON or Parquet')
     .details(`
 Writes one row for each value, device by device. --every gives each period's min, mean and max, or a counter's

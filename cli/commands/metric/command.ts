@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
+import { amount, meshOptions } from '../../../core/command/options.ts';
 import { positiveDurationOf } from '../../arguments/duration.ts';
 import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
@@ -22,9 +22,9 @@ export function addMetricCommands(program: Command): void {
   meshOptions(metric.command('set <device> <metric>'))
     .description('calibrate a metric, or set its valid range, kind, unit or label')
     .option('--scale <factor>', 'multiply the raw value', number)
-    .option('--offset <number>', 'add this after scaling', number)
-    .option('--min <number>', 'treat a lower corrected value as unavailable', number)
-    .option('--max <number>', 'treat a higher corrected value as unavailable', number)
+    .option('--offset <number>', 'add this after scaling', amount)
+    .option('--min <number>', 'treat a lower corrected value as unavailable', amount)
+    .option('--max <number>', 'treat a higher corrected value as unavailable', amount)
     .option('--unit <unit>', 'unit of the corrected value, if the device states none or a wrong one')
     .option('--sent-in <unit>', 'unit that the device sends without saying so; sets the scale and offset')
     .option('--label <text>', 'name to show in the console and Home Assistant')
@@ -35,8 +35,9 @@ export function addMetricCommands(program: Command): void {
     .option('--optional', 'do not alert when it is missing, as for a probe that was removed')
     .option('--verbatim', 'store error values, such as a sudden 85 °C, and values flagged as invalid')
     .details(`
-The value is raw × scale + offset, in the metric's stored unit; the range applies to the result. Options that you do not name are
-kept. The change applies to readings that arrive after it, and their raw values are stored as METRIC~raw.
+The value is raw × scale + offset, in the metric's stored unit; the range applies to the result. An offset or a limit may have a
+unit, as in --max 41F. Options that you do not name are kept.
+The change applies to readings that arrive after it, and their raw values are stored as METRIC~raw.
 
 ${KINDS_HELP}
 A kind applies to the stored readings too, including imported ones.

@@ -21,7 +21,7 @@ const PRICE = { metric: 'energy', from: '2020-01-01', amount: 0.28, currency: 'E
 
 /** Adds the demo's alert rules, board and prices. Each names its device, so none applies to a device that the user adds. */
 export async function addExamples(data: string, signal: AbortSignal): Promise<void> {
-  for (const body of RULES) await callSite({ data }, ALERTS.add, { body });
+  for (const body of RULES) await callSite({ data }, ALERTS.add, { body: { ...body, storedUnits: true } });
   const params = await callSite({ data }, BOARDS.add, { body: { name: BOARD } });
   for (const item of PINS) await callSite({ data }, BOARDS.pin, { params, body: { item } });
   // Retry each call: a price needs a known energy metric, and a new site learns of that only from the device's first reading.

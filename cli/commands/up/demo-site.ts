@@ -93,7 +93,7 @@ export function prepareDemo(
 export async function addCooling(data: string): Promise<void> {
   if (!existsSync(join(data, NEEDS_AUTOMATION))) return;
   const body = { ...COOLING, switch: 'demo-cooler' };
-  await callSite({ data }, AUTOMATIONS.add, { body }).catch((error: unknown) => {
+  await callSite({ data }, AUTOMATIONS.add, { body: { ...body, storedUnits: true } }).catch((error: unknown) => {
     // The user has an automation of this name, or for this plug.
     if (codeOf(error) !== 'AUTOMATION_CONFLICT') throw error;
   });

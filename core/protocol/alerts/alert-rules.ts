@@ -124,6 +124,12 @@ const policy = {
     .optional(),
 };
 
+export const shownLimitsSchema = z
+  .object({ when: z.string(), until: z.string(), hysteresis: z.string() })
+  .partial()
+  .optional()
+  .describe('With US units: the limits in those units. The other fields have the stored units.');
+
 export const alertRuleRequestSchema = z.strictObject({
   name: alertNameSchema,
   /** See ALERT_CONDITIONS. */
@@ -259,6 +265,7 @@ export const alertRuleSchema = z.object({
   /** 0 if the comparisons have different defaults. */
   hysteresis: z.number(),
   hasDefaultHysteresis: z.boolean().optional(),
+  shown: shownLimitsSchema,
   /** `label` has no secret: a webhook's format and host, or the recipients of an e-mail. */
   destinations: z.array(z.object({ channel: z.enum(['webhook', 'email']), label: z.string() })),
   silences: z.array(alertSilenceSchema),

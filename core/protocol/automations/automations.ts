@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { DAY_MS } from '../../time/units.ts';
-import { alertNameSchema } from '../alerts/alert-rules.ts';
+import { alertNameSchema, shownLimitsSchema } from '../alerts/alert-rules.ts';
 import { automationFactSchema, faultsSchema, reasonSchema } from './automation-facts.ts';
 import { RUNS_MAX } from './automation-runs.ts';
 
@@ -96,6 +96,7 @@ export const automationSchema = z.object({
   locations: z.array(z.string()).default([]),
   isPaused: z.boolean(),
   createdBy: z.string(),
+  shown: shownLimitsSchema,
   /** The gateway could not check its saved copy of the rule against the KV store. */
   isUnconfirmed: z.boolean().optional(),
   /** The switch goes off at most this long after Lattice fails, by `deviceTimerMs` or its default. Absent without a timer. */

@@ -1,4 +1,5 @@
 /* The one way to name a set of devices. This file does not import zod, so that the console's browser code can use it. */
+import { type Amount, amountAs, amountOf } from '../amounts.ts';
 import { locationKey } from '../locations.ts';
 import { matchesPattern } from '../name-pattern.ts';
 
@@ -40,13 +41,16 @@ export interface Term {
   isNegated: boolean;
   /** In the form in which values are compared. */
   pattern: string;
+  /** Set if the value is a number with a unit, which also matches the same amount in other spellings and units. */
+  amount?: Amount;
 }
 
 export function parseTerm(text: string): Term | undefined {
   const [, key, not, value = ''] = TERM.exec(text) ?? [];
   if (key === undefined) return undefined;
   const pattern = locationKey(key) === 'name' ? value : locationKey(value);
-  return { key: locationKey(key), isNegated: not === '!', pattern };
+  const amount = BUILT_IN_KEYS.includes(locationKey(key)) ? undefined : amountOf(value);
+  return { key: locationKey(key), isNegated: not === '!', pattern, ...(amount?.symbol && { amount }) };
 }
 
 /** Why a term is refused, if it is. No device has one of `OTHER_KEYS`, so `state!=online` would match them all. */
@@ -89,8 +93,10 @@ export function matchesWhere(where: readonly string[] | undefined, name: string,
   if (where === undefined || where.length === 0) return true;
   const terms = parsed.get(where) ?? where.map(parseTerm);
   parsed.set(where, terms);
-  const holds = ({ key, pattern }: Term): boolean => {
+  const holds = ({ key, pattern, amount }: Term): boolean => {
     const value = factOf(key, name, facts);
+    const own = amount && amountOf(value);
+    if (amount && own?.symbol && amountAs(amount, own.symbol) === own.value) return true;
     return value === '' ? pattern === '' : matchesPattern(pattern, key === 'name' ? value : locationKey(value));
   };
   return terms.every(

@@ -19,14 +19,17 @@ function runText({ cron, durationMs }: Run): string {
 
 /** When an automation is on, for the CLI and the console. */
 export function triggerText(automation: Automation): string {
-  const { when, devices, exclude, locations, forMs, hysteresis, between, cron } = automation;
+  const { when, until, devices, exclude, locations, forMs, hysteresis, between, cron } = {
+    ...automation,
+    ...automation.shown,
+  };
   const list = (word: string, items: string[]): string => (items.length > 0 ? ` ${word} ${items.join(', ')}` : '');
   const timed = (words: string, ms: number | undefined): string | undefined =>
     ms ? `${words} ${span(ms)}` : undefined;
   const parts = [
     when && `when ${when}${list('on', devices)}${list('except', exclude)}${list('in', locations)}`,
     timed('after', forMs),
-    automation.until && `until ${automation.until}`,
+    until && `until ${until}`,
     hysteresis && `hysteresis ${hysteresis}`,
     list('between', between).trim(),
     cron && runsOf(automation).map(runText).join(' and '),

@@ -9,6 +9,7 @@ import {
   rolesOf,
   unitInName,
 } from '../../../core/protocol/index.ts';
+import { markedUnit } from '../../../core/units/index.ts';
 import { type BatteryScale, isBareBattery, nextScale } from '../../series/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
@@ -113,6 +114,15 @@ export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | un
   // A Shelly on USB power reports -1.
   const isPercent = (value: number): boolean => value !== -1 && !isInVolts(field, value, notes);
   return { ...found, convert: (value) => (isPercent(value) ? found.convert(value) : undefined) };
+}
+
+/** The unit of a limit on a metric or on `any QUANTITY`, as `markedUnit` gives it. Without notes, the name decides. */
+export function limitUnitOf(metric: string, notes?: FieldNotes): string | undefined {
+  const name = metric.replace(/^any (.*)/, (_, quantity: string) => quantity.toLowerCase());
+  const marked = markedUnit(name, name === metric ? notes : undefined);
+  if (marked !== undefined || notes !== undefined) return marked;
+  const quantity = quantityOf(name)?.name;
+  return unitInName(name) ?? (quantity && METRICS[quantity].symbol);
 }
 
 /** The unit in a field's name, unless a scale may have changed it. */

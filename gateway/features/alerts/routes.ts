@@ -4,8 +4,9 @@ import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertRule } from '../../../core/protocol/alerts/alert-rules.ts';
 import { router } from '../../api/router.ts';
 import { openSource } from '../../history/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import { type Site, TypedLimits } from '../../wiring/index.ts';
 import { invalid } from '../notifications/index.ts';
+import { ALERT_RULES } from './collection.ts';
 import type { AlertService } from './index.ts';
 import { shortWaits } from './setup/silence-limits.ts';
 import { alertWriteBacks, timed, withSilences } from './write-back.ts';
@@ -14,32 +15,42 @@ export function alertRoutes(
   app: FastifyInstance,
   alerts: AlertService | undefined,
   inPath: (params: { site: string; device: string }) => string,
-  { config, clock, devices }: Pick<Site, 'config' | 'clock' | 'devices'>,
+  site: Pick<Site, 'config' | 'clock' | 'devices' | 'settings'>,
 ): void {
+  const { config, clock, devices } = site;
   const route = router(app, { invalid });
   const service = (): AlertService => {
     if (alerts !== undefined) return alerts;
     throw new LatticeError('CONFIG_INVALID', 'Alerts need `agreement` in the gateway configuration.');
   };
-  const warned = (saved: AlertRule): AlertRule => ({
-    ...saved,
+  const recordOf = (name: string) => service().collections.of(ALERT_RULES).get(name);
+  const shown = (rule: AlertRule, user: string): AlertRule => TypedLimits.shown(site, rule, user);
+  const warned = (saved: AlertRule, user: string): AlertRule => ({
+    ...shown(saved, user),
     warnings: [...saved.warnings, ...shortWaits(service().engine.mirror.rules.get(saved.name), devices)],
   });
   const back = alertWriteBacks(service, { config, clock });
-  route(ALERTS.view, ({ sees, query }, { identity }) => service().view(sees, query.units, identity, query));
+  route(ALERTS.view, async ({ sees, query, user }, { identity }) => {
+    const view = await service().view(sees, query.units, identity, query);
+    return { ...view, rules: view.rules.map((rule) => shown(rule, user)) };
+  });
   route(ALERTS.active, ({ sees, query }) => service().active(query, sees));
-  route(ALERTS.rules, ({ sees }) => service().rules(sees));
+  route(ALERTS.rules, async ({ sees, user }) => (await service().rules(sees)).map((rule) => shown(rule, user)));
   route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
   route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));
   route(
     ALERTS.add,
-    async ({ body: { silences, recurringSilences, ...body }, user }) => {
+    async ({ body: { silences, recurringSilences, ...typed }, user }) => {
+      const patterns = [typed.device ?? [], typed.devices ?? []].flat();
+      const limits = await TypedLimits.of(site, { ...typed, devices: patterns, user });
+      const body = limits.rule(typed, await recordOf(typed.name));
       const lists = { silences: silences?.map((each) => timed(each, clock.wallMs())), recurringSilences };
-      return warned(await withSilences(service(), await service().add(body, user), lists, user));
+      return warned(await withSilences(service(), await service().add(body, user), lists, user), user);
     },
     back.rule,
   );
-  route(ALERTS.preview, async ({ body }, _request, reply) => {
+  route(ALERTS.preview, async ({ body: typed, user }, _request, reply) => {
+    const body = (await TypedLimits.of(site, { ...typed, user })).rule(typed);
     const { source, readers } = openSource({ ...config, clock });
     try {
       return await service().preview(body, { source, isCancelled: () => reply.raw.destroyed });
@@ -47,7 +58,11 @@ export function alertRoutes(
       for (const reader of readers) reader.close();
     }
   });
-  route(ALERTS.edit, ({ params, body, user }) => service().edit(params.name, body, user).then(warned));
+  route(ALERTS.edit, async ({ params, body, user }) => {
+    const known = await recordOf(params.name);
+    const limits = await TypedLimits.of(site, { ...known?.selector, ...body, user });
+    return warned(await service().edit(params.name, limits.rule(body, known), user), user);
+  });
   route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));
   route(
     ALERTS.silence,

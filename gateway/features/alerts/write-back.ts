@@ -86,6 +86,8 @@ export function alertWriteBacks(alerts: () => AlertService, { config, clock }: P
         ...body,
         ...(devices && { device: undefined }),
         ...(isDefault && { hysteresis: undefined }),
+        // A rule is listed in the stored units. Only a change to this site's copy of it can have been typed.
+        ...(!stored && { storedUnits: true }),
         destinations,
         silences: record.silences?.filter(({ untilMs }) => untilMs > clock.wallMs()).map(requestOf),
         recurringSilences: (record.recurringSilences ?? (record.silences && []))?.map(requestOf),

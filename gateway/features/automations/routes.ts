@@ -1,35 +1,49 @@
 import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
 import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
+import type { Output } from '../../../core/gateway-client/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { amountOf } from '../../../core/protocol/amounts.ts';
 import { adminAccess } from '../../api/admin-access.ts';
 import { router } from '../../api/router.ts';
-import type { GatewayConfig } from '../../config.ts';
 import { openSource } from '../../history/index.ts';
+import { type Site, TypedLimits } from '../../wiring/index.ts';
 import type { AutomationService } from './index.ts';
 import { scopedView } from './views.ts';
 import { automationWriteBack } from './write-back.ts';
 
 export function automationRoutes(
   app: FastifyInstance,
-  { config, clock }: { config: GatewayConfig; clock: Clock },
+  parts: Pick<Site, 'config' | 'clock' | 'devices' | 'settings'>,
   automations: AutomationService | undefined,
 ): void {
+  const { config, clock } = parts;
   const { required, assertAdmin } = adminAccess(config);
   const route = router(app, { assertAdmin, invalid });
   const service = (site = config.site): AutomationService => {
     if (site === config.site) return required(automations, 'agreement');
     throw new LatticeError('USAGE', `This gateway switches the devices of the site ${config.site}.`);
   };
-  route(AUTOMATIONS.view, () => service().view());
+  const stored = async (body: Output<typeof AUTOMATIONS.add, 'body'>, user: string) =>
+    (await TypedLimits.of(parts, { ...body, user })).rule(body, (await service().stored(body.name))?.view);
+  route(AUTOMATIONS.view, ({ user }) => {
+    const view = service().view();
+    return { ...view, automations: view.automations.map((each) => TypedLimits.shown(parts, each, user)) };
+  });
   route(AUTOMATIONS.history, ({ query }) => service().history(query));
-  route(AUTOMATIONS.add, ({ body, user }) => service().add(body, user), automationWriteBack(service));
+  route(
+    AUTOMATIONS.add,
+    async ({ body, user }) => TypedLimits.shown(parts, await service().add(await stored(body, user), user), user),
+    automationWriteBack(service),
+  );
   route(AUTOMATIONS.switches, () => service().switches());
   route(AUTOMATIONS.preview, async ({ body, user }, _request, reply) => {
     const { source, readers } = openSource({ ...config, clock });
     try {
-      return await service().preview(body, user, { source, isCancelled: () => reply.raw.destroyed });
+      return await service().preview(await stored(body, user), user, {
+        source,
+        isCancelled: () => reply.raw.destroyed,
+      });
     } finally {
       for (const reader of readers) reader.close();
     }
@@ -37,7 +51,15 @@ export function automationRoutes(
   route(AUTOMATIONS.remove, ({ params, user }) => service().remove(params.name, user));
   route(AUTOMATIONS.pause, ({ params, user }) => service().setPaused(params.name, true, user));
   route(AUTOMATIONS.resume, ({ params, user }) => service().setPaused(params.name, false, user));
-  route(AUTOMATIONS.test, ({ params, body }) => service().test(params.name, body.values, body.run));
+  route(AUTOMATIONS.test, async ({ params, body }) => {
+    const limits = new TypedLimits(parts, { ...(await service().stored(params.name))?.view, storedUnits: true });
+    const values = body.values.map(([name, text]): [string, string] => {
+      const [metric = '', device] = name.split('@');
+      const role = { subject: { metric, ...(device && { device }) }, weight: 1 };
+      return [name, amountOf(text)?.symbol ? String(limits.amount(text, role)) : text];
+    });
+    return service().test(params.name, values, body.run);
+  });
   route(AUTOMATIONS.outputs, ({ params, sees }) =>
     service(params.site)
       .outputs(params.device)

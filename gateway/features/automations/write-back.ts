@@ -18,7 +18,8 @@ export const automationWriteBack = (automations: () => AutomationService) =>
           const at = placeOf(all, place, view?.[key]);
           return written && at !== undefined ? written(key, at) : refuseMasked(key, 'Write `webhook URL`.');
         });
-      // A revision means nothing on another site.
-      return { ...body, revision: undefined, onEnter: actions('onEnter'), onLeave: actions('onLeave') };
+      // A revision means nothing on another site, where the listed limits cannot have been typed either.
+      const stored = !view && { storedUnits: true };
+      return { ...body, ...stored, revision: undefined, onEnter: actions('onEnter'), onLeave: actions('onLeave') };
     },
   });

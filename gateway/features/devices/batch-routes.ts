@@ -29,7 +29,12 @@ import { planRow, type RowPlan } from './row-plan.ts';
 const READS_AT_ONCE = 100;
 
 /** The routes that read and change many devices at once. */
-export function batchRoutes(app: FastifyInstance, parts: Site, writesOfMove: WritesOfMove): void {
+export function batchRoutes(
+  app: FastifyInstance,
+  parts: Site,
+  writesOfMove: WritesOfMove,
+  checkLimits: (change: Parameters<WritesOfMove>[0]) => void,
+): void {
   const { config, clock, admin, devices, authenticator } = parts;
   const { site, siteKey } = config;
   const { required, assertAdmin, describe, accountSite } = adminAccess(config);
@@ -96,7 +101,9 @@ export function batchRoutes(app: FastifyInstance, parts: Site, writesOfMove: Wri
       const plans = rows.map((row, at): RowPlan => {
         try {
           if (names.indexOf(row.device) < at) throw new LatticeError('USAGE', `${row.device} occurs twice.`);
-          return planRow(sources, row, known[at]);
+          const plan = planRow(sources, row, known[at]);
+          if (plan.settings) checkLimits({ device: row.device, before: known[at] ?? {}, after: plan.settings });
+          return plan;
         } catch (error) {
           if (!(error instanceof LatticeError)) throw error;
           return { outcome: { device: row.device, action: 'invalid', changes: [], note: error.message } };

@@ -1,9 +1,10 @@
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { selects } from '../../../core/protocol/devices/selector.ts';
 import { type WritesOfMove, writeLabelPoints } from '../../admin/index.ts';
 import { actorOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';
-import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
+import { type Feature, importedAmong, type Running, type Site, TypedLimits } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { listBatteries } from '../alerts/index.ts';
 import { batchRoutes } from './batch-routes.ts';
@@ -50,8 +51,26 @@ function start(parts: Site): Running {
         if (imports === 'taken' || imported.length === 0) return warning;
         return `${imported[0]} has only imported history, which alerts, automations and formulas ignore. ${warning}`.trim();
       });
-      const writesOfMove: WritesOfMove = (change) => parts.features.get(alerts)?.service?.writesOfMove(change) ?? [];
-      batchRoutes(app, parts, writesOfMove);
+      /** Throws USAGE for an attribute that becomes a rule's limit, and lacks its unit or has a wrong one. */
+      const checkLimits = ({ device, before, after }: Parameters<WritesOfMove>[0]): void => {
+        for (const { when, until = '', selector } of parts.features.get(alerts)?.service?.state.rules.values() ?? []) {
+          const covers = (facts: typeof after): boolean =>
+            selects(selector, device, { ...devices.factsOf(device), ...facts });
+          for (const condition of [when, until].filter((text) => text.includes('@') && covers(after)))
+            TypedLimits.checkAttributes(
+              parts,
+              condition,
+              device,
+              after.attributes,
+              covers(before) ? before.attributes : {},
+            );
+        }
+      };
+      const writesOfMove: WritesOfMove = (change) => {
+        checkLimits(change);
+        return parts.features.get(alerts)?.service?.writesOfMove(change) ?? [];
+      };
+      batchRoutes(app, parts, writesOfMove, checkLimits);
       deviceRoutes(
         app,
         admin,

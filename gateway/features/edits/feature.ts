@@ -101,8 +101,8 @@ class Edits implements Running {
   }
 
   routes(app: FastifyInstance): void {
-    const { fleet, admin, devices } = this.#site;
-    editRoutes(app, { service: this.service, log: fleet.edits, names: fleet.names }, admin, devices.has);
+    const { fleet, admin } = this.#site;
+    editRoutes(app, { service: this.service, log: fleet.edits, names: fleet.names }, admin, this.#site);
   }
 
   async stop(): Promise<void> {

@@ -7,6 +7,7 @@ import type { AdminApi } from '../../api/admin.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';
 import type { DeviceNames, EditLog, Requester, SiteEdits } from '../../edits/index.ts';
+import { type Site, TypedLimits } from '../../wiring/index.ts';
 
 export const accountsOf = ({ users, records }: AccountDirectory): Pick<Requester, 'hubs' | 'roleOf'> => ({
   hubs: [...records].flatMap(([name, { acl }]) => (acl?.publish?.length ? name : [])),
@@ -17,7 +18,7 @@ export function editRoutes(
   app: FastifyInstance,
   { service, log, names }: { service: SiteEdits; log: EditLog; names: DeviceNames },
   api: AdminApi,
-  isTaken: (name: string) => boolean,
+  parts: Pick<Site, 'settings' | 'devices'>,
 ): void {
   const { site } = api.config;
   const { directory } = api.authenticator;
@@ -42,14 +43,17 @@ export function editRoutes(
     for (const name of [params.device, to]) assertName(name);
     return params.device;
   };
-  route(EDITS.delete, ({ body }, request) => service.delete(body, requester(request, body)));
+  route(EDITS.delete, ({ body: typed, user }, request) => {
+    const body = new TypedLimits(parts, { user, storedUnits: typed.storedUnits, devices: typed.device }).range(typed);
+    return service.delete(body, requester(request, body));
+  });
   route(EDITS.rename, ({ params, body }, request) =>
     service.rename(checked(params, body.to), body, requester(request, { ...params, ...body })),
   );
   route(EDITS.merge, ({ params, body }, request) =>
     service.merge(checked(params, body.to), body, requester(request, { ...params, ...body })),
   );
-  route(EDITS.log, () => fullEdits(log, isTaken));
+  route(EDITS.log, () => fullEdits(log, parts.devices.has));
   route(EDITS.list, () => recentEdits(log, names));
 }
 

@@ -5,5 +5,5 @@ import { siteViewOf } from './site-view.ts';
 /** Downloads of stored readings and of consumption. */
 export const dataExport: Feature = {
   name: 'export',
-  start: (site) => ({ routes: (app) => exportRoutes(app, (...request) => siteViewOf(site, ...request)) }),
+  start: (site) => ({ routes: (app) => exportRoutes(app, (...request) => siteViewOf(site, ...request), site) }),
 };

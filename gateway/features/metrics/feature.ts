@@ -65,7 +65,7 @@ function start(parts: Site): RunningMetrics {
   readings.stages.push(new Calibration(() => settings), invalid, new FormulaStage(() => state));
   return {
     metrics,
-    routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas }, admin),
+    routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas }, admin, parts),
     observe: (batch, from, to) => forEachOutOfRange(batch, from, to, (...value) => state.noteOutOfRange(...value)),
     async onEdit(event) {
       if (event.kind === 'remove') await settings.removeDevice(event.site, event.device);

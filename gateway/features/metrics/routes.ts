@@ -1,10 +1,11 @@
 import type { FastifyInstance } from 'fastify';
 import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
-import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
+import { METRIC_SETTINGS, type SetRequest } from '../../../core/operations/metrics.ts';
 import { type AuditParts, auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';
 import { writeBack } from '../../api/write-back.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
+import { type Site, TypedLimits } from '../../wiring/index.ts';
 import type { SiteFormulas } from './site-formulas.ts';
 import { type Audit, refuse, type SiteMetrics } from './site-metrics.ts';
 
@@ -13,6 +14,7 @@ export function metricRoutes(
   deviceOf: (params: { site: string; device: string }) => string,
   { metrics, formulas }: { metrics: SiteMetrics; formulas: SiteFormulas },
   parts: AuditParts,
+  site: Pick<Site, 'settings' | 'devices'>,
 ): void {
   const route = router(app, {
     invalid: (error) =>
@@ -45,14 +47,31 @@ export function metricRoutes(
         ...given,
         ...body,
         unit: given.unit ?? (known.unit && null),
+        ...(!stored?.sinceMs && { storedUnits: true }),
       };
     },
   });
+  const limitsOf = (device: string, name: string, user: string, storedUnits?: boolean, unit?: string | null) => ({
+    limits: new TypedLimits(site, { user, storedUnits, devices: [device], unit }),
+    known: site.devices.entry(device)?.settings?.[name] ?? {},
+  });
   route(
     METRIC_SETTINGS.set,
-    async ({ params, body: { formula, maxAgeMs, ...body } }, request) => {
+    async ({ params, user, body: { formula, maxAgeMs, storedUnits, offset, min, max, ...rest } }, request) => {
+      const body: SetRequest = rest;
+      const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits, body.unit);
+      for (const [key, typed] of Object.entries({ offset, min, max }) as ['offset', typeof offset][]) {
+        // Together with a scale, an offset is part of a conversion to the stored unit.
+        const isPlain = typed === null || (key === 'offset' && body.scale && typeof typed === 'number');
+        const role = { subject: { metric: body.metric }, weight: key === 'offset' ? 0 : 1 };
+        if (typed !== undefined) body[key] = isPlain ? typed : limits.amount(typed, role, known[key]);
+      }
       if (formula !== undefined) {
-        const computed = { metric: body.metric, formula, ...(maxAgeMs && { maxAgeMs }) };
+        const computed = {
+          metric: body.metric,
+          formula: limits.condition(formula, known.formula),
+          ...(maxAgeMs && { maxAgeMs }),
+        };
         const audit: Audit = (change) => auditedRequest(parts, request, { ...params, ...computed }, change);
         const added = await formulas.add(deviceOf(params), computed, audit);
         if (Object.keys(body).length === 1) return added;
@@ -67,8 +86,13 @@ export function metricRoutes(
   );
   route(
     METRIC_SETTINGS.add,
-    ({ params, body }, request) =>
-      formulas.add(deviceOf(params), body, (change) => auditedRequest(parts, request, { ...params, ...body }, change)),
+    ({ params, user, body: { storedUnits, ...body } }, request) => {
+      const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits);
+      body.formula = limits.condition(body.formula, known.formula);
+      return formulas.add(deviceOf(params), body, (change) =>
+        auditedRequest(parts, request, { ...params, ...body }, change),
+      );
+    },
     metric,
   );
   route(METRIC_SETTINGS.remove, ({ params, body }, request) =>

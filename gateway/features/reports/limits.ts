@@ -38,13 +38,19 @@ function during<T extends Period>(periods: T[], other: Period): T[] {
 }
 
 /** How a version of a rule applied to a device with these facts. `isDoubtful` if that depends on a fact whose past is unknown. */
-function applied({ selector: given, checks }: Recorded<'rule'>, device: string, facts: DeviceFacts) {
+function applied(
+  { selector: given, checks }: Recorded<'rule'>,
+  device: string,
+  facts: DeviceFacts,
+  entry?: DeviceEntry,
+) {
   try {
     const selector: Selector = typeof given === 'string' ? selectorOfText(given) : given;
     const unlogged = ['model', 'firmware', ...(facts.location === undefined && facts.area ? ['location'] : [])];
     const where = selector.where?.filter((term) => !unlogged.includes(parseTerm(term)?.key ?? ''));
     const condition =
-      typeof checks === 'string' && conditionFor(parseCondition(checks), device, { factsOf: () => facts });
+      typeof checks === 'string' &&
+      conditionFor(parseCondition(checks), device, { factsOf: () => facts, entryOf: () => entry });
     return {
       isCovered: selects(selector, device, facts),
       isDoubtful: where?.length !== selector.where?.length && selects({ ...selector, where }, device, facts),
@@ -58,9 +64,10 @@ function applied({ selector: given, checks }: Recorded<'rule'>, device: string, 
 
 /**
  * The rules as they applied to one device in a month. At a hub, `pasts` has a rule history for each period between a site's restores or
- * reinstallations. `meta` is what the device declares today.
+ * reinstallations. `entry` is the device as it is today.
  */
-export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange, meta?: DeviceEntry['meta']) {
+export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange, entry?: DeviceEntry) {
+  const meta = entry?.meta;
   const unknown = minus([spanOf(month)], spansOf(pasts));
   const limited = <T>(all: T[], max: number): T[] => {
     if (all.length > max) unknown.push(spanOf(month));
@@ -82,7 +89,7 @@ export function rulesOf(pasts: ReturnType<Records['pasts']>, month: TimeRange, m
     const silences = during(past.silences, place).filter((silence) => isTargeted(silence, device, facts));
     const shared = { device, silences: limited(silences, READ_MAX.silences) };
     return during(past.rules, place).flatMap((rule) => {
-      const own = applied(rule, device, facts);
+      const own = applied(rule, device, facts, entry);
       if (own === undefined) unknown.push(spanOf(rule));
       return own ? { ...rule, ...shared, ...own } : [];
     });

@@ -12,6 +12,7 @@ import {
   timeRangeOf,
 } from '../../../core/history/index.ts';
 import type { ReportRequest } from '../../../core/operations/reports.ts';
+import { amountAs, amountOf } from '../../../core/protocol/amounts.ts';
 import { isRawField, rolesOf, storedName } from '../../../core/protocol/index.ts';
 import { metricLabel } from '../../../core/protocol/wording/words.ts';
 import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../../core/report/index.ts';
@@ -59,7 +60,7 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
       month,
     );
     const records = view.records ?? (await ownRecords(site, range, sees));
-    const rules = rulesOf(records.pasts(range), range, view.device(device)?.meta);
+    const rules = rulesOf(records.pasts(range), range, view.device(device));
     // Describes an audited deletion of a metric that is not in this report. A user with restricted access is not shown the metric's name,
     // since one deletion can cover several devices, and the metric may belong to a hidden one.
     const otherMetric = request.metric
@@ -77,7 +78,7 @@ export async function reportOf(site: Site, request: ReportRequest, scope?: Scope
       const series = { ...range, ...metric };
       const unitSetMs = units.findLast((each) => each.metric === metric.field)?.atMs;
       const ofRules = rules.limitsOf(series, (view.asOf?.(series.fromMs, device) ?? view).device(device), unitSetMs);
-      const limits = limitsOf(request, metric.unit.store, ofRules.limits);
+      const limits = limitsOf(request, metric.unit, ofRules.limits);
       const views = [series.fromMs, series.toMs - 1].map((atMs) => ({ ...view, ...view.asOf?.(atMs, device) }));
       const measure = measuredBy(metric.field, views[1]?.device(device));
       const calibrations = views.map((each) => each.setting(device, metric.field) ?? {});
@@ -176,7 +177,12 @@ async function metricsOf(view: SiteView, source: Source, { device, metric: typed
 }
 
 /** The limits to check. The request's `max` replaces the rules' upper limits, and its `min` replaces their lower limits. */
-function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number, ofRules: Limit[] = []): Limit[] {
+function limitsOf(request: ReportRequest, { symbol, store }: Metric['unit'], ofRules: Limit[] = []): Limit[] {
+  const [min, max] = [request.min, request.max].map((typed) =>
+    typeof typed === 'string'
+      ? (amountAs(amountOf(typed)!, symbol) ?? refuse(`${typed} is no limit for this metric.`))
+      : typed,
+  );
   if (min !== undefined && max !== undefined && min >= max) refuse('The lower limit must be below the upper limit.');
   return Object.entries({ '>': max, '<': min }).flatMap(([operator, given]) =>
     given === undefined ? ofRules.filter((each) => each.operator[0] === operator) : { operator, value: store(given) },
@@ -186,7 +192,7 @@ function limitsOf({ min, max }: ReportRequest, store: (typed: number) => number,
 async function ownRecords(site: Site, range: TimeRange & { device: string }, sees?: Sees): Promise<Records> {
   const past = await site.features.get(alerts)?.service?.ofDevice(range, site.fleet.edits.edits, sees);
   const pasts = past ? [{ ...past, ...range }] : [];
-  const events = rulesOf(pasts, range, site.devices.entry(range.device)?.meta).covered(past?.events ?? []);
+  const events = rulesOf(pasts, range, site.devices.entry(range.device)).covered(past?.events ?? []);
   const named = events
     .flatMap(({ notification: sent }) => (sent.devices.length > 0 ? sent : []))
     .sort((a, b) => a.atMs - b.atMs);

@@ -31,7 +31,6 @@ const PHRASES = [
 const DISK_PERCENT = 90;
 
 const FORMULA_LIKE = /\b(?:and|or|not|any|battery +low)\b|&&|\|\||[()`@]|\s[-+*/^]\s/i;
-const WITH_UNIT = /[<>=] ?-?[\d.]+ ?(?:°|% ?(?:$|\)|and\b|or\b)|[CF]\b)/;
 
 /** Parses a rule's condition. Throws ALERT_RULE_INVALID, with a caret under the fault. */
 export function parseCondition(given: string): Condition {
@@ -43,8 +42,6 @@ export function parseCondition(given: string): Condition {
     try {
       return parseThreshold(text);
     } catch (error) {
-      if (WITH_UNIT.test(text) && FORMULA_LIKE.test(text))
-        throw new LatticeError('ALERT_RULE_INVALID', 'Write a number without a unit; a temperature is in °C.');
       throw FORMULA_LIKE.test(text) ? error : simpleError;
     }
   }
@@ -111,7 +108,7 @@ function parseSimple(text: string): Condition {
   if (!third.isQuoted && NUMBER.test(digits) && Number.isFinite(Number(digits)))
     return simpleThreshold(first.text, operator, Number(digits));
   if (!isEquality(operator) || (!third.isQuoted && /^[+-]?[\d.]/.test(digits)))
-    fail(third, 'Expected a number such as -15 or 2.5, without a unit.');
+    fail(third, 'Expected a number such as -15, 2.5 or 41 °F.');
   return simpleThreshold(first.text, operator, comparable(third.text) ?? third.text.toLowerCase());
 }
 

@@ -30,6 +30,7 @@ import {
   type Threshold,
   verdictOf,
 } from '../core/index.ts';
+import { converterFor } from '../core/own-limits.ts';
 
 const NAMED_MAX = { names: 8, missed: 50 };
 /** Warnings are computed from at most this many devices with the same fields and rules, since more would only repeat the findings. */
@@ -179,9 +180,10 @@ function unsetWarnings(condition: Threshold, entries: readonly DeviceEntry[], so
   );
   const causeOf = ({ device }: DeviceEntry): string => {
     const { attributes = {} } = source.factsOf(device);
-    const key = condition.attributes?.find((each) => !Number.isFinite(numberIn(attributes, each)));
+    const convert = converterFor(condition, device, source);
+    const key = condition.attributes?.find((each) => !Number.isFinite(numberIn(attributes, each, convert)));
     if (key === undefined) return 'the attributes give no limit';
-    return `the attribute ${key} is ${Object.hasOwn(attributes, key) ? 'not a plain number such as -15.5' : 'not set'}`;
+    return `the attribute ${key} is ${Object.hasOwn(attributes, key) ? 'not a limit such as -15.5 or 41 °F' : 'not set'}`;
   };
   return Array.from(
     Map.groupBy(unset, causeOf),

@@ -47,9 +47,9 @@ it('gives each device its own limit, and follows a change without a reading', as
 });
 
 it('reports the devices that it cannot watch, or no longer selects', async () => {
-  await set('a', { max: '5 °F' });
+  await set('a', { max: '5 kg' });
   expect((await site.add(RULE)).warnings).toEqual([
-    'The rule does not watch a: the attribute max is not a plain number such as -15.5.',
+    'The rule does not watch a: the attribute max is not a limit such as -15.5 or 41 °F.',
   ]);
   await site.pass(90_000, 1_000);
   expect(news()).toEqual(['firing: a is not watched by this rule: its attribute max is missing or not a number']);

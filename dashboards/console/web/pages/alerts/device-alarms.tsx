@@ -1,12 +1,15 @@
 import { useState } from 'preact/hooks';
+import { amountAs } from '../../../../../core/protocol/amounts.ts';
 import { selects } from '../../../../../core/protocol/devices/selector.ts';
 import { withAttributes } from '../../../../../core/units/attributes.ts';
 import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
+import { displayUnit } from '../../../../../core/units/display.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { reloadCharts } from '../../chart/index.ts';
 import { useIsOperator } from '../../session.ts';
 import { useSite } from '../../site.ts';
+import { unitIn } from '../../units.ts';
 import { type About, RuleDialog } from './rule-form.tsx';
 import { SILENT } from './suggestions.ts';
 import { factsIn, sentenceOf } from './wording.ts';
@@ -32,7 +35,9 @@ export function AlarmLimits({ row, metric, isOnly }: { row: DeviceRow; metric: s
     // A hub's own rules say nothing about a connected site's device of the same name.
     if (site !== undefined || row.isAway || !selects({ devices, exclude, locations, where }, row.id, factsIn(row)))
       return [];
-    const when = withAttributes(given, row.attributes);
+    const subject = unquoted(COMPARISON.exec(given)?.[1] ?? '').replace(/^any /, '');
+    const { symbol } = displayUnit('metric', subject, unitIn(row, subject));
+    const when = withAttributes(given, row.attributes, (amount) => amountAs(amount, symbol));
     if (when === undefined) return [];
     const plain = when.replace(/^any /, '');
     const read = unquoted(COMPARISON.exec(plain)?.[1] ?? '');

@@ -144,6 +144,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     const where = isAboutDevices ? termsOf(form.where) : [];
     return {
       when: form.when,
+      storedUnits: true,
       until,
       forMs: optional(durationMsOf, 'Duration', form.for),
       devices: chosen,

@@ -14,7 +14,9 @@ export function LastDay({ body, timeZone }: { body: AutomationRequest | undefine
   const { fields = [] } = useContext(FormContext);
   const key = body && JSON.stringify({ ...body, name: '', label: '' });
   const settled = useDebounced(key, 400) === key ? key : undefined;
-  const { data, error } = useResource(settled, (signal) => gateway(AUTOMATIONS.preview, { body: body!, signal }));
+  const { data, error } = useResource(settled, (signal) =>
+    gateway(AUTOMATIONS.preview, { body: { ...body!, storedUnits: true }, signal }),
+  );
   if (error) return <p>No preview. {explain(error, [...fields]).text.split('\n')[0]}</p>;
   if (!data) return <p>{body ? 'Checking the last 24 hours…' : 'Complete the rule to see what it would have done.'}</p>;
   const { fromMs, toMs, runs, unknownMs } = data;

@@ -76,7 +76,7 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
     // An invalid form has no preview. Its error is shown when the user saves.
   }
   const save = async (): Promise<void> =>
-    gateway(AUTOMATIONS.add, { body: request() }).then(onSaved, (error) => {
+    gateway(AUTOMATIONS.add, { body: { ...request(), storedUnits: true } }).then(onSaved, (error) => {
       if (error.code !== 'AUTOMATION_CONFLICT') throw error;
       const [name, text] = [form.switch, explain(error).text];
       error.message = name?.includes(':') ? text.replace(name, () => switchText(name, rows)) : text;

@@ -245,7 +245,10 @@ function AdjustDialog(props: {
     if (kind !== undefined) changes.push(['kind', kind || null]);
     if (changes.length > 0)
       props.onSaved(
-        await gateway(METRIC_SETTINGS.set, { params: props.params, body: { metric, ...Object.fromEntries(changes) } }),
+        await gateway(METRIC_SETTINGS.set, {
+          params: props.params,
+          body: { metric, ...Object.fromEntries(changes), storedUnits: true },
+        }),
       );
   };
   return (

@@ -54,7 +54,7 @@ export function DeleteDataDialog({
     );
     if (Number(above) < Number(below)) throw new FieldError('above', 'These two limits would select every value.');
     const selection = { device: [name], metric: metric ? [metric] : undefined, from: text('from'), to: text('to') };
-    return { body: { ...selection, value, above, below } };
+    return { body: { ...selection, value, above, below, storedUnits: true } };
   };
   return (
     <EditDialog

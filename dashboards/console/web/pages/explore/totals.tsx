@@ -31,7 +31,7 @@ export function Totals({ metric, view, known }: DownloadProps & { metric: string
     const events: ExportEvent[] = [];
     // Overrides the `to` of `requestOf`, which is 1 ms later. For a range that ends at midnight, that could add a row for the next period.
     const to = new Date(boundsOf(view.range).toMs).toISOString();
-    const request = { ...requestOf(view), site, to, metric: [metric], every: form.every, ...limit };
+    const request = { ...requestOf(view), site, to, metric: [metric], every: form.every, ...limit, storedUnits: true };
     const warnings = await runExport(request, (event) => events.push(event));
     const { timeZone = 'UTC' } = events.find((event) => event.type === 'start') ?? {};
     const all = events.flatMap((event) => (event.type === 'rows' ? event.rows : []));

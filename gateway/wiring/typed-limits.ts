@@ -1,0 +1,243 @@
+import type { Sees } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+import type { Reference } from '../../core/expression/index.ts';
+import { type Amount, amountOf } from '../../core/protocol/amounts.ts';
+import { type Attributes, type Selector, selects } from '../../core/protocol/devices/selector.ts';
+import { locationKey } from '../../core/protocol/locations.ts';
+import { metricOf } from '../../core/protocol/metrics.ts';
+import { amountIn, displayUnit } from '../../core/units/index.ts';
+import { type Limit, limitsIn, mapLimits, type Role, storedAmount } from '../../core/units/limits.ts';
+import { limitUnitOf, own } from '../devices/registry/quantity.ts';
+import type { Site } from './site.ts';
+
+type Parts = Pick<Site, 'settings' | 'devices'>;
+type Typed = number | string;
+
+/** The fields of an alert rule or an automation that hold limits. */
+interface Rule<Hysteresis = number> {
+  when?: string | undefined;
+  until?: string | null | undefined;
+  hysteresis?: Hysteresis | null | undefined;
+}
+
+interface Options extends Partial<Record<keyof Selector, readonly string[] | undefined>> {
+  /** The user's own choice of units replaces the site's. */
+  user?: string | undefined;
+  storedUnits?: boolean | undefined;
+  /** The devices whose units count, and may appear in a refusal. */
+  sees?: Sees | undefined;
+  /** The unit that the same request gives the metric. */
+  unit?: string | null | undefined;
+}
+
+/** A selection's units are taken from this many of its devices. */
+const DEVICES_MAX = 1_000;
+
+/**
+ * Converts the limits of one request to the stored units, in which every record keeps them. A bare number is refused where the user sees
+ * other units, since 41 could then mean either, unless the record already has that number. Its methods throw USAGE.
+ */
+export class TypedLimits {
+  readonly #site: Parts;
+  readonly #options: Options;
+  #selected: string[] | undefined;
+
+  constructor(site: Parts, options: Options = {}) {
+    [this.#site, this.#options] = [site, options];
+  }
+
+  /** For a rule, whose devices and limits may depend on their labels. */
+  static async of(site: Parts, options: Options): Promise<TypedLimits> {
+    await site.devices.labels.load();
+    return new TypedLimits(site, options);
+  }
+
+  /** Adds a rule's limits as the user sees them. Only a device that it names is looked up, since lists are read often. */
+  static shown<T extends Rule & Pick<Options, 'devices'>>(site: Parts, rule: T, user: string): T {
+    const devices = [rule.devices?.find((name) => !name.includes('*')) ?? ''];
+    const limits = new TypedLimits(site, { user, devices });
+    return limits.#system() === 'us' ? { ...rule, shown: limits.#shown(rule) } : rule;
+  }
+
+  rule<T extends Rule<Typed> & Pick<Options, 'storedUnits'>>({ storedUnits: _, ...rule }: T, known: Rule = {}) {
+    const converted = rule as Omit<T, 'storedUnits' | 'hysteresis'> & { hysteresis?: Exclude<T['hysteresis'], string> };
+    const { when = known.when, hysteresis } = rule as Rule<Typed>;
+    for (const key of ['when', 'until'] as const) {
+      const text = (rule as Rule)[key];
+      if (text) Object.assign(converted, { [key]: this.condition(text, known.when, known.until) });
+    }
+    if (hysteresis === undefined || hysteresis === null) return converted;
+    const subject = limitsIn(when).find(({ role }) => role)?.role?.subject;
+    const stored = this.amount(hysteresis, subject && { subject, weight: 0 }, known.hysteresis);
+    if (stored < 0) refuse('A hysteresis cannot be negative.');
+    return Object.assign(converted, { hysteresis: stored });
+  }
+
+  /** `known` are the conditions that the record has now. */
+  condition(text: string, ...known: (string | null | undefined)[]): string {
+    const kept = known.flatMap(limitsIn);
+    return mapLimits(text, ({ attribute, ...limit }) => {
+      const same = kept.filter(({ role }) => role?.subject.metric === limit.role?.subject.metric);
+      if (attribute === undefined) {
+        const stored = this.#stored(
+          limit,
+          same.map(({ value }) => value),
+        );
+        return limit.symbol === undefined ? undefined : stored;
+      }
+      if (same.some((each) => each.attribute === attribute)) return undefined;
+      for (const device of this.#devices())
+        TypedLimits.checkAttributes(
+          this.#site,
+          { ...limit, attribute },
+          device,
+          this.#site.devices.factsOf(device).attributes,
+          {},
+          this.#options.user,
+        );
+      return undefined;
+    });
+  }
+
+  amount(typed: Typed, role: Role | undefined, known?: number | null): number {
+    const amount =
+      amountOf(String(typed)) ?? refuse(`${typed} is not a number. Write it as in 5, or with a unit as in 41 °F.`);
+    return this.#stored({ ...amount, role }, typeof known === 'number' ? [known] : []);
+  }
+
+  /** The `above`, `below` and `value` of a request that selects readings. A bare `value` is one as it is stored. */
+  range<T extends Partial<Record<'above' | 'below' | 'value', Typed | undefined>> & Pick<Options, 'storedUnits'>>({
+    storedUnits: _,
+    ...request
+  }: T & { metric?: string[] | undefined }) {
+    for (const key of ['above', 'below', 'value'] as const) {
+      const typed = (request as T)[key];
+      if (typed === undefined) continue;
+      const known = key === 'value' ? Number(typed) : undefined;
+      const roles = (request as { metric?: string[] }).metric?.map((metric) => ({ subject: { metric }, weight: 1 }));
+      const [stored, ...others] = new Set(
+        (roles?.length ? roles : [undefined]).map((role) => this.amount(typed, role, known)),
+      );
+      if (others.length > 0) refuse('These metrics have different units. Name one of them.');
+      Object.assign(request, { [key]: stored });
+    }
+    return request as {
+      [Key in keyof typeof request]: Key extends 'above' | 'below' | 'value' ? number | undefined : T[Key & keyof T];
+    };
+  }
+
+  /** Checks the device's attributes that a condition reads, except those in `known`. Other text is left to the rule's warnings. */
+  static checkAttributes(
+    site: Parts,
+    condition: string | Limit,
+    device: string,
+    given: Attributes = {},
+    known: Attributes = {},
+    user?: string,
+  ): void {
+    const limits = new TypedLimits(site, { user, devices: [device] });
+    for (const { attribute = '', role } of typeof condition === 'string' ? limitsIn(condition) : [condition]) {
+      const text = own(given, locationKey(attribute));
+      const amount = text === own(known, locationKey(attribute)) ? undefined : amountOf(text ?? '');
+      try {
+        if (amount) limits.#stored({ ...amount, role }, []);
+      } catch (error) {
+        if (!(error instanceof LatticeError) || error.code !== 'USAGE') throw error;
+        refuse(`The attribute ${attribute} of ${device} is a rule's limit. ${error.message}`);
+      }
+    }
+  }
+
+  /** The limits in US units, in a form that `rule` takes back. */
+  #shown({ when, until, hysteresis }: Rule): { when?: string; until?: string; hysteresis?: string } {
+    const text = (value: number, role: Role | undefined): string | undefined => {
+      const shown = role && shownUnit(this.#unitsOf(role.subject, false)[0], role);
+      return shown && amountIn(shown, value);
+    };
+    const all = (condition: string): string =>
+      mapLimits(condition, ({ value, role, attribute }) => (attribute ? undefined : text(value, role)));
+    const subject = limitsIn(when).find(({ role }) => role)?.role?.subject;
+    const margin = hysteresis && subject && text(hysteresis, { subject, weight: 0 });
+    return {
+      ...(when && { when: all(when) }),
+      ...(until && { until: all(until) }),
+      ...(margin && { hysteresis: margin }),
+    };
+  }
+
+  #stored({ role, ...amount }: Amount & { role: Role | undefined }, kept: number[]): number {
+    const { value, symbol } = amount;
+    if (symbol === undefined && (this.#options.storedUnits || kept.includes(value) || this.#system() === 'metric'))
+      return value;
+    const [units, metric] = [role ? this.#unitsOf(role.subject) : [], role?.subject.metric];
+    if (symbol === undefined) {
+      const unit = units.find((each) => (shownUnit(each, role)?.show(value) ?? value) !== value);
+      if (unit === undefined) return value;
+      if (this.#system() === undefined) throw new LatticeError('SETTINGS_NOT_LOADED', 'The units are not loaded yet.');
+      const [shown, stored] = (['us', 'metric'] as const).map((system) => displayUnit(system, '', unit).symbol);
+      const other = amountIn(shownUnit(unit, role)!, value);
+      refuse(
+        `${metric} is shown in ${shown} but stored in ${stored}, so ${value} needs a unit. Write ${value} ${shown}, or ${value} ${stored} (${other}).`,
+      );
+    }
+    if (role === undefined) refuse(`Write ${value} ${symbol} without a unit, since it is not compared with a metric.`);
+    if (units.length === 0)
+      return symbol === '%'
+        ? value
+        : refuse(`The unit of ${metric} is not known. Set its unit, or write ${value} without one.`);
+    const [stored, ...others] = new Set(units.map((unit) => storedAmount(amount, unit, role.weight)));
+    const symbols = units.map((unit) => displayUnit('metric', '', unit).symbol).join(' and ');
+    if (others.length > 0) refuse(`These devices store ${metric} in ${symbols}. Give them separate limits.`);
+    if (stored === undefined) refuse(`${value} ${symbol} cannot be compared with ${metric}, which is in ${symbols}.`);
+    // A limit that was shown rounded, and typed back, keeps its exact value.
+    const shown = shownUnit(units[0], role);
+    return kept.find((each) => shown?.symbol === symbol && shown.field(each) === value) ?? stored;
+  }
+
+  /** Undefined while the settings are not loaded. */
+  #system() {
+    const [{ state, record, current }, { user = '' }] = [this.#site.settings, this.#options];
+    return state === 'unloaded' ? undefined : (record.unitsOf(user) ?? current.units ?? 'metric');
+  }
+
+  /** The units in which the selected devices store a metric. Its name decides while none of them has it. */
+  #unitsOf({ metric, device }: Reference, mayGuess = true): string[] {
+    if (this.#options.unit) return [this.#options.unit];
+    const { entry } = this.#site.devices;
+    const having = (metric.startsWith('any ') ? [] : device === undefined ? this.#devices() : [device])
+      .filter((name) => this.#options.sees?.(name, metric) !== false)
+      .map((name) => entry(name))
+      .filter((each) => each !== undefined && Object.hasOwn(each.metrics, metric));
+    if (having.length === 0 && !mayGuess && !metricOf(metric.replace('any ', ''))) return [];
+    return [...new Set((having.length > 0 ? having : [undefined]).flatMap((each) => limitUnitOf(metric, each) || []))];
+  }
+
+  #devices(): string[] {
+    const { eachName, labels, factsOf } = this.#site.devices;
+    const { devices: given = [], exclude = [], locations = [], where } = this.#options;
+    if (given.length > 0 && !given.join().includes('*')) return [...given];
+    const selector = {
+      devices: given.length > 0 ? [...given] : ['*'],
+      exclude: [...exclude],
+      locations: [...locations],
+      where,
+    };
+    const needsFacts = locations.length > 0 || where !== undefined;
+    this.#selected ??= Iterator.concat(eachName(), labels.devices())
+      .filter((name) => selects(selector, name, needsFacts ? factsOf(name) : undefined))
+      .take(DEVICES_MAX)
+      .toArray();
+    return this.#selected;
+  }
+}
+
+/** How US units show a limit. Undefined if they show it as it is stored, or if it may be a temperature or a difference. */
+function shownUnit(unit: string | undefined, role: Role | undefined) {
+  const shown = displayUnit('us', '', unit);
+  if (shown.show(1) === 1) return undefined;
+  return role?.weight === 0 ? shown.difference : role?.weight === 1 || shown.show(0) === 0 ? shown : undefined;
+}
+
+function refuse(reason: string): never {
+  throw new LatticeError('USAGE', reason);
+}
