@@ -14,7 +14,7 @@ const pollRequest = z.strictObject({
   url: z.string().max(2_048),
   map: z.string().default('').describe("For Modbus: a shipped map's name, or a map as YAML. Never a path."),
   headers: z.array(z.string()).default([]).describe('For HTTP: each as `NAME: VALUE`.'),
-  everyMs: z.number(),
+  everyMs: z.number().optional().describe('Default: 10 s.'),
   node: text.describe('The only gateway that polls it.'),
 });
 const polled = { ...ofDevice, access: 'admin', isSelfAudited: true, body: pollRequest } as const;

@@ -78,10 +78,14 @@ export const PRICES = {
     scope: 'filter',
     response,
   }),
-  set: operation('POST /prices', 'Add a price, or replace the one with the same start date.', {
-    ...change,
-    audit: 'price.set',
-    body: priceSchema.partial({ per: true }).strict(),
-  }),
+  set: operation(
+    'POST /prices',
+    'Add a price, or replace the one with the same start date. By default it starts on the first of this month, in the currency of the other prices.',
+    {
+      ...change,
+      audit: 'price.set',
+      body: priceSchema.partial({ per: true, from: true, currency: true }).strict(),
+    },
+  ),
   remove: operation('POST /prices/remove', 'Remove a price.', { ...change, audit: 'price.remove', body: keySchema }),
 };

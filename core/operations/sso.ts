@@ -62,7 +62,11 @@ export const SSO = {
     body: provider.extend(ssoSettingsSchema.omit({ provider: true }).partial().shape),
   }),
   remove: operation('DELETE /sso', 'Remove the provider and its users.', { ...change, audit: 'sso.remove' }),
-  allow: operation('POST /sso/allow', 'Give a group a role and scope.', { ...change, audit: 'sso.allow', body: rule }),
+  allow: operation('POST /sso/allow', 'Give a group a role and scope.', {
+    ...change,
+    audit: 'sso.allow',
+    body: rule.extend({ role: rule.shape.role.default('reader') }),
+  }),
   disallow: operation('POST /sso/disallow', "End a group's access.", {
     ...change,
     audit: 'sso.disallow',

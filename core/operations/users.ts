@@ -5,6 +5,8 @@ import { operation } from '../gateway-client/index.ts';
 const username = z.string().max(64);
 const password = z.string().max(256);
 const access = { role: z.enum(['operator', 'staff', 'reader']), scope: scopeSchema.optional() };
+/** A new user has the least access, unless the request gives more. */
+const newAccess = { ...access, role: access.role.default('reader') };
 const userSchema = z.object({
   ...access,
   username: z.string(),
@@ -30,7 +32,7 @@ export const USERS = {
   add: operation('POST /users', 'Add a user with a generated password.', {
     ...manage,
     audit: 'user.add',
-    body: z.strictObject({ username, ...access }),
+    body: z.strictObject({ username, ...newAccess }),
     response: written.extend({ password }),
   }),
   set: operation('POST /users/:username', "Replace a user's role and scope.", {
@@ -47,7 +49,7 @@ export const USERS = {
   invite: operation('POST /invitations', "Invite a user. Only this response has the link's path on the console.", {
     ...manage,
     audit: 'user.invite',
-    body: z.strictObject({ username, ...access }),
+    body: z.strictObject({ username, ...newAccess }),
     response: z.object({ path: z.string(), expiresMs: z.number() }),
   }),
   withdraw: operation('DELETE /invitations/:username', 'Withdraw an invitation.', {

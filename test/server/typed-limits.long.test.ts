@@ -79,6 +79,8 @@ it('keeps the meaning of a stored rule that is edited or written back', async ()
   expect(await callSite(options, ALERTS.add, { body: { ...listed, name: 'copy' } })).toMatchObject(same);
   const changed = { ...listed, when: 'temperature > 90', replace: true };
   await expect(callSite(options, ALERTS.add, { body: changed })).rejects.toThrow('needs a unit');
-  const when = 'temperature > 30 and humidity > 60';
-  expect(await json('alert edit old --hysteresis 1 --when', when)).toMatchObject({ when });
+  const when = 'temperature > 30 or temperature < 32F';
+  expect(await json('alert edit old --hysteresis 1 --when', when)).toMatchObject({
+    when: 'temperature > 30 or temperature < 0',
+  });
 });

@@ -44,7 +44,7 @@ Examples:
   meshOptions(device.command('logs <device>'))
     .description("print the log of a Pi's shim and program")
     .option('-f, --follow', 'keep printing new lines until Ctrl-C')
-    .option('-n, --lines <n>', 'how many recent lines to print, 1 to 200', whole(1, 200), 50)
+    .option('-n, --lines <n>', 'how many recent lines to print, 1 to 200 (default: 50)', whole(1, 200))
     .details(`
 The Pi keeps its last 200 lines in memory. Only operators can read them. --json prints one object per line.
 

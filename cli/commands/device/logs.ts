@@ -16,7 +16,7 @@ const TRANSIENT = ['DEVICE_OFFLINE', 'DEVICE_CALL_LATE', 'DEVICE_BUSY', 'UNREACH
 /** Throws UNREACHABLE, OPERATOR_REQUIRED and DeviceCaller's errors. */
 export async function deviceLogs(
   device: string,
-  options: { data: string; json: boolean; lines: number; follow?: boolean },
+  options: { data: string; json: boolean; lines?: number; follow?: boolean },
 ): Promise<number> {
   const { json, lines, follow } = options;
   const params = { site: loadEndpoints(resolve(options.data)).site, device };

@@ -26,7 +26,7 @@ Examples:
   withPreview(meshOptions(device.command('merge <old> <new>')))
     .description("join a replaced device's history with its successor's")
     .details(`\n${merge}`)
-    .addOption(new Option('--keep <name>', 'the name to keep').choices(['new', 'old']).default('new'))
+    .addOption(new Option('--keep <name>', 'the name to keep (default: new)').choices(['new', 'old']))
     .option('--interleave', 'merge even where both have readings, and keep them all', false)
     .run(async (options, old, name) => (await import('./move.ts')).deviceMerge(old, name, options));
 }

@@ -17,8 +17,8 @@ export function addPriceCommands(program: Command): void {
     .description('add a price, or replace the one with the same start date')
     .argument('<target>', TARGET)
     .argument('<amount>', 'price of one unit, such as 0.30', decimal)
-    .requiredOption('--currency <code>', 'such as EUR or USD')
-    .requiredOption('--from <date>', 'first day, such as 2026-01-01; it may be in the past')
+    .option('--currency <code>', 'such as EUR or USD (default: that of the other prices)')
+    .option('--from <date>', 'first day, such as 2026-01-01; it may be in the past (default: the first of this month)')
     .option(
       '--per <unit>',
       "kWh, MWh, m3, L, gal or ft3 (default: a unit that only the counter's name gives, else kWh, m3 or its own)",

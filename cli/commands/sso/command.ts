@@ -24,7 +24,7 @@ export function addSsoCommands(program: Command): void {
     .run(async (options, issuer) => (await load()).set(issuer, options));
   withScope(command('allow <group>', 'let a group log in, or replace its role and scope', ALLOW))
     .addOption(
-      new Option('--role <role>', "its members' role").choices(['reader', 'staff', 'operator']).default('reader'),
+      new Option('--role <role>', "its members' role (default: reader)").choices(['reader', 'staff', 'operator']),
     )
     .run(async (options, group) => (await load()).allow(group, options));
   command('disallow <group>', "end a group's access at once", 'disallow growers').run(async (options, group) =>

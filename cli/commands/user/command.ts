@@ -60,7 +60,7 @@ Examples:
   $ lattice user invite grower --role staff --location Greenhouse
   $ lattice user invite grower --withdraw`)
     .addOption(
-      new Option('--role <role>', "the user's role").choices(['reader', 'staff', 'operator']).default('reader'),
+      new Option('--role <role>', "the user's role (default: reader)").choices(['reader', 'staff', 'operator']),
     )
     .addOption(new Option('--withdraw', 'revoke the link').conflicts(['role', 'location', 'device', 'site']))
     .run(async (options, name) => (await import('./invite.ts')).userInvite(name, options));

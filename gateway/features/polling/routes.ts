@@ -76,7 +76,7 @@ function settingsOf({ config, devices }: Site, editor: AccountEditor, { params, 
       : parseConfig(body.map, registerMapSchema, 'The map', 'USAGE', { withLines: true });
   apply('url', body.kind === 'http' ? { poll: body.url } : { modbus: body.url, map: under('map', mapOf) });
   if (body.kind === 'http') apply('headers', { header: body.headers });
-  apply('everyMs', { every: body.everyMs });
+  if (body.everyMs !== undefined) apply('everyMs', { every: body.everyMs });
   return apply('node', body.node ? { node: body.node } : {});
 }
 

@@ -1,5 +1,5 @@
 import type { Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { invalidField, LatticeError } from '../../../core/errors/index.ts';
 import { namesIn, type Price, priceId, priceText } from '../../../core/history/index.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
 import { storedName } from '../../../core/protocol/index.ts';
@@ -22,7 +22,14 @@ function serve(route: Route, site: Site): void {
     throw new LatticeError('CONFIG_INVALID', 'The saved prices are damaged. Set them again; the audit log lists them.');
   });
   route(PRICES.set, async ({ body }, request) => {
-    const price = await checkedPrice(site, body, (await readRecord(site.settings))?.meters);
+    const record = await readRecord(site.settings);
+    const today = Temporal.Instant.fromEpochMilliseconds(Math.floor(site.clock.wallMs())).toZonedDateTimeISO(
+      site.settings.current.timeZone,
+    );
+    const { from = today.toPlainDate().with({ day: 1 }).toString(), currency = record?.prices?.[0]?.currency } = body;
+    if (currency === undefined)
+      throw invalidField('USAGE', 'currency', 'The first price needs a currency, such as EUR or USD.');
+    const price = await checkedPrice(site, { ...body, from, currency }, record?.meters);
     const act = {
       act: PRICES.set.audit,
       details: { for: priceId(price), price: priceText(price), ...actorOf(request) },

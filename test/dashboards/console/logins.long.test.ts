@@ -52,6 +52,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     await press('Log in');
     await press('Invite');
     await page.getByLabel('Username').fill('grower');
+    await page.getByLabel('Role').selectOption('staff');
     await page.getByLabel('Sees').selectOption('some');
     await page.getByRole('checkbox', { name: 'Greenhouse' }).check();
     await press('Invite');

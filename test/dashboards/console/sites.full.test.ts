@@ -196,6 +196,7 @@ describeWithPeers('the consoles of a hub and its site', ['chromium'], () => {
     await openPage(page, 'Settings');
     await click('Add user');
     await page.getByLabel('Username').fill('clerk');
+    await page.getByLabel('Role').selectOption('staff');
     await page.getByLabel('Sees').selectOption('some');
     await page.getByLabel('Sites', { exact: true }).fill('shop');
     await page.keyboard.press('Enter');

@@ -30,6 +30,7 @@ export default (farm: Farm): void => {
     if (way === 'Import a file') return page;
     await field(page, 'Firmware').selectOption({ label: way });
     await field(page, 'Read every').fill('2 seconds');
+    if (/modbus/i.test(way)) await field(page, 'Model').selectOption('sdm120');
     return page;
   };
   const listed = async () => (await farm.call(DEVICES.list)).map(({ device }) => device);

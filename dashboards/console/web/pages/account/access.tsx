@@ -27,7 +27,7 @@ type Props = {
 /** Asks for a role and a scope and, without `user`, a name. */
 export function AccessDialog({ label, user, onSubmit, onClose }: Props) {
   const [username, setUsername] = useState(user?.username ?? '');
-  const [role, setRole] = useState((user?.role ?? 'staff') as Access['role']);
+  const [role, setRole] = useState((user?.role ?? '') as Access['role'] | '');
   const [sees, setSees] = useState(user?.scope ? 'some' : 'all');
   const [locations, setLocations] = useState(user?.scope?.locations ?? []);
   const [names, setNames] = useState(user?.scope?.devices.join(', ') ?? '');
@@ -36,6 +36,7 @@ export function AccessDialog({ label, user, onSubmit, onClose }: Props) {
   const all = useLocations(user?.scope?.locations);
   const isScoped = role !== 'operator' && sees === 'some';
   const submit = async (): Promise<unknown> => {
+    if (role === '') throw new FieldError('Role', 'Choose a role.');
     const [devices, sites] = [listOf(names), listOf(siteNames)];
     if (isScoped && locations.length + devices.length + sites.length === 0)
       throw new FieldError('Sees', `Choose a location or name a device${isHub ? ' or a site' : ''}.`);
@@ -47,7 +48,7 @@ export function AccessDialog({ label, user, onSubmit, onClose }: Props) {
       {!user && (
         <TextField label="Username" name="name" value={username} onInput={setUsername} maxLength={64} required />
       )}
-      <SelectField label="Role" value={role} options={ROLES} onChange={setRole} />
+      <SelectField label="Role" value={role} options={user ? ROLES : [['', 'Choose…'], ...ROLES]} onChange={setRole} />
       {role !== 'operator' && (
         <SelectField label="Sees" value={sees} options={isHub ? SEES_AT_HUB : SEES} onChange={setSees} />
       )}

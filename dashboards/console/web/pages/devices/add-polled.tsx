@@ -4,7 +4,7 @@ import { POLLING } from '../../../../../core/operations/adding.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { gateway } from '../../api.ts';
 import { SelectField, TextField } from '../../components/index.ts';
-import { durationMsOf } from '../../input.ts';
+import { durationMsOf, FieldError, optional } from '../../input.ts';
 import { useOverview } from '../../live.ts';
 import { navigate } from '../../router.ts';
 import { linesOf, PreviewForm } from './preview-form.tsx';
@@ -12,16 +12,18 @@ import { Values } from './row-parts.tsx';
 
 const LINKS = { tcp: 'Network (Modbus TCP)', 'rtu+tcp': 'Serial server (RTU over TCP)', rtu: 'Serial port (RS-485)' };
 const WHOLE_URL = /^\s*[\w+-]+:\/\//;
-const PARITIES = Object.entries({ none: 'None', even: 'Even', odd: 'Odd' });
+const PARITIES = Object.entries({ '': 'None', even: 'Even', odd: 'Odd' });
 const MODELS = Object.entries(SHIPPED_MAPS).map(([name, { description }]) => [name, description] as const);
+const OTHER = 'other';
 const MAP = 'registers:\n  - { name: temperature, input: 0, type: int16, scale: 0.1 }';
-const MODBUS = { link: 'tcp', unit: '1', baud: '9600', parity: 'none', model: 'sdm120', map: MAP };
-const EMPTY = { ...MODBUS, name: '', url: '', headers: '', everyMs: '10 seconds', node: '' };
+const MODBUS = { link: 'tcp', unit: '', baud: '', parity: '', model: '', map: MAP };
+const EMPTY = { ...MODBUS, name: '', url: '', headers: '', everyMs: '', node: '' };
 
 function urlOf({ url, link, unit, baud, parity }: typeof EMPTY, isHttp: boolean): string {
   if (WHOLE_URL.test(url)) return url.trim();
   if (isHttp) return `http://${url.trim()}`;
-  return `${link}://${url.trim()}?unit=${unit.trim()}${link === 'rtu' ? `&baud=${baud.trim()}&parity=${parity}` : ''}`;
+  const given = Object.entries({ unit, ...(link === 'rtu' && { baud, parity }) }).filter(([, text]) => text.trim());
+  return `${link}://${url.trim()}?${given.map(([key, text]) => `${key}=${text.trim()}`).join('&')}`.replace(/\?$/, '');
 }
 
 export function AddPolled(props: { site: string; kind: 'modbus' | 'http'; onDone: (() => void) | undefined }) {
@@ -35,8 +37,16 @@ export function AddPolled(props: { site: string; kind: 'modbus' | 'http'; onDone
   const text = (name: keyof typeof form) => ({ name, value: form[name], onInput: set(name) });
   const choice = (name: keyof typeof form) => ({ name, value: form[name], onChange: set(name) });
   const call = async (dryRun: boolean) => {
-    const [everyMs, headers] = [durationMsOf('Read every', form.everyMs), linesOf(form.headers)];
-    const body = { kind, url: urlOf(form, isHttp), map: form.model || form.map, headers, everyMs, node: form.node };
+    const [everyMs, headers] = [optional(durationMsOf, 'Read every', form.everyMs), linesOf(form.headers)];
+    if (!isHttp && form.model === '') throw new FieldError('Model', 'Choose its model.');
+    const body = {
+      kind,
+      url: urlOf(form, isHttp),
+      map: form.model === OTHER ? form.map : form.model,
+      headers,
+      everyMs,
+      node: form.node,
+    };
     const label = form.name.trim();
     const { device } = /^[a-z\d_.-]{1,64}$/.test(label)
       ? { device: label }
@@ -60,15 +70,23 @@ export function AddPolled(props: { site: string; kind: 'modbus' | 'http'; onDone
       <TextField label="Name" required maxLength={64} {...text('name')} />
       {hasParts && <SelectField label="Connection" options={Object.entries(LINKS)} {...choice('link')} />}
       <TextField label="Address" required hint={`Such as ${isSerial ? '/dev/ttyUSB0' : example}.`} {...text('url')} />
-      {isSerial && <TextField label="Baud rate" {...text('baud')} />}
+      {isSerial && <TextField label="Baud rate" placeholder="9600" {...text('baud')} />}
       {isSerial && <SelectField label="Parity" options={PARITIES} {...choice('parity')} />}
-      {hasParts && <TextField label="Unit ID" hint="Its number on the bus, usually 1." {...text('unit')} />}
-      {!isHttp && <SelectField label="Model" options={[...MODELS, ['', 'Another model']]} {...choice('model')} />}
-      {form.model === '' && (
+      {hasParts && (
+        <TextField label="Unit ID" placeholder="1" hint="Its number on the bus, usually 1." {...text('unit')} />
+      )}
+      {!isHttp && (
+        <SelectField
+          label="Model"
+          options={[['', 'Choose…'], ...MODELS, [OTHER, 'Another model']]}
+          {...choice('model')}
+        />
+      )}
+      {form.model === OTHER && (
         <TextField label="Register map" rows={6} hint="One line for each value." {...text('map')} />
       )}
       {isHttp && <TextField label="Headers" rows={2} hint="Optional, such as X-Api-Key: KEY." {...text('headers')} />}
-      <TextField label="Read every" {...text('everyMs')} />
+      <TextField label="Read every" placeholder="10 seconds" {...text('everyMs')} />
       {nodes.length > 1 && <SelectField label="Read by" options={[['', 'Automatic'], ...nodes]} {...choice('node')} />}
     </PreviewForm>
   );

@@ -119,7 +119,7 @@ function Status({ text }: { text: string }) {
 
 function AddDialog({ send, onClose }: { send: (options: SetupOptions) => Promise<unknown>; onClose: () => void }) {
   const [kind, setKind] = useState<Kind>('sensor');
-  const [form, setForm] = useState({ sensors: '', name: '', value: '', columns: '', every: '', map: 'sdm120' });
+  const [form, setForm] = useState({ sensors: '', name: '', value: '', columns: '', every: '', map: '' });
   const set = (name: keyof typeof form) => (value: string) => setForm((old) => ({ ...old, [name]: value }));
   const text = (name: keyof typeof form) => ({ name, value: form[name], onInput: set(name) });
   const [hasColumns, hasInterval] = [kind === 'command' || kind === 'serial', kind === 'command' || kind === 'modbus'];
@@ -128,6 +128,7 @@ function AddDialog({ send, onClose }: { send: (options: SetupOptions) => Promise
     // Any other name would be read as a part of the value.
     if (!/^[a-z]\w*$/i.test(form.name.trim()))
       throw new Error('Name must start with a letter, and have only letters, digits or underscores.');
+    if (kind === 'modbus' && form.map === '') throw new Error('Choose its model.');
     const option = kind === 'gpio input' ? 'gpioInput' : kind === 'gpio output' ? 'gpioOutput' : kind;
     const columns = sensorsIn(form.columns);
     return send({
@@ -149,7 +150,9 @@ function AddDialog({ send, onClose }: { send: (options: SetupOptions) => Promise
           <TextField label={KINDS[kind].field} required hint={KINDS[kind].hint} {...text('value')} />
         </>
       )}
-      {kind === 'modbus' && <SelectField label="Model" value={form.map} options={MODELS} onChange={set('map')} />}
+      {kind === 'modbus' && (
+        <SelectField label="Model" value={form.map} options={[['', 'Choose…'], ...MODELS]} onChange={set('map')} />
+      )}
       {hasColumns && (
         <TextField
           label="Columns"

@@ -44,7 +44,7 @@ const CLOCKS: [string, string][] = [
 const BY_ROLE = ['', 'As on the Energy page'] as const;
 
 export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onClose }: Props) {
-  const { from = `${new Date().toLocaleDateString('sv').slice(0, 8)}01`, currency = '', per = '', amount = '' } = price;
+  const { from = '', currency = '', per = '', amount = '' } = price;
   const [form, setForm] = useState({
     target: targetId(price),
     from,
@@ -88,8 +88,8 @@ export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onCl
     const credit = { amount: numberOf('Export credit', form.credit || '0'), spot: creditSpot, meter: exporter };
     const body = {
       ...targetOf(form.target),
-      from: form.from,
-      currency: form.currency,
+      from: form.from || undefined,
+      currency: form.currency || undefined,
       per: unit,
       amount: numberOf('Price', form.amount),
       rates: rates.flatMap((rate, at) => (rate.amount ? rateOf(`Rate ${at + 1}`, rate) : [])),
@@ -114,10 +114,21 @@ export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onCl
       <Picker label="For" hint={quantity && HINTS[quantity]} value={form.target} options={targets} onChange={choose} />
       <div class="price-row">
         <TextField label="Price" name="amount" value={form.amount} onInput={edit('amount')} />
-        <TextField label="Currency" hint="Such as EUR" value={form.currency} onInput={edit('currency')} />
+        <TextField
+          label="Currency"
+          hint="Such as EUR. Empty for that of the other prices."
+          value={form.currency}
+          onInput={edit('currency')}
+        />
         <Picker label="Per" value={unit} options={units.map((each) => [each, each])} onChange={edit('per')} />
       </div>
-      <TextField label="From" type="date" required value={form.from} onInput={edit('from')} />
+      <TextField
+        label="From"
+        type="date"
+        hint="Empty for the first of this month."
+        value={form.from}
+        onInput={edit('from')}
+      />
       {rates.map((rate, at) => (
         <RateFields
           key={at}

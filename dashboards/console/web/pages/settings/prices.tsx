@@ -37,7 +37,7 @@ export function Prices() {
   ];
   const remove = ({ quantity, device, metric, from }: Price) =>
     gateway(PRICES.remove, { body: { quantity, device, metric, from } }).then(reload);
-  const add = () => setEdited({ quantity: 'electricity', currency: data?.prices[0]?.currency ?? '' });
+  const add = () => setEdited({ quantity: 'electricity' });
   const empty = data && <p class="card-body">With a price, a meter's chart shows what it cost, also in the past.</p>;
   return (
     <Card title="Prices" actions={isOperator && button('Add a price', add)}>
