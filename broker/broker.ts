@@ -140,7 +140,13 @@ function assemble(config: BrokerConfig, deps: BrokerDeps, data: BrokerData): Bro
     willReconnect: (address, localAddress) => broker.willReconnect(address, localAddress),
   });
   const { server } = sessions;
-  const bridgePort = new BrokerBridgePort({ ...context, siteKey, packetBytesMax: limits.packetBytesMax, ingress });
+  const bridgePort = new BrokerBridgePort({
+    ...context,
+    siteKey,
+    packetBytesMax: limits.packetBytesMax,
+    ingress,
+    intake: feed.intake,
+  });
   const bridges = new Bridges({ ...context, configs: config.bridges, port: bridgePort });
   const httpServer = lazyHttpInput({
     ...context,

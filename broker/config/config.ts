@@ -264,7 +264,9 @@ export const brokerConfigSchema = z.strictObject({
         .int()
         .min(MIB)
         .default(1_024 * MIB)
-        .describe('Disk limit. The oldest segment is dropped, with any backlog for gateways and offline links.'),
+        .describe(
+          'Disk limit. While gateways fetch, publishers are slowed to stay within it. Otherwise the oldest segment is dropped, with any backlog for gateways and offline links.',
+        ),
       segmentBytes: z
         .int()
         .min(64 * KIB)

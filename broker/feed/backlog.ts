@@ -7,6 +7,7 @@ import type { Offsets } from './scan.ts';
 export interface FeedBacklogOptions {
   site: string;
   feed: Pick<BrokerStore['state']['feed'], 'received' | 'consumers'>;
+  journalBytesMax: number;
   clock: Clock;
 }
 
@@ -17,6 +18,8 @@ export interface BacklogSummary {
   /** The majority topic in the largest shard's backlog, if any. */
   topic: string | undefined;
 }
+
+type Held = BacklogSummary & { bytes: number };
 
 interface Shard {
   /** The offset up to which a gateway has fetched. */
@@ -33,7 +36,12 @@ interface Shard {
 const MESSAGE_COST = 128;
 /** A gateway that has not fetched for this long counts as down. */
 export const GATEWAY_SILENCE_MS = 5_000;
-const WINDOW = { costMin: 512 * 1_024, ms: 1_000 };
+/** How long a gateway's `busy` report is valid. It is repeated every second. */
+export const BUSY_REPORT_MS = 2_500;
+const WINDOW = { costMin: 512 * 1_024, ms: 1_000, journalShareMax: 1 / 8 };
+/** The rest of the journal is for other messages, for writes in flight, and for the segment that gateways are reading. */
+const FULL_JOURNAL_SHARE = 1 / 2;
+const HELD_JOURNAL_SHARE = 1 / 8;
 const MARKS_MAX = 128;
 const VOTES_MIN = 1_000;
 
@@ -51,6 +59,8 @@ export class FeedBacklog {
   /** Periodic samples of each shard's next offset, used to estimate the backlog's age. Each is kept until gateways fetch past it. */
   #marks: { atMs: number; offsets: number[] }[] = [];
   #activeCost = 0;
+  /** The oldest messages that a gateway has fetched, but holds for a slow codec. */
+  #held: (Held & { untilMs: number }) | undefined;
   /** The total `ingestCost` of the messages fetched in about the last `WINDOW.ms`. */
   #recent = { cost: 0, atMs: 0 };
 
@@ -65,9 +75,20 @@ export class FeedBacklog {
     });
   }
 
-  /** The `ingestCost` that can be added before the backlog exceeds about a second of gateway work. May be negative. */
+  /** About a second of gateway work, in `ingestCost`. */
+  get window(): number {
+    const costMax = this.#options.journalBytesMax * WINDOW.journalShareMax;
+    return Math.min(costMax, Math.max(WINDOW.costMin, this.#recent.cost));
+  }
+
+  /** The `ingestCost` that can be added before the backlog exceeds the window. May be negative. */
   get room(): number {
-    return Math.max(WINDOW.costMin, this.#recent.cost) - this.#activeCost;
+    return this.window - this.#activeCost;
+  }
+
+  /** Whether the backlog must not grow, since the journal would drop messages that gateways are about to fetch. */
+  get isFull(): boolean {
+    return this.#activeCost > this.#options.journalBytesMax * FULL_JOURNAL_SHARE;
   }
 
   /** Counts a message on its way into the journal. Returns whether a gateway is fetching its shard. */
@@ -87,6 +108,18 @@ export class FeedBacklog {
       const shard = this.#shards[each[0]] as Shard;
       shard.fetched = each[1];
       shard.activeUntilMs = activeUntilMs;
+    }
+    this.#recount();
+  }
+
+  /** Records that a gateway is still working on messages of these shards, so that its pause is not taken for an outage. */
+  noteBusy(shards: readonly number[], held: Held): void {
+    if (held.ageMs >= (this.#heldByGateway?.ageMs ?? 0))
+      this.#held = { ...held, untilMs: this.#options.clock.monotonicMs() + BUSY_REPORT_MS };
+    const activeUntilMs = this.#options.clock.monotonicMs() + GATEWAY_SILENCE_MS;
+    for (const index of shards) {
+      const shard = this.#shards[index] as Shard;
+      shard.activeUntilMs = Math.max(shard.activeUntilMs, activeUntilMs);
     }
     this.#recount();
   }
@@ -132,11 +165,17 @@ export class FeedBacklog {
     const waiting = this.#shards.map((_, index) => this.#waiting(index));
     const most = Math.max(...waiting);
     const { topic, votes } = this.#shards[waiting.indexOf(most)] as Shard;
-    return {
+    const unfetched = {
       messages: waiting.reduce((sum, each) => sum + each),
       ageMs: Math.round(nowMs - (this.#marks[0]?.atMs ?? nowMs)),
       topic: Math.min(votes, most) >= VOTES_MIN ? topic : undefined,
     };
+    const held = this.#heldByGateway;
+    return held === undefined || held.ageMs < unfetched.ageMs ? unfetched : held;
+  }
+
+  get #heldByGateway(): Held | undefined {
+    return this.#options.clock.monotonicMs() < (this.#held?.untilMs ?? 0) ? this.#held : undefined;
   }
 
   #waiting(index: number): number {
@@ -149,7 +188,11 @@ export class FeedBacklog {
 
   #recount(): void {
     const nowMs = this.#options.clock.monotonicMs();
-    this.#activeCost = 0;
+    // The journal must keep the messages that a gateway holds, in case it restarts.
+    this.#activeCost = Math.max(
+      0,
+      (this.#heldByGateway?.bytes ?? 0) - this.#options.journalBytesMax * HELD_JOURNAL_SHARE,
+    );
     this.#shards.forEach((shard, index) => {
       shard.isActive = nowMs < shard.activeUntilMs;
       // Estimate the cost from the offsets too, since `add` sees neither bridged messages nor those from before a restart.

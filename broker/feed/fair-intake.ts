@@ -1,5 +1,6 @@
+import type { FeedRequest } from '../../core/protocol/index.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
-import { type FeedBacklog, ingestCost } from './backlog.ts';
+import { BUSY_REPORT_MS, type FeedBacklog, ingestCost } from './backlog.ts';
 
 export interface Publisher {
   describe(): { account: string; clientId: string };
@@ -17,8 +18,16 @@ export interface ThrottledPublisher {
   forMs: number;
 }
 
-/** Each connection's guaranteed allowance, in bytes plus overhead (`ingestCost`): a burst of about 150 readings, then 70 a second. */
-const GUARANTEED = { burst: 32 * 1_024, perMs: 16 };
+/** What each connection may publish although the window is full, in bytes plus overhead (`ingestCost`). */
+const GUARANTEES = {
+  /** A burst of about 150 readings, then 70 a second. */
+  usual: { burst: 32 * 1_024, perMs: 16 },
+  /** Once the usual guarantees together outrun the gateways: enough for a sensor that reports every few seconds. */
+  overload: { burst: 1_024, perMs: 1 / 16 },
+  fullJournal: { burst: 0, perMs: 0 },
+} as const;
+/** Beyond the window, connections may together publish this fraction of what gateways fetch, so that the backlog shrinks. */
+const REPAID_SHARE = 0.75;
 /** When a gateway fetches a batch, this fraction of its size goes to paused connections as credit. The rest shrinks the backlog. */
 const REFILL_SHARE = 0.5;
 /** A cautious estimate of `ingestCost` per byte read, since the shortest messages cost several times their size. */
@@ -42,10 +51,15 @@ const REPORT = { afterMs: 1_000, quietMs: 2_000, rateShare: 0.25 };
  */
 export class FairIntake {
   pauses = 0;
+  /** The `ingestCost` that was published beyond the window, less the gateways' progress since. */
+  overdraft = 0;
+  /** The topics on which a gateway holds too many messages for a slow codec, and when each report expires. */
+  readonly crowded = new Map<string, number>();
   readonly backlog: FeedBacklog;
   readonly clock: Clock;
   readonly #paused = new Set<IntakeShare>();
   readonly #recent = new Map<IntakeShare, { firstMs: number; lastMs: number; chargedBefore: number }>();
+  readonly #bridges = new Map<string, { share: IntakeShare; waiting: (() => void)[] }>();
   #fullMs = Number.NEGATIVE_INFINITY;
   #isContended = false;
   #timer: Timer | undefined;
@@ -53,11 +67,47 @@ export class FairIntake {
   constructor(backlog: FeedBacklog, clock: Clock) {
     this.backlog = backlog;
     this.clock = clock;
-    backlog.onProgress = (cost) => this.#grant(Math.max(backlog.room, cost * REFILL_SHARE));
+    backlog.onProgress = (cost) => {
+      this.overdraft = backlog.room > 0 ? 0 : Math.max(0, this.overdraft - cost * REPAID_SHARE);
+      this.#grant(Math.max(backlog.room, cost * REFILL_SHARE));
+    };
+  }
+
+  get guarantee(): { burst: number; perMs: number } {
+    if (this.backlog.isFull) return GUARANTEES.fullJournal;
+    return this.overdraft > this.backlog.window ? GUARANTEES.overload : GUARANTEES.usual;
+  }
+
+  /** Takes the report of a gateway that is working through slow messages, and pauses the publishers of the `crowded` topics. */
+  noteBusy({ shards, held, crowded }: Extract<FeedRequest, { type: 'busy' }>): void {
+    this.backlog.noteBusy(shards, held);
+    this.#expireCrowded();
+    for (const topic of crowded) this.crowded.set(topic, this.clock.monotonicMs() + BUSY_REPORT_MS);
   }
 
   open(publisher: Publisher): IntakeShare {
     return new IntakeShare(this, publisher);
+  }
+
+  /**
+   * Counts a message from a bridge, and resolves when the bridge may take another. The journal buffers its backlog better than the
+   * remote broker's queue, so the bridge waits only while the journal is full.
+   */
+  async takeBridged(clientId: string, shard: number, topic: string, payloadBytes: number): Promise<void> {
+    if (!this.backlog.isFull) {
+      this.backlog.add(shard, topic, ingestCost(topic, payloadBytes));
+      return;
+    }
+    const { share, waiting } = this.#bridges.getOrInsertComputed(clientId, () => {
+      const waiting: (() => void)[] = [];
+      const resume = (): void => waiting.splice(0).forEach((wake) => void wake());
+      return {
+        waiting,
+        share: this.open({ describe: () => ({ account: clientId, clientId }), resume, keepAlive() {} }),
+      };
+    });
+    share.charge(shard, topic, payloadBytes);
+    if (share.allowedBytes() === 0) await new Promise<void>((resolve) => waiting.push(resolve));
   }
 
   close(share: IntakeShare): void {
@@ -108,20 +158,28 @@ export class FairIntake {
   }
 
   #grant(cost: number): void {
+    this.#expireCrowded();
     const paused = [...this.#paused];
+    const entitled = paused.filter(({ topic }) => !this.crowded.has(topic));
     this.#isContended = this.clock.monotonicMs() - this.#fullMs < CONTENDED_MS;
-    for (const share of paused) share.credit += cost / paused.length;
+    for (const share of entitled) share.granted = share.credit += cost / entitled.length;
     for (const share of paused) {
       if (share.available() <= 0) this.pause(share);
       else if (this.#paused.delete(share)) share.publisher.resume();
     }
+  }
+
+  #expireCrowded(): void {
+    for (const [topic, untilMs] of this.crowded) if (untilMs < this.clock.monotonicMs()) this.crowded.delete(topic);
   }
 }
 
 export class IntakeShare {
   readonly publisher: Publisher;
   /** How much the connection may still publish, in `ingestCost`. A large message makes it negative. */
-  credit = GUARANTEED.burst;
+  credit: number = GUARANTEES.usual.burst;
+  /** The part of `credit` that is the connection's share of fetched batches, which it keeps when its guarantee shrinks. */
+  granted = 0;
   charged = 0;
   topic = '';
   readonly #intake: FairIntake;
@@ -136,8 +194,11 @@ export class IntakeShare {
   /** Call for each message that enters the feed. */
   charge(shard: number, topic: string, payloadBytes: number): void {
     const cost = ingestCost(topic, payloadBytes);
-    if (!this.#intake.backlog.add(shard, topic, cost)) return;
+    const { backlog } = this.#intake;
+    if (!backlog.add(shard, topic, cost)) return;
+    if (backlog.room < 0) this.#intake.overdraft += cost;
     this.credit -= cost;
+    this.granted -= cost;
     this.charged += cost;
     this.topic = topic;
   }
@@ -151,13 +212,18 @@ export class IntakeShare {
   }
 
   available(): number {
-    const { freeRoom: room, clock } = this.#intake;
+    const { freeRoom: room, clock, crowded } = this.#intake;
+    if (crowded.size > 0 && crowded.has(this.topic)) return 0;
     // While the backlog has spare capacity, forgive any negative credit.
     if (room > 0) this.credit = Math.max(0, this.credit);
-    else if (this.credit <= 0) {
-      const nowMs = clock.monotonicMs();
-      this.credit += Math.min(GUARANTEED.burst, (nowMs - this.#refilledMs) * GUARANTEED.perMs);
-      this.#refilledMs = nowMs;
+    else {
+      const { burst, perMs } = this.#intake.guarantee;
+      if (this.credit <= 0) {
+        const nowMs = clock.monotonicMs();
+        this.credit += (nowMs - this.#refilledMs) * perMs;
+        this.#refilledMs = nowMs;
+      }
+      this.credit = Math.min(this.credit, Math.max(burst, this.granted));
     }
     return Math.max(this.credit, room);
   }

@@ -47,6 +47,7 @@ export interface FeedOriginOptions {
   commitDelayMs: number;
   /** Called when one of this site's gateways fetches, with the shards that it is waiting for. */
   onAwaited?: (request: Pick<FetchRequest, 'urgent' | 'awaited' | 'waitMs'>) => void;
+  onBusy?: (report: Extract<FeedRequest, { type: 'busy' }>) => void;
   inspect: (inquiry: Inquiry, topics: readonly string[], passesLinks: (topic: string) => boolean) => BrokerFindings;
   listClients: (query: ClientsQuery) => ClientList;
 }
@@ -100,6 +101,10 @@ export class FeedOrigin {
         return isOwn ? await this.#options.inputs.answer(request.inputs) : { type: 'otherSite' };
       if (request.type === 'clients')
         return isOwn ? { type: 'clients', ...this.#options.listClients(request.clients) } : { type: 'otherSite' };
+      if (request.type === 'busy') {
+        if (isOwn) this.#options.onBusy?.(request);
+        return { type: 'committed' };
+      }
       if (request.type === 'state') return await this.#withEras(await this.#state(consumer));
       if (request.type === 'inspect') {
         if (consumer.site !== this.#options.site) return { type: 'otherSite' };
@@ -203,7 +208,7 @@ export class FeedOrigin {
     const { inputs, refused } = this.#options;
     // Track the backlog only for this site, so that another site's gateways, perhaps on a slow link, never throttle local
     // devices.
-    const backlog = consumer.site === this.#options.site ? this.#options.backlog : undefined;
+    const backlog = consumer.site === this.#options.site && !request.skipsBacklog ? this.#options.backlog : undefined;
     backlog?.requested(from, waitMs);
     if (backlog !== undefined) this.#options.onAwaited?.(request);
     if (wanted !== undefined && backlog !== undefined) refused.hasRules = wanted.hasRules;

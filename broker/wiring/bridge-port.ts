@@ -1,10 +1,11 @@
 import { createHmac } from 'node:crypto';
 import type { AccountDirectory } from '../../core/auth/index.ts';
 import { BRIDGE_SESSION_PREFIX, type BridgePort } from '../bridge/index.ts';
+import type { FairIntake } from '../feed/index.ts';
 import { separatedTopic } from '../mqtt/auth/index.ts';
 import type { BridgedMessage, Ingress, MessageRouter, SessionConsumer } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
-import type { DeliveryId, Session, StoredSubscription } from '../persistence/state/index.ts';
+import { type DeliveryId, NO_SHARD, type Session, type StoredSubscription } from '../persistence/state/index.ts';
 import type { WithReceiveTime } from '../properties/index.ts';
 
 export interface BrokerBridgePortOptions {
@@ -14,6 +15,7 @@ export interface BrokerBridgePortOptions {
   store: BrokerStore;
   messageRouter: MessageRouter;
   ingress: Ingress;
+  intake: FairIntake;
   site: string;
   directory: AccountDirectory;
   withReceiveTime: WithReceiveTime;
@@ -73,9 +75,10 @@ export class BrokerBridgePort implements BridgePort {
     this.#options.messageRouter.sendRetained(consumer, subscription);
   }
 
-  publish(clientId: string, message: BridgedMessage): Promise<void> {
+  async publish(clientId: string, message: BridgedMessage): Promise<void> {
     const topic = separatedTopic(this.#options, clientId, message.topic);
-    return this.#options.ingress.takeBridged(clientId, { ...message, topic });
+    const { shard = NO_SHARD } = (await this.#options.ingress.takeBridged(clientId, { ...message, topic })) ?? {};
+    if (shard !== NO_SHARD) await this.#options.intake.takeBridged(clientId, shard, topic, message.payload.length);
   }
 
   acknowledged(clientId: string, id: DeliveryId): void {

@@ -68,7 +68,7 @@ export function createFeed(
   const isClockSynced = (): boolean => Number.isFinite(context.clockUncertaintyMs?.() ?? 0);
   const { routeOf } = inputs;
   const observer = new DeviceWatch({ config, directory, clock, isConnected: hooks.isConnected, routeOf });
-  const backlog = new FeedBacklog({ site, feed: store.state.feed, clock });
+  const backlog = new FeedBacklog({ site, feed: store.state.feed, journalBytesMax: config.journal.bytesMax, clock });
   const intake = new FairIntake(backlog, clock);
   const monitor = new IntakeMonitor({ intake, routeOf, clock, log });
   const eras =
@@ -126,6 +126,7 @@ export function createFeed(
     standIn,
     runs: replication?.runs,
     commitDelayMs: delaysMs.commit,
+    onBusy: (report) => intake.noteBusy(report),
     onAwaited: ({ urgent, awaited = urgent, waitMs }) => {
       const shards = sparesDisks() ? urgent : awaited;
       if (shards !== undefined) recorder.markAwaited(shards, waitMs);

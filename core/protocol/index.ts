@@ -193,7 +193,7 @@ export {
   sourceName,
   sourceOfAccount,
 } from './payload/bridged.ts';
-export { countWork, spend } from './payload/budget.ts';
+export { countWork, spend, WORK_PER_MS } from './payload/budget.ts';
 export { collectdFields, fromCollectd, parseTimedValues } from './payload/collectd.ts';
 export { DECLARE_KEY, type Declared, withIssues } from './payload/declared.ts';
 export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/decode.ts';

@@ -5,7 +5,7 @@
  * Processes of different versions refuse each other, which the site survives like a network partition. All paths share the number, so that
  * two nodes are never connected on one path and cut off on another. Devices and the link to a hub do not depend on it.
  */
-export const PROTOCOL_VERSION = 7;
+export const PROTOCOL_VERSION = 8;
 
 /** Gateways, stores, consoles and nodes state PROTOCOL_VERSION in this HTTP header. */
 export const PROTOCOL_HEADER = 'lattice-protocol';

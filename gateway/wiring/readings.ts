@@ -12,7 +12,7 @@ import type { TimeSeriesStore } from '../outputs/index.ts';
 import { RecordBuffer, syncOptionsOf } from '../pipeline/buffer/index.ts';
 import type { Recovered } from '../pipeline/checkpoint/index.ts';
 import { type DeadLetterStore, DeadLetters } from '../pipeline/dead-letters/index.ts';
-import { type FeedClient, FeedConsumer } from '../pipeline/feed/index.ts';
+import { type FeedClient, FeedConsumer, SlowRules } from '../pipeline/feed/index.ts';
 import { CrashGuard, Intake, type IntakeOptions, type NameClaims } from '../pipeline/ingest/index.ts';
 import type { BehindNoticesOptions, Replicator } from '../pipeline/replication/index.ts';
 import type { Retimer } from '../pipeline/retime/index.ts';
@@ -264,6 +264,7 @@ export class Readings {
       },
       flushDeferred: () => this.outputs.flushDeferred(),
       intake: this.intake,
+      slowRules: new SlowRules(config.inputs, meshClock),
       intervalMs: this.fetchMs,
       live: {
         take: (fetched) => this.intake.live.take(fetched),

@@ -249,15 +249,15 @@ export class Ingress {
   }
 
   /** Resolves once the message is durable (unless QoS 0) and routed. */
-  async takeBridged(clientId: string, message: BridgedMessage): Promise<void> {
+  async takeBridged(clientId: string, message: BridgedMessage): Promise<Receipt | undefined> {
     const { store, counters, recorder, observer } = this.#options;
     const { path, replays, ...packet } = message;
     const refusal = this.#tooLarge(clientId, packet.topic, packet.payload);
-    if (refusal) return observer.publishRefused({ address: '', account: clientId }, refusal, packet.topic);
-    await new Promise<void>((resolve, reject) => {
-      const route = (): void => {
+    if (refusal) return void observer.publishRefused({ address: '', account: clientId }, refusal, packet.topic);
+    return new Promise((resolve, reject) => {
+      const route = (receipt: Receipt | undefined): void => {
         counters.published += 1;
-        resolve();
+        resolve(receipt);
       };
       if (packet.qos > 0 || packet.retain) {
         const record = { ...this.#recordOf(message, clientId), clientId, path: [...path] };
@@ -265,7 +265,7 @@ export class Ingress {
         const committed = (): void => {
           this.#received(clientId, packet, record.receipt);
           // A broker that is cut off applies the record without a second copy, so the remote broker must keep the message.
-          if (store.refusal === undefined) route();
+          if (store.refusal === undefined) route(record.receipt);
           else reject(store.refusal);
         };
         store.commitWith(record, committed, (error) => {
@@ -283,7 +283,7 @@ export class Ingress {
       // Do not overtake earlier messages from the same bridge.
       store.after(() => {
         this.#routeVolatile(volatile);
-        route();
+        route(receipt);
       });
     });
   }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { cpuStopwatch, SyncWorker } from '../../process/sync-worker.ts';
-import { countWork } from '../../protocol/index.ts';
+import { countWork, WORK_PER_MS } from '../../protocol/index.ts';
 import { Cache } from '../../structures/index.ts';
 import type { Clock } from '../../time/index.ts';
 import { CODEC_LIMITS, type Input, type Program, type Request, type Response } from './types.ts';
@@ -15,8 +15,6 @@ const TIME_LIMIT_MS = { call: 1_000, load: 5_000 };
  * beyond `freeMs`. In debt, a codec gets only `stepsMax` steps, which is enough for most messages. Beyond `debtMsMax`, it is not run.
  */
 const PENALTY = { freeMs: 5, factor: 20, stepsMax: 20_000, debtMsMax: 10_000 };
-/** Converts a call's duration to the units of `countWork`, by which ingestion yields to the event loop. */
-const WORK_PER_MS = 20_000;
 
 /** Runs programs in a worker thread, one at a time, and blocks meanwhile. */
 export class Sandbox {

@@ -80,6 +80,8 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     awaited: z.array(shard).max(SHARD_COUNT).optional(),
     /** If set, only a message on an `awaited` shard ends the wait. */
     isPause: z.boolean().optional(),
+    /** Set by a second reader that has skipped a backlog, whose offsets therefore say nothing about the gateway's progress. */
+    skipsBacklog: z.boolean().optional(),
     /**
      * Also asks for the messages that the broker could not write to its journal; see broker/feed/refused.ts. `from` is the `refusedEnd` of
      * the last batch of such messages.
@@ -99,6 +101,16 @@ export const feedRequestSchema = z.discriminatedUnion('type', [
     mayDefer: z.boolean().optional(),
     copy,
     lineage,
+  }),
+  /** Sent every second while a gateway holds messages for slow codecs. The broker pauses the publishers of the `crowded` topics. */
+  z.object({
+    type: z.literal('busy'),
+    id: count,
+    origin: name,
+    shards: z.array(shard).max(SHARD_COUNT),
+    /** Their number and size, how long the oldest has waited, and the topic that has the most. */
+    held: z.object({ messages: count, bytes: count, ageMs: count, topic: z.string() }),
+    crowded: z.array(z.string()),
   }),
   /** Asks a broker for a device's rejections and traces; it is a feed request to reuse the feed's route to the brokers. */
   z.object({

@@ -23,6 +23,9 @@ export function spend(units: number, what: string): void {
   if (left < 0) throw new LatticeError('READING_TOO_LARGE', `The message exceeds its decoding budget in its ${what}.`);
 }
 
+/** Converts a duration to the units of `countWork`, by which ingestion yields to the event loop. */
+export const WORK_PER_MS = 20_000;
+
 /**
  * Adds to the process's total work, and returns that total, without charging the message's budget. Use it for work that can differ between
  * two decodings of one message, since both must accept or reject the message alike.

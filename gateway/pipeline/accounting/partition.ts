@@ -67,6 +67,8 @@ export interface Stretch extends Cursor {
   from: number;
   /** The buffer position after the range's last record; Infinity until all its records are appended. */
   to: number;
+  /** How many of its messages wait for a slow codec, and so are in none of the counts yet. */
+  held?: number;
 }
 
 const count = z.int().min(0);
@@ -164,24 +166,29 @@ export class Partition {
 
   /** Starts tracking a fetched range of messages that ends before `offset`. The caller fills in `counts`, and then `to`. */
   begin(offset: number, from: number): Stretch {
-    if (this.#pending.length >= STRETCHES_MAX) {
-      // Merges the two shortest neighbouring ranges. Similar lengths keep the cursor close behind a store that confirms writes
-      // late.
-      const lengths = this.#pending.slice(1).map(({ to }, at) => to - (this.#pending[at] as Stretch).from);
-      const at = lengths.lastIndexOf(Math.min(...lengths));
-      const [one, other] = this.#pending.slice(at) as [Stretch, Stretch];
-      this.#pending.splice(at, 2, {
-        ...other,
-        from: one.from,
-        to: Math.max(one.to, other.to),
-        counts: sum(one.counts, other.counts),
-      });
-    }
+    if (this.#pending.length >= STRETCHES_MAX) this.#mergeShortest();
     const stretch = { offset, from, to: Number.POSITIVE_INFINITY, counts: noOutcomes() };
     this.#pending.push(stretch);
     this.received = Math.max(this.received, offset);
     this.replayEnd = Math.max(this.replayEnd, offset);
     return stretch;
+  }
+
+  /**
+   * Merges the two shortest neighbouring ranges. Similar lengths keep the cursor close behind a store that confirms writes late. An
+   * unfinished range is left alone, since its counts still change.
+   */
+  #mergeShortest(): void {
+    const lengths = this.#pending.slice(1).map(({ to }, at) => {
+      const before = this.#pending[at] as Stretch;
+      return Math.max(to, before.to) - before.from;
+    });
+    const shortest = lengths.reduce((one, other) => Math.min(one, other));
+    if (shortest === Number.POSITIVE_INFINITY) return;
+    const at = lengths.lastIndexOf(shortest);
+    const [one, other] = this.#pending.slice(at) as [Stretch, Stretch];
+    const to = Math.max(one.to, other.to);
+    this.#pending.splice(at, 2, { ...other, from: one.from, to, counts: sum(one.counts, other.counts) });
   }
 
   stretchAt(position: number): Stretch | undefined {
@@ -234,7 +241,7 @@ export class Partition {
     const all = pending.length === 0 ? cursor.counts : sum(cursor.counts, waiting);
     const { offset } = pending.at(-1) ?? cursor;
     const skipped = isOwner ? Math.max(0, this.#oldest - offset) : 0;
-    const unread = Math.max(0, this.received - offset - skipped);
+    const unread = pending.reduce((total, { held = 0 }) => total + held, Math.max(0, this.received - offset - skipped));
     const { stored, overwritten, plain, uncertain, suspect } = cursor.counts;
     const { duplicates, rejected } = all;
     const [lost, queued] = [all.lost + skipped, waiting.stored + unread];
@@ -249,14 +256,15 @@ export class Partition {
   snapshot(until = Number.POSITIVE_INFINITY): PartitionSnapshot {
     const { cursor, pending } = this.#best();
     const { shard, received, replayEnd } = this;
-    const durable = pending.filter(({ to }) => Number.isFinite(to) && to <= until);
+    const end = pending.findIndex(({ to }) => !Number.isFinite(to) || to > until);
+    const durable = end < 0 ? pending : pending.slice(0, end);
     return {
       shard,
       received,
       replayEnd,
       offset: cursor.offset,
       counts: withoutZeros(cursor.counts),
-      pending: durable.map((stretch) => ({ ...stretch, counts: withoutZeros(stretch.counts) })),
+      pending: durable.map(({ offset, from, to, counts }) => ({ offset, from, to, counts: withoutZeros(counts) })),
     };
   }
 

@@ -24,7 +24,8 @@ export class CopyReader extends OriginReader {
   #doubtedMs: number | undefined;
 
   constructor(journal: Journal, options: CopyReaderOptions) {
-    super(journal.broker, options);
+    // This reader restarts at the end of each copy, which would abandon the messages that it had set aside.
+    super(journal.broker, { ...options, slowRules: undefined });
     this.#journal = journal;
     this.#options = options;
   }

@@ -1,2 +1,3 @@
 export { FeedClient } from './client.ts';
 export { FeedConsumer } from './consumer.ts';
+export { SlowRules } from './slow-lane.ts';

@@ -16,6 +16,7 @@ import type { Intake, ShardProgress } from '../ingest/index.ts';
 import { type FeedClient, TIMED_OUT } from './client.ts';
 import { type Batch, LIVE_MS, LiveReader, type LiveReaderOptions } from './live-reader.ts';
 import { FetchPacer } from './pacer.ts';
+import { SlowLane } from './slow-lane.ts';
 
 export type FeedState = Extract<FeedResult, { type: 'state' }>;
 export type Fetch = Omit<Extract<FeedRequest, { type: 'fetch' }>, 'id'>;
@@ -55,6 +56,8 @@ const TIMEOUT_MS = { min: 5_000, max: 160_000 };
 const RETRY_MS = { min: 50, max: 1_000 };
 /** The pause after a batch of messages that the broker could not write. */
 const REFUSED_PAUSE_MS = 100;
+/** Once a backlog is this old, and has been read for this long, a second reader gives new messages to alerts and automations. */
+const FAR_BEHIND_MS = 3_000;
 
 export class OriginReader {
   readonly #origin: string;
@@ -64,6 +67,7 @@ export class OriginReader {
   readonly #resumedMs = new Map<number, number>();
   readonly #live: LiveReader;
   readonly #startMs: number;
+  readonly #lane: SlowLane | undefined;
   /** Where the batch that is being ingested begins. */
   #ingesting: Parameters<LiveReader['readAhead']> | undefined;
   #interrupted = new AbortController();
@@ -78,6 +82,8 @@ export class OriginReader {
     this.#options = options;
     this.#live = new LiveReader(origin, options);
     this.#startMs = options.clock.wallMs();
+    const { slowRules: rules } = options;
+    this.#lane = rules && new SlowLane({ ...options, origin, rules, onFailed: () => this.interrupt() });
   }
 
   /**
@@ -117,11 +123,21 @@ export class OriginReader {
         const why = { origin: this.#origin, code: codeOf(error), reason: messageOf(error) };
         if (!stopped.aborted) log.error(why, 'failed to ingest a batch; retrying');
       }
+      await this.#dropUnfinished();
       this.#noteUnfollowed();
       await delay(clock, this.#retryMs, signal);
       this.#retryMs = Math.min(RETRY_MS.max, 2 * this.#retryMs);
     }
     this.#live.stopReadingAhead();
+  }
+
+  /** Abandons the messages that wait for a slow codec, so that they are fetched again, by this gateway or the shard's next owner. */
+  async #dropUnfinished(): Promise<void> {
+    const shards = await this.#lane?.abort();
+    if (!shards?.size) return;
+    for (const { broker, partitions } of this.#options.delivery.journals.all)
+      if (broker === this.#origin) for (const shard of shards) partitions[shard]?.rewind(({ held = 0 }) => held > 0);
+    this.#options.intake.forget(shards);
   }
 
   #hasSettings(): boolean {
@@ -196,6 +212,7 @@ export class OriginReader {
     const budget = new TokenBucket(awaitedPerSecond);
     /** A pause that the next fetch spends at the broker, which ends it for an awaited message. */
     let heldMs = 0;
+    let behindSinceMs = Infinity;
     let hasMore = owned.some(({ received, offset }) => received > offset);
     while (!signal.aborted) {
       for (const partition of owned) this.#catchUp(partition);
@@ -239,7 +256,11 @@ export class OriginReader {
       if (!followLineage(journal, batch.lineage)) return;
       this.#options.onBatch();
       this.#ingesting = [journal, from];
+      behindSinceMs = batch.hasMore ? Math.min(behindSinceMs, startMs + waitedMs) : Infinity;
+      const ageMs = clock.wallMs() - batch.messages.receivedMs[batch.messages.length - 1]!;
+      if (Math.min(ageMs, startMs - behindSinceMs) > FAR_BEHIND_MS) this.#live.skipBacklog(journal);
       await this.#ingest(journal, batch, stopped).finally(() => (this.#ingesting = undefined));
+      await this.#lane?.waitForRoom(signal, () => this.#live.skipBacklog(journal));
       this.#retryMs = RETRY_MS.min;
       pacer.note(batch.messages);
       hasMore = batch.hasMore;
@@ -306,14 +327,16 @@ export class OriginReader {
     const { messages, eras } = batch;
     const rules = this.#live.rules.history;
     const fetched = { origin: this.#origin, messages, eras, rules, shards, backlogEndMs: clock.wallMs() - LIVE_MS };
+    const slow = this.#lane?.sorter(fetched);
     try {
-      await intake.takeBatch(fetched, stopped, this.#declareLost(journal, batch));
+      await intake.takeBatch({ ...fetched, slow }, stopped, this.#declareLost(journal, batch));
     } catch (error) {
-      for (const partition of journal.partitions) partition.rewind(({ to }) => !Number.isFinite(to));
-      intake.forget(new Set(batch.advances.map(({ shard }) => shard)));
+      const rewound = journal.partitions.filter((each) => each.rewind(({ to }) => !Number.isFinite(to)));
+      intake.forget(new Set([...batch.advances, ...rewound].map(({ shard }) => shard)));
       throw error;
     }
-    for (const { stretch } of Object.values(shards)) stretch.to = buffer.end;
+    slow?.start();
+    for (const { stretch } of Object.values(shards)) if (!stretch.held) stretch.to = buffer.end;
     if (shards.some(({ stretch }) => stretch.counts.suspect > 0)) delivery.onSuspect?.();
   }
 

@@ -85,7 +85,7 @@ export class Decoder {
    */
   decodeFetched(fetched: Fetched, nowMs: number, slice: Slice = {}): Decoded {
     const { from = 0, resumed, workMax = Infinity, usesPlans = true } = slice;
-    const { origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs } = fetched;
+    const { origin, messages, eras, rules = NO_HISTORY, shards, backlogEndMs, slow } = fetched;
     const workEnd = countWork() + workMax;
     // The fetched messages may be decoded over several calls (slices). Only the first preallocates room for all of them, since later slices
     // tend to be short, and the output grows as needed.
@@ -140,9 +140,12 @@ export class Decoder {
       }
       if (countWork() > workEnd) decoded.next = { from: at };
       if (decoded.next !== undefined) break;
+      const topic = messages.topic(at);
+      const isResumed = at === from && resumed !== undefined;
+      if (!isResumed && slow?.takes(at, topic, addedRules)) continue;
       this.#builder.noteLive();
       const arrival: Arrival = {
-        topic: messages.topic(at),
+        topic,
         payload: messages.payload(at),
         receivedMs,
         firstMs,
@@ -163,12 +166,15 @@ export class Decoder {
         slice: undefined,
       };
       // Does not trace a message that was partly decoded before tracing began, since `#decodeTraced` would decode it again from its start.
-      if (observer !== undefined && (at > from || resumed === undefined)) {
+      const workStart = countWork();
+      if (observer !== undefined && !isResumed) {
         observer.decoded(arrival, this.#decodeTraced(arrival));
+        slow?.charge(topic, addedRules, countWork() - workStart);
         continue;
       }
-      arrival.slice = { resumed: at === from ? resumed : undefined };
+      arrival.slice = { resumed: isResumed ? resumed : undefined };
       const update = this.#general.decode(arrival);
+      slow?.charge(topic, addedRules, countWork() - workStart);
       this.#followClaims();
       if (arrival.slice.rest !== undefined) {
         decoded.next = { from: at, resumed: arrival.slice.rest };

@@ -1,4 +1,4 @@
-import type { RuleHistory } from '../../../core/inputs/index.ts';
+import type { InputRule, RuleHistory } from '../../../core/inputs/index.ts';
 import type { ClockEra, FeedMessages } from '../../../core/protocol/index.ts';
 import type { Outcomes } from '../accounting/index.ts';
 
@@ -11,6 +11,17 @@ export interface Fetched {
   shards: readonly ShardProgress[];
   /** Messages received before this time come from a backlog. */
   backlogEndMs: number;
+  /** Takes over the messages of slow rules, so that the rest of the batch does not wait for them. */
+  slow?: SlowMessages | undefined;
+  /** Awaited between two slices of decoding. Default: the next turn of the event loop. */
+  pause?: () => Promise<void>;
+}
+
+export interface SlowMessages {
+  /** Whether the message at this index is set aside, to be decoded later. */
+  takes(at: number, topic: string, addedRules: readonly InputRule[]): boolean;
+  /** Charges the `countWork` of a decoded message to its rule. */
+  charge(topic: string, addedRules: readonly InputRule[], work: number): void;
 }
 
 /** This gateway's progress in reading one shard of a broker's feed; see `Arrival` in decoder-types.ts. */

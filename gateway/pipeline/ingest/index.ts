@@ -2,7 +2,7 @@ export { noteRecord } from './appender.ts';
 export { keyOf } from './classifier.ts';
 export { CrashGuard } from './crash-guard.ts';
 export type { Arrival, DecodedMessage, IntakeObserver, Refusal } from './decoder-types.ts';
-export type { ShardProgress } from './fetched.ts';
+export type { Fetched, ShardProgress, SlowMessages } from './fetched.ts';
 export { Intake, type IntakeOptions } from './intake.ts';
 export type { LiveIntake } from './live-intake.ts';
 export { MeshClient } from './mesh-client.ts';

@@ -88,13 +88,20 @@ export class Intake extends Appender {
 
   /** Ingests a feed batch and `extra` records. Retries until all are in the buffer; rejects if the signal aborts first. */
   async takeBatch(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[] = []): Promise<void> {
-    const { onRefused, onProvisional, declarations, buffer } = this.#options;
     await this.#options.accountsReady?.(fetched.messages.accounts, signal);
-    const slice = { workMax: SLICE.workMax, usesPlans: !this.#failed.has(fetched.origin) };
-    this.#failed.add(fetched.origin);
+    await this.#takeSlices(fetched, signal, extra).catch((error: unknown) => {
+      if (!signal.aborted) this.#failed.add(fetched.origin);
+      throw error;
+    });
+  }
+
+  async #takeSlices(fetched: Fetched, signal: AbortSignal, extra: readonly Readable[]): Promise<void> {
+    const { onRefused, onProvisional, declarations, buffer } = this.#options;
+    const { pause = () => turn(undefined, { signal }) } = fetched;
+    const slice = { workMax: SLICE.workMax, usesPlans: !this.#failed.delete(fetched.origin) };
     let next: Decoded['next'];
     do {
-      if (next !== undefined) await turn(undefined, { signal });
+      if (next !== undefined) await pause();
       const ready = declarations?.ready(fetched.messages);
       if (ready !== undefined) await ready;
       const decoded = this.#decoder.decodeFetched(fetched, this.#nowMs(), { ...slice, ...next });
@@ -110,7 +117,6 @@ export class Intake extends Appender {
         await onProvisional?.(fetched.origin, decoded);
       next = decoded.next;
     } while (next !== undefined);
-    this.#failed.delete(fetched.origin);
   }
 
   /** Ingests a message from the MQTT session, received now or at `keptMs`. Rejects if the broker must redeliver it. */

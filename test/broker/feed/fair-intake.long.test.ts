@@ -1,10 +1,11 @@
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { FeedBacklog, GATEWAY_SILENCE_MS } from '../../../broker/feed/backlog.ts';
+import { FeedBacklog, GATEWAY_SILENCE_MS, ingestCost } from '../../../broker/feed/backlog.ts';
 import { FairIntake, type IntakeShare } from '../../../broker/feed/fair-intake.ts';
 import { FeedState } from '../../../broker/persistence/state/feed-state.ts';
 import type { FeedMessage } from '../../../core/protocol/index.ts';
+import { FeedMessages } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { feedMessagesOf } from '../../core/protocol/feed/feed-messages-of.ts';
 
 const STEP_MS = 100;
 /** Rate of an unthrottled publish loop. */
@@ -27,15 +28,17 @@ interface Client {
 class Site {
   readonly clock = new VirtualClock();
   readonly feed = new FeedState();
-  readonly backlog = new FeedBacklog({ site: 'home', feed: this.feed, clock: this.clock });
-  readonly intake = new FairIntake(this.backlog, this.clock);
+  readonly backlog: FeedBacklog;
+  readonly intake: FairIntake;
   readonly journal: Pick<FeedMessage, 'shard' | 'topic' | 'payload'>[] = [];
   readonly #clients: Client[] = [];
   readonly #offsets = new Map([0, 1].map((shard) => [shard, 0]));
   /** Messages a second that the gateway ingests; 0 while it is down. */
   capacity: number;
 
-  constructor(capacity: number) {
+  constructor(capacity: number, journalBytesMax = 2 ** 30) {
+    this.backlog = new FeedBacklog({ site: 'home', feed: this.feed, journalBytesMax, clock: this.clock });
+    this.intake = new FairIntake(this.backlog, this.clock);
     this.capacity = capacity;
     this.feed.commit('home', []);
     this.backlog.requested([...this.#offsets], 0);
@@ -90,7 +93,7 @@ class Site {
     const advances = [...this.#offsets].map(([shard, next]) => ({ shard, next, lost: 0, filtered: 0 }));
     this.backlog.requested(from, 0);
     const rest = { offset: 0, sequence: 0, receivedMs: 0, isClockSynced: true, account: '' };
-    const columns = feedMessagesOf(messages.map(({ shard, topic, payload }) => ({ shard, topic, payload, ...rest })));
+    const columns = FeedMessages.of(messages.map(({ shard, topic, payload }) => ({ shard, topic, payload, ...rest })));
     this.backlog.served(from, { type: 'batch', messages: columns, advances, hasMore: this.journal.length > 0 });
   }
 }
@@ -114,6 +117,52 @@ describe('fair intake', () => {
     const sent = loops.map((loop, at) => loop.sent - head[at]!);
     expect(sent.reduce((sum, each) => sum + each)).toBeGreaterThan(0.9 * 10 * capacity);
     expect(Math.min(...sent)).toBeGreaterThan(0.9 * Math.max(...sent));
+  });
+
+  it.each([2 ** 30, 2 ** 23])(
+    'slows many moderate connections, and not a quiet one, with a journal of %i bytes',
+    (bytesMax) => {
+      const site = new Site(4_000, bytesMax);
+      const fleet = Array.from({ length: 1_500 }, (_, at) => site.add(`meter-${at}`, 13, { bytes: 1_024 }));
+      const freezer = site.add('freezer', 0.2);
+      const longest = site.run(20);
+      expect(longest).toBeLessThan(4 * site.capacity);
+      expect(longest * 1_100).toBeLessThan(bytesMax);
+      expect(freezer.sent).toBeGreaterThanOrEqual(3);
+      expect(freezer.due).toBeLessThan(1.1);
+      const sent = fleet.map((each) => each.sent);
+      expect(sent.reduce((sum, each) => sum + each)).toBeGreaterThan(0.9 * 20 * site.capacity);
+      expect(Math.min(...sent)).toBeGreaterThan((0.75 * 20 * site.capacity) / fleet.length);
+    },
+  );
+
+  it('makes a bridge wait only while the journal is full', async () => {
+    const site = new Site(1_000, 2 ** 20);
+    let acknowledged = 0;
+    for (let sent = 0; sent < 600; sent++) {
+      void site.intake.takeBridged('_bridge-ttn', 0, 'up', 1_024).then(() => acknowledged++);
+      site.feed.count(0);
+      site.journal.push({ shard: 0, topic: 'up', payload: Buffer.alloc(1_024) });
+    }
+    await setImmediate();
+    expect(acknowledged).toBe(Math.ceil(2 ** 19 / ingestCost('up', 1_024)));
+    site.run(1);
+    await setImmediate();
+    expect(acknowledged).toBe(600);
+  });
+
+  it('pauses the publisher of a topic that a gateway reports as crowded, until the reports end', () => {
+    const site = new Site(10_000);
+    const [slow, other] = [site.add('slow', 50), site.add('other', 50)];
+    site.run(1);
+    const held = { messages: 1_500, bytes: 100_000, ageMs: 12_000, topic: 'slow' };
+    site.intake.noteBusy({ type: 'busy', id: 1, origin: 'b', shards: [0], held, crowded: ['slow'] });
+    site.run(2);
+    expect([slow.sent, other.sent]).toEqual([50, 150]);
+    expect(site.backlog.summary()).toMatchObject(held);
+    site.run(2);
+    expect(slow.sent).toBe(250);
+    expect(site.backlog.summary()).toMatchObject({ messages: 0 });
   });
 
   it('names the flooder, and nobody once it has stopped', () => {

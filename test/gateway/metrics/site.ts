@@ -1,5 +1,5 @@
 import { createInputs, inputsSchema } from '../../../core/inputs/index.ts';
-import { type ClockEra, ReadingPoint, shardOf } from '../../../core/protocol/index.ts';
+import { type ClockEra, FeedMessages, ReadingPoint, shardOf } from '../../../core/protocol/index.ts';
 import { type Clock, systemClock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../../gateway/cluster/crdt/index.ts';
 import { DeviceRegistry } from '../../../gateway/devices/registry/index.ts';
@@ -8,7 +8,6 @@ import { DedupIndex } from '../../../gateway/pipeline/accounting/index.ts';
 import { Decoder } from '../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable, type Stage } from '../../../gateway/series/index.ts';
-import { feedMessagesOf } from '../../core/protocol/feed/feed-messages-of.ts';
 
 export const NOW_MS = Date.UTC(2026, 2, 8);
 
@@ -51,7 +50,7 @@ export function pipeline(
   });
   let offset = 0;
   const decode = (...list: Message[]) => {
-    const messages = feedMessagesOf(
+    const messages = FeedMessages.of(
       list.map(([payload, receivedMs, topic = 'mesh/v1/home/d/state']) => ({
         shard: shardOf('home', 'd'),
         offset: offset++,

@@ -1,7 +1,11 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { decodeFeedResponse, encodeFeedResponse, type FeedMessage } from '../../../../core/protocol/index.ts';
-import { feedMessagesOf } from './feed-messages-of.ts';
+import {
+  decodeFeedResponse,
+  encodeFeedResponse,
+  type FeedMessage,
+  FeedMessages,
+} from '../../../../core/protocol/index.ts';
 
 const bytes = fc.uint8Array().map((array) => Buffer.from(array));
 const name = fc.oneof(fc.constantFrom('', 'a/b'), fc.string({ unit: 'grapheme' }));
@@ -21,7 +25,7 @@ const message: fc.Arbitrary<FeedMessage> = fc.record({
 it('a batch decodes to what was encoded, and a truncated one is refused', async () => {
   const property = fc.property(fc.array(message, { minLength: 1 }), (messages) => {
     const header = { id: 1, type: 'batch' as const, advances: [], hasMore: false };
-    const encoded = encodeFeedResponse({ ...header, messages: feedMessagesOf(messages) });
+    const encoded = encodeFeedResponse({ ...header, messages: FeedMessages.of(messages) });
     const decoded = decodeFeedResponse(encoded);
     expect(decoded).toMatchObject(header);
     expect(decoded.type === 'batch' && [...decoded.messages]).toEqual(messages);

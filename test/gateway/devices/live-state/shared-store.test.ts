@@ -1,9 +1,9 @@
 import { cp } from 'node:fs/promises';
 import { expect, test, vi } from 'vitest';
+import { FeedMessages } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import type { SharedState } from '../../../../gateway/cluster/crdt/index.ts';
 import { SharedStore } from '../../../../gateway/devices/live-state/index.ts';
-import { feedMessagesOf } from '../../../core/protocol/feed/feed-messages-of.ts';
 import { folder, gateway, open } from '../../cluster/crdt/gateways.ts';
 
 function storeOf(shared: SharedState): SharedStore {
@@ -13,7 +13,7 @@ function storeOf(shared: SharedState): SharedStore {
 }
 
 const batchOn = (topic: string) =>
-  feedMessagesOf([
+  FeedMessages.of([
     {
       shard: 0,
       offset: 0,

@@ -2,11 +2,13 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import type { ClockEras } from '../../../../broker/clock-eras/index.ts';
+import { createInputs } from '../../../../core/inputs/index.ts';
 import {
   decodeFeedRequest,
   encodeFeedResponse,
   type FeedCursor,
   type FeedMessage,
+  FeedMessages,
   type FeedRequest,
   type FeedResult,
   meshDelivery,
@@ -24,8 +26,8 @@ import { recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { DeadLetterStore } from '../../../../gateway/pipeline/dead-letters/index.ts';
 import { EditFilter } from '../../../../gateway/pipeline/edit-filter.ts';
 import { FeedClient } from '../../../../gateway/pipeline/feed/index.ts';
+import type { Features } from '../../../../gateway/wiring/features.ts';
 import { Readings } from '../../../../gateway/wiring/index.ts';
-import { feedMessagesOf } from '../../../core/protocol/feed/feed-messages-of.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 import { PointStore } from '../overflow/buffered-gateway.ts';
 
@@ -43,8 +45,12 @@ export class TestOrigin {
   isStreamed = false;
   streamed: string[] = [];
   eras: ClockEras | undefined;
+  lastBusy: FeedRequest | undefined;
 
-  publish(payloads: readonly unknown[], { receivedMs = Date.now(), kind = 'state', device = 'd1' } = {}): void {
+  publish(
+    payloads: readonly unknown[],
+    { receivedMs = Date.now(), kind = 'state', device = 'd1', topic = `mesh/v1/home/${device}/${kind}` } = {},
+  ): void {
     for (const payload of payloads) {
       const offset = this.messages.length;
       this.messages.push({
@@ -54,7 +60,7 @@ export class TestOrigin {
         receivedMs,
         isClockSynced: true,
         account: 'd1',
-        topic: `mesh/v1/home/${device}/${kind}`,
+        topic,
         payload: Buffer.from(JSON.stringify(payload)),
         eraTag: this.eras?.tag,
       });
@@ -78,6 +84,10 @@ export class TestOrigin {
       shards[SHARD] = { ...this.cursor, received: this.messages.length, oldest: this.oldest };
       return { type: 'state', epoch: this.epoch, site: 'home', shards };
     }
+    if (request.type === 'busy') {
+      this.lastBusy = request;
+      return { type: 'committed' };
+    }
     if (request.type === 'inspect') return { type: 'otherSite' };
     if (request.epoch !== this.epoch) return { type: 'error', reason: 'epoch', detail: '' };
     if (request.type === 'fetch') return this.#fetch(new Map(request.from).get(SHARD)!);
@@ -92,7 +102,7 @@ export class TestOrigin {
     const messages = this.messages.slice(first, first + BATCH_MAX);
     const next = first + messages.length;
     const advances = next > from ? [{ shard: SHARD, next, lost: first - from, filtered: 0 }] : [];
-    return { type: 'batch', messages: feedMessagesOf(messages), advances, hasMore: next < this.messages.length };
+    return { type: 'batch', messages: FeedMessages.of(messages), advances, hasMore: next < this.messages.length };
   }
 }
 
@@ -110,6 +120,7 @@ export function testSite(defaults: GatewayOptions = {}) {
 
 export interface GatewayOptions {
   config?: object;
+  features?: Features;
   isCutOff?: () => boolean;
   edits?: EditLog;
   /** Answers the lookups of old readings. */
@@ -162,6 +173,8 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     feedClient,
     stores,
     syncMs: options.syncMs,
+    ...(options.features && { features: options.features }),
+    inputs: createInputs(config.inputs),
     ...(edits && { reader: stores[0]! }),
     ...(options.reader && { reader: options.reader }),
     meshClock: options.meshClock ?? clock,

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { createInputs, inputsSchema } from '../../../../core/inputs/index.ts';
-import { countWork } from '../../../../core/protocol/index.ts';
+import { countWork, FeedMessages } from '../../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import { SharedStore } from '../../../../gateway/devices/live-state/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
@@ -11,7 +11,6 @@ import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { CrashGuard, Intake } from '../../../../gateway/pipeline/ingest/index.ts';
 import { SeriesTable, type Stage } from '../../../../gateway/series/index.ts';
 import { decoder, NOW_MS, summary } from '../../../core/inputs/support.ts';
-import { feedMessagesOf } from '../../../core/protocol/feed/feed-messages-of.ts';
 import { allocatedBytes } from '../../../support/allocated.ts';
 import { type CostlyMessage, deviceList, sharedAvailability, times } from '../../../support/costly-messages.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
@@ -163,7 +162,7 @@ describe('a batch', () => {
     );
     return async (list: CostlyMessage[]) => {
       const receipt = { shard: 0, receivedMs: NOW_MS, isClockSynced: true, account: 'hub' };
-      const messages = feedMessagesOf(
+      const messages = FeedMessages.of(
         list.map(({ topic, payload }, offset) => ({
           ...receipt,
           offset,

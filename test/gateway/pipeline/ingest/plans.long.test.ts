@@ -1,14 +1,20 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { createInputs, inputsSchema, RuleHistory, ruleSchema } from '../../../../core/inputs/index.ts';
-import { type ClockEra, FIRST_RECEIVED, fnv1a, issuesWithRanges, shardOf } from '../../../../core/protocol/index.ts';
+import {
+  type ClockEra,
+  FeedMessages,
+  FIRST_RECEIVED,
+  fnv1a,
+  issuesWithRanges,
+  shardOf,
+} from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 import { Decoder } from '../../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../../gateway/pipeline/ingest/index.ts';
 import { PLAN_LIMITS } from '../../../../gateway/pipeline/ingest/plans/plans.ts';
 import { type ReadingBatch, SeriesTable } from '../../../../gateway/series/index.ts';
-import { feedMessagesOf } from '../../../core/protocol/feed/feed-messages-of.ts';
 import { sweep } from '../../../support/tier.ts';
 
 const NOW_MS = Date.UTC(2026, 2, 8, 6, 59);
@@ -80,7 +86,7 @@ function gateway({ isTracing = false } = {}) {
   });
   let offset = 0;
   const decode = (list: readonly Message[], rules = new RuleHistory()) => {
-    const messages = feedMessagesOf(
+    const messages = FeedMessages.of(
       list.map(({ topic, payload, receivedMs = NOW_MS, firstMs, account = 'admin', eraTag }) => ({
         shard: topic.startsWith('mesh/') ? shardOf('home', topic.split('/')[3] as string) : fnv1a(topic) % 64,
         offset: offset++,
