@@ -13,6 +13,7 @@ import { addCaCommands } from './commands/ca.ts';
 import { addChaosCommand } from './commands/chaos/command.ts';
 import { addCompletionCommand } from './commands/completion.ts';
 import { addConsoleCommand } from './commands/console.ts';
+import { addCredentialsCommand } from './commands/credentials.ts';
 import { addDataCommands } from './commands/data/command.ts';
 import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
 import { addDecodeCommand } from './commands/decode/command.ts';
@@ -92,6 +93,7 @@ export function createProgram(entry: string): Command {
   program.commandsGroup('Everyday:');
   addUpCommand(program, entry);
   addServeCommand(program);
+  addCredentialsCommand(program);
   addStatusCommand(program);
   addDeviceCommands(program, audited);
   addInputCommands(program);

@@ -33,7 +33,7 @@ export interface Login {
   tlsUrls?: readonly string[] | undefined;
   username?: string | undefined;
   password?: string | undefined;
-  /** The CA that signed the brokers' certificates, as PEM. Default: the public CAs. */
+  /** The CA that signed the brokers' certificates, as PEM. Default: the public CAs. Operators and staff need it on another machine. */
   ca?: string | undefined;
   caFile?: string | undefined;
   /** A client certificate and its private key, as PEM, instead of a password. */

@@ -2,6 +2,7 @@ import { readDeviceTls } from '../core/device/tls/index.ts';
 import { LatticeError, textOf } from '../core/errors/index.ts';
 import { checkVersion, errorOf, type Input, readResponse, tryGateways } from '../core/gateway-client/index.ts';
 import { AGGREGATE_COLUMNS, type ExportRow, readEvents } from '../core/history/events.ts';
+import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { tlsUrl } from '../core/net/index.ts';
 import { EXPORT } from '../core/operations/export.ts';
 import type * as api from './api.d.ts';
@@ -80,7 +81,8 @@ async function open(options: Options, body: object, signal: AbortSignal): Promis
   if (!username || !password) throw invalid("A user's username and password are required.");
   const tls = readDeviceTls({ caFile: options.caFile }, { ca });
   // As with the brokers, a client that has the CA never sends its password in the clear.
-  const gateways = [...new Set(tls.ca === undefined ? given : given.map(tlsUrl))].map((http) => ({ http }));
+  const urls = given.map((url) => (tls.ca === undefined ? urlForLogin(url, options) : tlsUrl(url)));
+  const gateways = [...new Set(urls)].map((http) => ({ http }));
   return tryGateways(gateways, true, async ({ http }) => {
     const url = http.replace(/\/$/, '') + EXPORT.readings.path;
     const response = await post(url, { username, password, tls, body, signal });

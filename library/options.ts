@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { givenDefaultsSchema } from '../core/device/definition/index.ts';
 import { type DeviceTls, readDeviceTls } from '../core/device/tls/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
+import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { isTlsUrl, tlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, parseMeshTopic } from '../core/protocol/index.ts';
 import type { ConsumptionOptions, DeviceOptions, Login, RunOptions, SubscribeOptions } from './api.d.ts';
@@ -120,6 +121,6 @@ export function checkOptions(options: Login, shape: Shape<Login>): { brokers: st
     throw invalid('A username and a password are required, or a client certificate.');
   // A site's listeners accept TLS on their plaintext ports, so a client that has the CA never sends its password in the clear.
   const isSecure = tls.ca !== undefined || tls.cert !== undefined || tlsUrls.length > 0;
-  const brokers = [...new Set(isSecure ? given.map(tlsUrl) : given)];
+  const brokers = [...new Set(isSecure ? given.map(tlsUrl) : given.map((each) => urlForLogin(each, options)))];
   return { brokers, tls: brokers.some(isTlsUrl) ? tls : undefined };
 }

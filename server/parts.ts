@@ -42,6 +42,7 @@ interface Part {
 
 /** Runs this node's parts: its broker, gateway, store and console. Each part's code is imported when it first starts. */
 export class Parts {
+  readonly #startedMs = clock.monotonicMs();
   readonly #log: Logger;
   readonly #onFatal: (error: unknown) => void;
   readonly #running = new Map<Role, Part>();
@@ -201,7 +202,7 @@ export class Parts {
       }
       case 'console': {
         const { consoleConfigSchema, startConsole } = await import('../dashboards/index.ts');
-        return startConsole(consoleConfigSchema.parse(config), { clock, log });
+        return startConsole(consoleConfigSchema.parse(config), { clock, log, startedMs: this.#startedMs });
       }
     }
   }

@@ -7,11 +7,13 @@ import { codeOf, LatticeError } from '../../core/errors/index.ts';
 import { writeFileAtomic } from '../../core/files/index.ts';
 import { readResponse, siteRequest, tryGateways } from '../../core/gateway-client/index.ts';
 import {
+  hasCertificates,
   loadEndpoints,
   remoteEndpoints,
   type SiteDescription,
   siteDescriptionSchema,
 } from '../../core/local-mesh/index.ts';
+import { remoteTlsUrl } from '../../core/net/index.ts';
 import { SITE } from '../../core/operations/site.ts';
 import { loginUrl } from './contexts.ts';
 
@@ -82,12 +84,9 @@ export async function saveSite(
 export async function refreshContext(dataDir: string): Promise<void> {
   const saved = loadEndpoints(dataDir);
   const { username } = saved;
+  const first = hasCertificates(saved) ? remoteTlsUrl(loginUrl(dataDir)) : loginUrl(dataDir);
   try {
-    await saveSite(
-      dataDir,
-      await discover([...saved.gateways.map(({ http }) => http), loginUrl(dataDir)], saved),
-      saved,
-    );
+    await saveSite(dataDir, await discover([...saved.gateways.map(({ http }) => http), first], saved), saved);
   } catch (error) {
     if (!(error instanceof LatticeError)) throw error;
     if (error.code === 'AUTH_FAILED')

@@ -2,8 +2,15 @@ import { resolve } from 'node:path';
 import { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
 import { ADMIN_USERNAME, loginPassword } from '../../core/auth/index.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { commandBrokerUrl, type Endpoints, loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
-import { hostOf } from '../../core/net/index.ts';
+import {
+  commandBrokerUrl,
+  type Endpoints,
+  hasCertificates,
+  loadEndpoints,
+  readSecrets,
+} from '../../core/local-mesh/index.ts';
+import { urlForLogin } from '../../core/net/http/plaintext.ts';
+import { hostOf, isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
 import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import { trustCa } from '../../core/tls/index.ts';
 import { isContext } from './contexts.ts';
@@ -132,11 +139,11 @@ interface Address {
 
 function addressOf({ data, broker, username, password }: ConnectionOptions): Address {
   if (broker !== undefined) {
-    const isTls = /^(mqtts|wss):/.test(broker);
-    const mesh = isTls || username === undefined ? meshOf(broker, data) : undefined;
-    if (isTls) trustCa(mesh?.ca ?? '');
+    const mesh = meshOf(broker, data);
+    const url = hasCertificates(mesh) ? remoteTlsUrl(broker) : urlForLogin(broker, { username });
+    if (isTlsUrl(url)) trustCa(mesh?.ca ?? '');
     const operator = username === undefined ? mesh : undefined;
-    return { url: broker, username: username ?? operator?.username, password: password ?? operator?.password };
+    return { url, username: username ?? operator?.username, password: password ?? operator?.password };
   }
   const endpoints = loadEndpoints(resolve(data));
   const first = endpoints.brokers[0] as Endpoints['brokers'][number];

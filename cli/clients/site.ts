@@ -1,9 +1,12 @@
 import { resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
 import { LatticeError } from '../../core/errors/index.ts';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { hasCertificates, loadEndpoints } from '../../core/local-mesh/index.ts';
+import { urlForLogin } from '../../core/net/http/plaintext.ts';
+import { isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
+import { trustCa } from '../../core/tls/index.ts';
 import {
   GatewaysCaller,
   HttpCoordinator,
@@ -37,15 +40,18 @@ export function openSite({ data, gateway }: SiteOptions, login?: Pick<HttpTarget
   const { LATTICE_USERNAME: username, LATTICE_PASSWORD: password } = process.env;
   const target =
     gateway !== undefined && username !== undefined && password !== undefined
-      ? { gateways: gateway, username, password }
+      ? { gateways: gateway.map((url) => urlForLogin(url, { username })), username, password }
       : targetIn(dataDir, gateway);
   const caller = new GatewaysCaller({ ...target, ...login }, DEPS);
   return { target, caller, coordinator: new HttpCoordinator(caller), operator: target.username, dataDir };
 }
 
 function targetIn(dataDir: string, gateway: string[] | undefined): HttpTarget {
-  const { gateways, username, password } = loadEndpoints(dataDir);
-  return { gateways: gateway ?? gateways.map(({ http }) => http), username, password };
+  const site = loadEndpoints(dataDir);
+  const { gateways, username, password } = site;
+  const given = hasCertificates(site) ? gateway?.map(remoteTlsUrl) : gateway;
+  if (given?.some(isTlsUrl)) trustCa(site.ca ?? '');
+  return { gateways: given ?? gateways.map(({ http }) => http), username, password };
 }
 
 /** Aborts on SIGINT, SIGTERM or a stdout error, so that a command can exit cleanly. */

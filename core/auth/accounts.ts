@@ -22,6 +22,9 @@ export interface Identity {
   previousKeyId?: string;
 }
 
+/** Whether a user's role lets them change the site, as staff do when they switch a device. */
+export const mayChangeSite = ({ role }: { role?: unknown }): boolean => role === 'operator' || role === 'staff';
+
 /** Whether the name is reserved for the mesh's own processes and commands. */
 export function isProcessName(name: string): boolean {
   return /^(console|store|lattice-admin|(broker|gateway|store)-\d+)$/.test(name);

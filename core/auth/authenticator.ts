@@ -34,6 +34,7 @@ export type LoginResult =
 export interface AuthenticatorOptions extends KeySource {
   accounts: readonly Account[];
   clock: Clock;
+  tls?: { certFile?: string | undefined; siteDir?: string | undefined } | undefined;
 }
 
 const MACHINE_ROLES = ['device', 'gateway', 'console', 'store'] as const;
@@ -53,6 +54,8 @@ const scryptQueue = new BoundedSemaphore({ atOnceMax: 1, waitingMax: 16 });
  */
 export class Authenticator {
   readonly directory: AccountDirectory;
+  /** Whether the listeners have a certificate. */
+  readonly hasTls: boolean;
   readonly openLogins = new OpenLogins();
   readonly #keys: KeySource;
   readonly #clock: Clock;
@@ -72,6 +75,7 @@ export class Authenticator {
   constructor(options: AuthenticatorOptions) {
     this.directory = new AccountDirectory(options.accounts);
     this.directory.onChange((username) => this.openLogins.closeRevoked(username));
+    this.hasTls = Boolean(options.tls?.certFile || options.tls?.siteDir);
     this.#keys = options;
     this.#clock = options.clock;
     this.#throttle = new LoginThrottle(options.clock);

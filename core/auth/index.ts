@@ -20,6 +20,7 @@ export {
   type Identity,
   isProcessName,
   isReservedName,
+  mayChangeSite,
   ROLES,
   type Role,
 } from './accounts.ts';
@@ -48,6 +49,7 @@ export {
 } from './grants.ts';
 export { issuedPassword, issueOf } from './issued-passwords.ts';
 export { type Authority, type Issuer, issuerOf, issuerSchema, isVoid, tokenIdOf } from './issuer.ts';
+export { isLinkTokenValid, issueLinkToken, LOGIN_LINK_LIMIT } from './login-link.ts';
 export { LoginThrottle } from './login-throttle.ts';
 export { parseMosquittoHash } from './mosquitto-hash.ts';
 export {

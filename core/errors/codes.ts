@@ -318,7 +318,7 @@ export const ERROR_CODES = {
     remedy: 'Give the client the CA from `lattice ca export`, and connect by a name or address in the certificate.',
   },
   TLS_REQUIRED: {
-    what: 'The connection is unencrypted, and `tls.required` is set.',
+    what: 'The connection is unencrypted. From another machine, the console, operators and staff need TLS; with `tls.required`, every client does.',
     remedy: 'Use mqtts://, wss:// or https:// with the CA from `lattice ca export`.',
   },
   LINK_CERTIFICATE: {

@@ -10,7 +10,7 @@ import { coordinatorIn } from './coordinators.ts';
 import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
-import { siteDirOf } from './secrets.ts';
+import { accessTokenOf, siteDirOf } from './secrets.ts';
 
 export type ProcessKind = 'store' | 'broker' | 'gateway' | 'console' | 'shim';
 
@@ -135,7 +135,7 @@ export function meshConfigs(layout: MeshLayout, secrets: MeshSecrets, dataDir: s
       listen: { host: bindAddress, port: layout.console.port, ...(isOpen && { names: consoleNames }) },
       dataDir: join(dataDir, 'console'),
       credentials: consoleCredentials(keys),
-      accessToken: secrets.consoleToken,
+      accessToken: accessTokenOf(secrets),
       brokers: layout.brokers.map(({ id, port, remoteHost }) => ({ id, host: remoteHost ?? host, port })),
       gateways: layout.gateways.map((part) => ({ id: part.id, http: httpUrlOf(layout, part) })),
       store: external

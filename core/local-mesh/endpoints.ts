@@ -4,7 +4,8 @@ import { z } from 'zod';
 import { shellQuote } from '../command/shell-quote.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { hasLock, readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
-import { bracketed, hostOf, hostPort, isLoopback, withHost } from '../net/index.ts';
+import { bracketed, hostOf, hostPort, isLoopback, remoteTlsUrl, withHost } from '../net/index.ts';
+import { outputOf } from '../store-client/index.ts';
 import { trustCa } from '../tls/index.ts';
 import { storeEndpointSchema } from './store-endpoint.ts';
 
@@ -39,6 +40,7 @@ export const endpointsSchema = z.object({
   /** The members of the etcd cluster or ZooKeeper ensemble that the site uses instead of Raft. */
   etcd: z.array(z.string()).optional(),
   zookeeper: z.array(z.string()).optional(),
+  /** A login link, which expires. Empty in a context. */
   console: z.string(),
   /** The resolved `--listen` address; absent means loopback. */
   listen: z.string().optional(),
@@ -109,10 +111,27 @@ export function commandBrokerUrl({
   return `${usesTls ? 'mqtts' : 'mqtt'}://${hostPort(host, port)}`;
 }
 
-/** Adds the site's CA to the trust store if any broker, gateway or store is reached over TLS. */
-export function trustEndpoints({ ca, brokers, gateways, store, stores = [] }: Endpoints): void {
-  const urls = [...gateways.map(({ http }) => http), ...[store, ...stores].map(({ url }) => url)];
+/** Adds the site's CA to the trust store if any part is reached over TLS. */
+export function trustEndpoints({ ca, brokers, gateways, store, stores = [], console }: Endpoints): void {
+  const urls = [console, ...gateways.map(({ http }) => http), ...[store, ...stores].map(({ url }) => url)];
   if (brokers.some(({ usesTls }) => usesTls) || urls.some((url) => url.startsWith('https:'))) trustCa(ca ?? '');
+}
+
+/** Whether every port of the site has TLS. A hand-written site lists no `tlsPort`, and may have no certificates. */
+export const hasCertificates = (site: { brokers: { tlsPort?: number | undefined }[] } | undefined): boolean =>
+  site?.brokers.some(({ tlsPort }) => tlsPort !== undefined) === true;
+
+/** The same site with TLS to its other machines. */
+function overTls(site: Endpoints): Endpoints {
+  if (!hasCertificates(site)) return site;
+  const secured = <Part extends { url: string }>(part: Part): Part => ({ ...part, url: remoteTlsUrl(part.url) });
+  return {
+    ...site,
+    brokers: site.brokers.map((broker) => (isLoopback(broker.host) ? broker : { ...broker, usesTls: true })),
+    gateways: site.gateways.map((gateway) => ({ ...gateway, http: remoteTlsUrl(gateway.http) })),
+    store: outputOf(site.store).isEmbedded ? secured(site.store) : site.store,
+    stores: site.stores?.map(secured),
+  };
 }
 
 function endpointsPath(dataDir: string): string {
@@ -144,8 +163,10 @@ function refuseCopy(dataDir: string, { dataDir: original, isTrial }: Endpoints):
  */
 export function loadEndpoints(dataDir: string, { allowsCopy = false } = {}): Endpoints {
   try {
-    const endpoints = endpointsSchema.parse(JSON.parse(readProtectedFileSync(endpointsPath(dataDir)).toString()));
-    if (!allowsCopy) refuseCopy(dataDir, endpoints);
+    const saved = endpointsSchema.parse(JSON.parse(readProtectedFileSync(endpointsPath(dataDir)).toString()));
+    if (!allowsCopy) refuseCopy(dataDir, saved);
+    // Only a node's own file, which is next to its secrets, names addresses of this machine.
+    const endpoints = existsSync(join(dataDir, 'secrets.json')) ? saved : overTls(saved);
     trustEndpoints(endpoints);
     return endpoints;
   } catch (cause) {
@@ -162,5 +183,5 @@ export function loadEndpoints(dataDir: string, { allowsCopy = false } = {}): End
 export function consoleOrigin(site: Pick<Endpoints, 'console' | 'deviceHosts' | 'floatingAddress'>) {
   const [url, host] = [URL.parse(site.console), site.floatingAddress ?? site.deviceHosts?.[0]];
   if (url && host && isLoopback(hostOf(url.href))) url.hostname = bracketed(host);
-  return url?.origin;
+  return url ? remoteTlsUrl(url.origin) : undefined;
 }

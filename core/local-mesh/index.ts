@@ -27,6 +27,7 @@ export {
   deviceBrokerUrls,
   type Endpoints,
   endpointsSchema,
+  hasCertificates,
   loadEndpoints,
   saveEndpoints,
   trustEndpoints,
@@ -75,6 +76,7 @@ export { saveNetwork, settleNetwork } from './saved-network.ts';
 export {
   checkSiteName,
   loadSecrets,
+  loginLink,
   type MeshSecrets,
   RESTORE_FOLDER,
   readSecrets,

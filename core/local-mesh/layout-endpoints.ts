@@ -1,3 +1,4 @@
+import { remoteTlsUrl } from '../net/index.ts';
 import { readCas } from '../tls/index.ts';
 import { isTrialFolder } from '../trial/index.ts';
 import { credentialsOf } from './built-in-users.ts';
@@ -6,7 +7,7 @@ import type { Endpoints } from './endpoints.ts';
 import { embeddedStores, httpUrlOf, type MeshLayout, type MeshPart, networkOf, usesTls } from './layout.ts';
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
-import { siteDirOf } from './secrets.ts';
+import { loginLink, siteDirOf } from './secrets.ts';
 import { storeEndpointOf } from './store-endpoint.ts';
 
 interface RunningMesh {
@@ -39,7 +40,7 @@ export function endpointsOf(layout: MeshLayout, { secrets, dataDir, pidOf, liste
       : { url: url(stores[0]), db: store.database, pid: pid(stores[0]) },
     ...(coordinator && { [coordinator.driver]: coordinator.entry.endpoints }),
     stores: embeddedStores(layout).map((part) => ({ id: part.id, url: url(part), pid: pid(part) })),
-    console: `${url(layout.console)}/?token=${secrets.consoleToken}`,
+    console: loginLink(remoteTlsUrl(url(layout.console)), secrets),
     listen: bindAddress,
     ...(advertise === undefined ? {} : { advertise }),
     deviceHosts,

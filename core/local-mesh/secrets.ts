@@ -2,7 +2,14 @@ import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { generatePassword, hashPassword, previousSiteKeysSchema, verifyPassword } from '../auth/index.ts';
+import {
+  derivedPassword,
+  generatePassword,
+  hashPassword,
+  issueLinkToken,
+  previousSiteKeysSchema,
+  verifyPassword,
+} from '../auth/index.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { readMirrored, writeMirrored } from '../files/index.ts';
 import { isMeshName } from '../protocol/index.ts';
@@ -37,7 +44,7 @@ export const secretsSchema = z.object({
   operator: accountSchema,
   /** The read-only account for dashboards. A file without it gets it at the next start. */
   reader: accountSchema.optional(),
-  /** The token in the console's login link. */
+  /** With the site key, it signs the console's login links. */
   consoleToken: z.string().min(16),
 });
 
@@ -109,6 +116,14 @@ export async function loadSecrets(dataDir: string, newSite = SITE): Promise<Mesh
   else if (known.serverKey?.rsaPem === undefined) await saveSecrets(dataDir, secrets).catch(() => {});
   return secrets;
 }
+
+/** Depends on the site key too, since `consoleToken` alone may be known from a log. */
+export const accessTokenOf = ({ siteKey, consoleToken }: Pick<MeshSecrets, 'siteKey' | 'consoleToken'>): string =>
+  derivedPassword(siteKey, 'console', `access/${consoleToken}`);
+
+/** A new login link to the console at `origin`. */
+export const loginLink = (origin: string, secrets: MeshSecrets): string =>
+  `${origin}/?token=${issueLinkToken(accessTokenOf(secrets), systemClock.wallMs())}`;
 
 export function newSiteKey(): string {
   return `${generatePassword()}${generatePassword()}`;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { bracketed, hostOf, isLoopback, isWildcard, tlsUrl } from '../net/index.ts';
 import { outputOf } from '../store-client/index.ts';
-import { type Endpoints, endpointsSchema } from './endpoints.ts';
+import { type Endpoints, endpointsSchema, hasCertificates } from './endpoints.ts';
 
 const { brokers, gateways, store, stores } = endpointsSchema.shape;
 
@@ -27,6 +27,8 @@ export const siteDescriptionSchema = endpointsSchema
     /** The sections of settings.yaml that commands need to decode readings as the site does. */
     settings: z.record(z.string(), z.unknown()),
     gateway: z.string(),
+    /** The console's address for a browser on another machine. A hand-written site has none. */
+    consoleUrl: z.string().optional(),
     /** Without a leader, the node list may be stale. */
     hasLeader: z.boolean(),
   });
@@ -40,9 +42,8 @@ export function remoteEndpoints(
 ): Endpoints {
   const peer = hostOf(url);
   const hostFor = (host: string): string => (isLoopback(host) || isWildcard(host) ? peer : host);
-  // Use TLS on every port of a site run by `lattice up` or `serve`. A manually configured site lists no `tlsPort`, and its URLs
-  // are used unchanged.
-  const isTls = url.startsWith('https:') && description.brokers.some(({ tlsPort }) => tlsPort !== undefined);
+  // The URLs of a hand-written site are used unchanged.
+  const isTls = url.startsWith('https:') && hasCertificates(description);
   const urlFor = (text: string, isOwn = true): string => {
     const { href } = Object.assign(new URL(text), { hostname: bracketed(hostFor(hostOf(text))) });
     return (isTls && isOwn ? tlsUrl(href) : href).replace(/\/$/, '');

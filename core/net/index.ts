@@ -10,4 +10,4 @@ export {
   subnetOf,
 } from './interfaces.ts';
 export { allowSlowLinks } from './slow-links.ts';
-export { isTlsUrl, portOf, tlsUrl } from './tls-urls.ts';
+export { isTlsUrl, linkBase, portOf, remoteTlsUrl, tlsUrl } from './tls-urls.ts';

@@ -25,6 +25,15 @@ export function tlsUrl(url: string): string {
   return `${protocol.replace(':', 's:')}//${hostname}:${portOf(url)}${pathname === '/' ? '' : pathname}${search}`;
 }
 
+/** The TLS URL of the same port, unless the host is loopback. */
+export const remoteTlsUrl = (url: string): string => (URL.canParse(url) && isLoopback(hostOf(url)) ? url : tlsUrl(url));
+
+/** The start of links for people. A public URL with the port of a console that has TLS is no proxy's, so it gets https:// too. */
+export function linkBase(publicUrl: string | undefined, consoleUrl: string | undefined): string | undefined {
+  if (publicUrl === undefined || consoleUrl === undefined) return publicUrl ?? consoleUrl;
+  return isTlsUrl(consoleUrl) && portOf(publicUrl) === portOf(consoleUrl) ? remoteTlsUrl(publicUrl) : publicUrl;
+}
+
 /** The keys of the `tls` configuration that apply to connections to brokers. */
 export interface BrokerTlsPolicy {
   required?: boolean;
@@ -34,5 +43,5 @@ export interface BrokerTlsPolicy {
 /** Converts a broker's URL to its TLS form if `config` calls for TLS. Broker lists hold plaintext URLs, which small devices need. */
 export function brokerUrlFor(config: BrokerTlsPolicy | undefined, url: string): string {
   const policy = config?.toBrokers ?? (config?.required ? 'always' : 'never');
-  return policy === 'always' || (policy === 'remote' && !isLoopback(hostOf(url))) ? tlsUrl(url) : url;
+  return policy === 'always' ? tlsUrl(url) : policy === 'remote' ? remoteTlsUrl(url) : url;
 }

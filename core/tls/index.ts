@@ -8,6 +8,7 @@ export {
   readSiteAuthority,
   renewServerCertificate,
   rsaServerFile,
+  serverFile,
   siteCaFile,
 } from './site-certificates.ts';
 export { readCas, trustCa, trustConfigured } from './trust.ts';

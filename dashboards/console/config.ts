@@ -23,7 +23,9 @@ const fieldsSchema = z.strictObject({
   accessToken: z
     .string()
     .min(16)
-    .describe('Token in the login link that is printed at startup. It grants the operator role.'),
+    .describe(
+      'The console grants the operator role to a browser that opens `/?token=` with it. It also signs the login links that expire.',
+    ),
   brokers: z
     .array(
       z.strictObject({

@@ -48,11 +48,12 @@ const IMPORTED_WAIT_MS = 1_000;
 /** Resolves once the console listens, even if the mesh is still down. Rejects with PORT_TAKEN. */
 export async function startConsole(
   config: ConsoleConfig,
-  ports: { clock: Clock; log: Logger; faults?: FaultControl },
+  /** `startedMs`: when the node started, in monotonic time, if that was earlier. */
+  ports: { clock: Clock; log: Logger; faults?: FaultControl; startedMs?: number },
 ): Promise<Service> {
   const { site, listen, tls } = config;
   trustConfigured(tls);
-  const { clock, log } = ports;
+  const { clock, log, startedMs = clock.monotonicMs() } = ports;
   if (config.dataDir !== undefined) await useEncryption({ ...config, dataDir: config.dataDir });
   const { password } = ownLogin(config, 'console', 'console');
   const model = new MeshModel({
@@ -114,7 +115,7 @@ export async function startConsole(
   const lists = new SessionLists({ gateways, dataDir: config.dataDir, clock, log });
   await lists.start();
   const sessions = new Sessions(lists, { secret, clock, users: directory.users, accessToken: config.accessToken });
-  const login = new Login({ authenticator, sessions, accessToken: config.accessToken, clock });
+  const login = new Login({ authenticator, sessions, accessToken: config.accessToken, clock, startedMs });
   const roster = new DeviceRoster({ directory, gateways, devices: model.devices, clock });
   const topics = new TopicWatches({ brokers, tls, password, gateways, clock });
   directory.onChange((username) => topics.endFor(username));
@@ -156,6 +157,7 @@ export async function startConsole(
   const { app, streams } = consoleServer({
     site,
     names: namesOf(listen),
+    hasTls: authenticator.hasTls,
     model,
     store,
     poller,

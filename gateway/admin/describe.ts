@@ -1,5 +1,6 @@
 import { type InputsConfig, withoutSource } from '../../core/inputs/index.ts';
 import {
+  consoleOrigin,
   loadEndpoints,
   type SiteDescription,
   siteDescriptionSchema,
@@ -51,6 +52,7 @@ export function describeSite(
       : loadEndpoints(admin.meshDir);
   return siteDescriptionSchema.parse({
     ...parts,
+    consoleUrl: 'console' in parts ? consoleOrigin(parts) : undefined,
     settings: { inputs: { ...inputs, rules: inputs.rules.map(withoutSource) }, gateway: { timeZone, trustedAccounts } },
     gateway: id,
     hasLeader,

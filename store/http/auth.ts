@@ -7,6 +7,7 @@ import {
   parseBasicAuth,
   type Role,
 } from '../../core/auth/index.ts';
+import { needsTls } from '../../core/net/http/index.ts';
 import { sendError } from './errors.ts';
 
 export type Right = 'read' | 'write';
@@ -71,6 +72,10 @@ export async function authenticate(
         ? earlier.result
         : await authenticator.login({ address: request.ip, socket: request.socket, username, password });
     if (result.outcome === 'known' && RIGHTS[result.identity.role].length > 0) {
+      if (needsTls(authenticator, result.identity, request.socket)) {
+        sendError(reply, 403, 'this user can change the site, and needs TLS from another machine; use https://');
+        return undefined;
+      }
       const { scope } = result.identity;
       if (scope !== undefined && request.routeOptions.config.scope !== 'filter') {
         sendError(reply, 403, 'your account is limited to some devices, and this route covers all of them');

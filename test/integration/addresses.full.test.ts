@@ -71,7 +71,7 @@ describeWithPeers('addresses on a LAN', ['mcopy', 'fsck.fat', 'sfdisk', 'mosquit
     const [lan, machine] = [new Switch(), new Machine(1)];
     onTestFinished(() => machine.destroy().finally(() => lan.destroy()));
     await lan.plug(machine.namespace, 'eth0', `${machine.address}/24`);
-    const banner = await machine.serve('--listen', '0.0.0.0', '--floating-address', '192.168.78.50');
+    await machine.serve('--listen', '0.0.0.0', '--floating-address', '192.168.78.50');
     const added = JSON.parse(await machine.shell('lattice device add freezer --json'));
     expect(added.host).toBe('192.168.78.50');
     await machine.shell('lattice device set freezer --silent-after 10s');
@@ -89,7 +89,7 @@ describeWithPeers('addresses on a LAN', ['mcopy', 'fsck.fat', 'sfdisk', 'mosquit
       expect(await status()).toMatch(/78\.50 and 192\.168\.78\.1 to 10\.1\.0\.7.* freezer\./),
     );
     expect(await machine.shell('lattice device add fridge')).not.toContain('192.168.78');
-    const login = `-u operator:${/Password +(\S+)/.exec(banner)?.[1]}`;
+    const login = `-u operator:${machine.endpoints.password}`;
     const [{ http }] = JSON.parse(await machine.shell('cat $(find . -name mesh.json)')).gateways;
     const checklist = await machine.shell(`curl -s ${login} --json {} ${http}/settings/checklist`);
     expect(JSON.parse(checklist)).toMatchObject({ dhcp: { address: '10.1.0.7' } });

@@ -111,7 +111,10 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
   }
 
   it('joins three nodes and logs a laptop in', SLOW, async () => {
-    password = /Password +(\S+)/.exec(await a.serve('--listen', '0.0.0.0'))?.[1] ?? '';
+    await a.serve('--listen', '0.0.0.0');
+    password = a.endpoints.password;
+    // The sensor publishes for several devices as the operator, which only a trusted proxy may do without TLS.
+    await a.shell(`lattice site set --trusted-proxy ${sensor.address}`);
     writeFileSync(join(laptop.home, 'ca.pem'), (await lattice(a, 'ca export')).ca);
     const urls = [a, b, c].map(({ address }) => `mqtt://${address}`);
     publisher = sensor.namespace.start(

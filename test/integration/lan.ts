@@ -47,10 +47,11 @@ export class Lan {
     return this.server.run(...this.executable, ...args, '--data', this.data);
   }
 
-  /** An HTTP request from the device, as the operator. */
+  /** An HTTP request from the device, as the reader, who needs no TLS. */
   get(url: string, ...args: string[]): Promise<string> {
-    const { username, password } = loadEndpoints(this.data);
-    return this.device.run('curl', '-fsSg', '--noproxy', '*', '-u', `${username}:${password}`, ...args, url);
+    const { reader } = loadEndpoints(this.data);
+    const login = ['--cacert', join(this.data, 'node/ca.crt'), '-u', `${reader?.username}:${reader?.password}`];
+    return this.device.run('curl', '-fsSg', '--noproxy', '*', ...login, ...args, url);
   }
 
   /** The temperatures that the store has of one device. */

@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { ENTRY } from '../support/mesh.ts';
 import { Namespace, type NamespaceProcess } from '../support/namespaces.ts';
 import { shortLivedNode } from '../support/startup-snapshot.ts';
@@ -47,6 +48,11 @@ export class Machine {
     this.node = this.namespace.start(...this.#env(), ...program, 'serve', ...args);
     await this.node.printed('Ctrl-C');
     return this.node.stdout;
+  }
+
+  /** Its node's addresses and login. The banner has no password, since it does not go to a terminal. */
+  get endpoints(): Endpoints {
+    return loadEndpoints(join(this.home, '.lattice'));
   }
 
   async wipe(): Promise<void> {

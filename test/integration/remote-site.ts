@@ -44,7 +44,8 @@ export class ServedSite {
       mkdirSync(join(home, '.lattice'));
       writeFileSync(join(home, '.lattice/settings.yaml'), JSON.stringify(SETTINGS));
     }
-    this.#password = /Password +(\S+)/.exec(await first.serve('--listen', '0.0.0.0', ...args))?.[1] ?? '';
+    await first.serve('--listen', '0.0.0.0', ...args);
+    this.#password = first.endpoints.password;
     for (const other of others) await other.serve('--join', (await this.lattice('token create')).token);
   }
 

@@ -11,9 +11,14 @@ export class Capture {
   }
 
   static async start(namespace: Namespace, device: string, filter: string): Promise<Capture> {
-    const tcpdump = namespace.start('tcpdump', '-n', '-i', device, '-w', '-', filter);
+    const tcpdump = namespace.start('tcpdump', '-n', '-U', '-i', device, '-w', '-', filter);
     await eventually(() => expect(tcpdump.stderr).toContain('listening on'));
     return new Capture(tcpdump);
+  }
+
+  /** What tcpdump has written so far. */
+  get packets(): string {
+    return this.#tcpdump.stdout;
   }
 
   /** The pcap stream decoded as UTF-8, which keeps every ASCII sequence in it. */

@@ -62,7 +62,9 @@ export class FloatingSite {
     this.lan.ip('link add switch0 up type bridge mcast_snooping 0');
     await this.client.plugInto(this.lan);
     const first = await this.#add(1, '--listen', '0.0.0.0', '--floating-address', FLOATING, ...args);
-    this.password = /Password +(\S+)/.exec(first.node?.stdout ?? '')?.[1] ?? '';
+    this.password = first.endpoints.password;
+    // The clients log in as the operator, which only a trusted proxy may do without TLS.
+    await first.shell(`lattice site set --trusted-proxy ${this.client.address}`);
     writeFileSync(join(this.client.home, 'ca.pem'), await first.shell('lattice ca export'));
     for (let host = 2; host <= nodes; host++) await this.join(host);
     await this.holder();

@@ -1,5 +1,6 @@
 import { ADMIN_USERNAME, type Authenticator, type Identity } from '../../../core/auth/index.ts';
 import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { needsTls, type Peer } from '../../../core/net/http/plaintext.ts';
 import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { runningTrial, trialRefusal } from '../../../core/trial/index.ts';
 import { ANONYMOUS } from './acl.ts';
@@ -31,9 +32,11 @@ export interface Login {
   username: string | undefined;
   password: Buffer | undefined;
   certificate?: ClientCertificate | undefined;
+  /** Absent for an in-process client. */
+  socket?: Peer | undefined;
 }
 
-/** Throws AUTH_REQUIRED, AUTH_FAILED, AUTH_THROTTLED, VERSION_MISMATCH or TRIAL_COPY. */
+/** Throws AUTH_REQUIRED, AUTH_FAILED, AUTH_THROTTLED, TLS_REQUIRED, VERSION_MISMATCH or TRIAL_COPY. */
 export class ClientAuthenticator {
   readonly #authenticator: Authenticator;
   readonly #allowAnonymous: boolean;
@@ -45,7 +48,7 @@ export class ClientAuthenticator {
     this.#authenticator = authenticator;
   }
 
-  async identify({ address, username, password, certificate }: Login): Promise<Identity> {
+  async identify({ address, username, password, certificate, socket }: Login): Promise<Identity> {
     // A real device may have any account, even the operator's, except the one that commands derive from the site key.
     if (runningTrial() && address !== 'in-process' && username !== ADMIN_USERNAME) throw trialRefusal('accept devices');
     // Ignore the certificate if the client logs in as another account: a bridge or node may present an unrelated one.
@@ -62,6 +65,8 @@ export class ClientAuthenticator {
     const result = await this.#authenticator.login(login);
     switch (result.outcome) {
       case 'known':
+        if (needsTls(this.#authenticator, result.identity, socket))
+          throw new LatticeError('TLS_REQUIRED', `"${username}" can change the site, and needs TLS from ${address}.`);
         return result.identity;
       case 'throttled':
         if (result.isOtherVersion)

@@ -57,11 +57,11 @@ export class ConnectHandler {
   /** Throws the reason for a refusal. On success, a requested persistent session exists and is durable. */
   async admit(connection: Connection, credentials: Credentials): Promise<void> {
     const { store, config, claim, counters } = this.#options;
-    const { client, address, certificate } = connection;
+    const { client, address, certificate, socket } = connection;
     const clientId = client.id;
     // Until login succeeds, use a session key without an account, so that closing this connection cannot affect a real session.
     client.id = sessionKey('', clientId);
-    const identity = await this.#clientAuthenticator.identify({ address, certificate, ...credentials });
+    const identity = await this.#clientAuthenticator.identify({ address, certificate, socket, ...credentials });
     connection.identity = identity;
     counters.unknownLogins.admitted(`${address} ${clientId}`, 'AUTH_FAILED');
     const { directory } = this.#options.authenticator;

@@ -1,6 +1,7 @@
 import type { IConnectPacket } from 'mqtt-packet';
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Peer } from '../../../core/net/http/plaintext.ts';
 import type { IntakeShare, ReplayWindow } from '../../feed/index.ts';
 import type { ClientCertificate, Permissions } from '../auth/index.ts';
 import type { StrictStream } from '../validation/index.ts';
@@ -29,7 +30,7 @@ export interface Connection {
   readonly number: number;
   readonly address: string;
   /** Undefined for a client in this process. */
-  socket: { readonly localAddress?: string | undefined } | undefined;
+  socket: Peer | undefined;
   readonly certificate: ClientCertificate | undefined;
   identity: Identity | undefined;
   permissions: Permissions | undefined;

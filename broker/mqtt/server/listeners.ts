@@ -6,7 +6,7 @@ import type { Logger } from 'pino';
 import { createWebSocketStream, WebSocketServer } from 'ws';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { clientAddressOf, PROXIES_ACCOUNT } from '../../../core/net/http/trusted-proxies.ts';
+import { clientAddressOf, proxiesIn } from '../../../core/net/http/trusted-proxies.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { Quota } from '../../../core/structures/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
@@ -216,8 +216,10 @@ export async function openListeners<C extends Served>(options: ListenersOptions<
   };
   const openWebSocket = (at: number): Promise<number> => {
     const http = webSocketServer(limits, (stream, request, onClient) => {
-      const proxies = options.directory?.records.get(PROXIES_ACCOUNT)?.['proxies'] as string[] | undefined;
-      serve(stream, request.socket, { onClient, clientAddress: clientAddressOf(request, proxies ?? []) });
+      serve(stream, request.socket, {
+        onClient,
+        clientAddress: clientAddressOf(request, proxiesIn(options.directory)),
+      });
     });
     if (tls !== undefined) acceptTls(http, tls, limits.connectTimeoutMs);
     http.prependListener('connection', (socket: net.Socket) => admission.admit(socket));

@@ -8,6 +8,7 @@ import { delay, systemClock } from '../../../core/time/index.ts';
 import { CountingDevices, type Publication } from '../../clients/counting-devices.ts';
 import { eventually } from '../../clients/eventually.ts';
 import type { MeshStatus } from '../status/status.ts';
+import { consoleAddress, isOutputLogged } from '../up/banner.ts';
 import { assertCopiesCurrent, assertDrained, type Check, fleetChecks, recoveryChecks, statusChecks } from './checks.ts';
 import { watchFailovers } from './failovers.ts';
 import { assertShardsBalanced, RECOVERY_TIMEOUT_MS, readmitGateway } from './operations.ts';
@@ -84,7 +85,7 @@ class Drill {
     const watch = watchFailovers(mesh, (text) => this.#report(`  ${text}`));
     await Promise.all(this.#fleets.map((fleet) => fleet.publish(1)));
     const stops = this.#fleets.map((fleet) => fleet.flow(100, 3));
-    this.#report(`60 devices are publishing; console: ${endpoints.console}`);
+    this.#report(`60 devices are publishing; console: ${consoleAddress(endpoints, !isOutputLogged())}`);
     for (const [index, fault] of faults.entries()) {
       await delay(systemClock, fault.pauseMs);
       await mesh.untilServing(fault.target);

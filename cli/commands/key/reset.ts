@@ -61,18 +61,17 @@ export async function resetKeys({
   const renewed = { ...endpoints, ...adminAccount(secrets.siteKey) };
   const { pending, isLate } = await awaitHolders(renewed, online, mesh.keyStateOf(secrets));
   const exposed = await onceRestarted(() => finish(renewed, secrets, dataDir, graceMs > 0));
-  const link = new URL(endpoints.console);
-  link.searchParams.set('token', secrets.consoleToken);
+  const link = mesh.loginLink(mesh.consoleOrigin(endpoints) ?? '', secrets);
   const keyId = keyIdOf(secrets.siteKey);
   printResult(
     json,
-    { keyId, username, password, reader, console: link.href, pending, stops, exposed },
+    { keyId, username, password, reader, console: link, pending, stops, exposed },
     [
       `Replaced the site's secrets. The site key is ${keyId}.`,
       ...(pending.length > 0 ? [`Not applied yet on ${pending.join(', ')}; each catches up when it runs.`] : []),
       `Password of operator: ${password}`,
       ...(reader ? [`Password of reader: ${reader.password}`] : []),
-      `Login link: ${link.href}`,
+      `Login link: ${link}`,
       'Make a new backup, because an older one brings the old secrets back.',
       `\nStill exposed:\n${listed(exposed)}`,
     ].join('\n'),

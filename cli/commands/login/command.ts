@@ -12,6 +12,7 @@ import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/
 const LOCAL_COMMANDS = [
   'up',
   'serve',
+  'credentials',
   'restore',
   'config',
   'service',
@@ -37,11 +38,17 @@ export function addLoginCommands(program: Command): void {
     )
     .option('--password-stdin', 'read the password from standard input', false)
     .option('--ca-file <file>', 'CA to verify the site with, from `lattice ca export` (default: trust it on first use)')
+    .option(
+      '--unencrypted',
+      'allow http:// to another machine if its port has no TLS, as on a hand-written site',
+      false,
+    )
     .option('--name <context>', 'name of the saved context (default: the host and port)')
     .addOption(jsonOption())
     .details(`
-The URL is that of any gateway or console; a host alone means TLS on port 8181. The context is saved in ~/.config/lattice
-and becomes the current one. Commands use it unless they are given --data or --context.
+The URL is that of any gateway or console; a host alone means port 8181. Another machine is reached over TLS, also with
+http://. The context is saved in ~/.config/lattice and becomes the current one. Commands use it unless
+they are given --data or --context.
 
 Examples:
   $ lattice login 192.168.1.10

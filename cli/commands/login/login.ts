@@ -7,10 +7,10 @@ import { readPassword } from '../../../core/command/prompter.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, readPem, writeFileAtomic } from '../../../core/files/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { hostOf, isLoopback, tlsUrl } from '../../../core/net/index.ts';
+import { hostOf, isLoopback, remoteTlsUrl, tlsUrl } from '../../../core/net/index.ts';
 import { contextDir, isContext, LOCAL, setCurrentContext, URL_FILE } from '../../clients/contexts.ts';
 import { type Credentials, type Discovered, discover, getFrom, saveSite } from '../../clients/discovery.ts';
-import { trustServer } from './server-trust.ts';
+import { hasTls, trustServer } from './server-trust.ts';
 
 interface LoginOptions {
   username?: string;
@@ -18,6 +18,7 @@ interface LoginOptions {
   passwordStdin: boolean;
   name?: string;
   caFile?: string;
+  unencrypted: boolean;
   json: boolean;
 }
 
@@ -40,11 +41,15 @@ export async function login(address: string, options: LoginOptions): Promise<num
   }
   const dataDir = contextDir(name);
   const ca = options.caFile === undefined ? undefined : readPem(options.caFile);
-  if (given.protocol === 'https:') {
-    const fingerprint = await trustServer(given, ca ?? (isContext(dataDir) ? loadEndpoints(dataDir).ca : undefined));
+  const secure = new URL(remoteTlsUrl(given.origin));
+  // With --unencrypted too, a port that has TLS gets the password only over TLS.
+  const isPlain =
+    given.protocol === 'http:' && (secure.protocol === 'http:' || (options.unencrypted && !(await hasTls(secure))));
+  if (!isPlain) {
+    const fingerprint = await trustServer(secure, ca ?? (isContext(dataDir) ? loadEndpoints(dataDir).ca : undefined));
     if (fingerprint !== undefined) {
       io().stderr.write(
-        `Trusting the site's CA on first use. Compare with \`lattice ca export --json\` on a node:\n  SHA-256 ${fingerprint}\n`,
+        `Trusting the site's CA on first use. Compare with the site's banner, or \`lattice ca export --json\` on a node:\n  SHA-256 ${fingerprint}\n`,
       );
     }
   }
@@ -53,7 +58,7 @@ export async function login(address: string, options: LoginOptions): Promise<num
   const password = known ?? (await readPassword());
   if (password === '')
     throw new LatticeError('USAGE', `Give the password of ${username} at the prompt, or with --password-stdin.`);
-  const { url, description } = await findSite(given, { username, password });
+  const { url, description } = await findSite(isPlain ? given : secure, { username, password });
 
   await makePrivateDirectory(dataDir);
   await loadOrCreateSigningKey(join(dataDir, 'operator.key'));
@@ -64,7 +69,7 @@ export async function login(address: string, options: LoginOptions): Promise<num
   const text = `Logged in to the site ${site} as ${username}. The current context is ${name}; try \`lattice status\`.`;
   io().stdout.write(`${options.json ? JSON.stringify({ context: name, site, url, username }) : text}\n`);
   if (url.startsWith('http:') && !isLoopback(hostOf(url)))
-    io().stderr.write('The connection is not encrypted; log in without http:// to use TLS.\n');
+    io().stderr.write('The connection is not encrypted, and neither is the password.\n');
   return EXIT.ok;
 }
 

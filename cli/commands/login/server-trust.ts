@@ -30,6 +30,16 @@ export async function trustServer(url: URL, expected: string | undefined): Promi
   throw new LatticeError('CERTIFICATE_INVALID', `The certificate of ${url.origin} is invalid (${fault}). ${advice}`);
 }
 
+const isTlsError = (error: unknown): boolean => error instanceof Error && 'library' in error;
+
+/** False only if the port responds with something other than TLS. */
+export function hasTls(url: URL): Promise<boolean> {
+  return handshake(url).then(
+    () => true,
+    ({ cause }) => !isTlsError(cause),
+  );
+}
+
 async function handshake({ href, port, origin }: URL): Promise<{ root: X509Certificate; fault: string | undefined }> {
   const host = hostOf(href);
   const socket = connect({
@@ -48,10 +58,9 @@ async function handshake({ href, port, origin }: URL): Promise<{ root: X509Certi
       fault: socket.authorized ? undefined : String(socket.authorizationError),
     };
   } catch (cause) {
-    const reason =
-      cause instanceof Error && 'library' in cause
-        ? `no TLS on this port. To log in without encryption, use ${origin.replace('https:', 'http:')}`
-        : messageOf(cause);
+    const reason = isTlsError(cause)
+      ? `no TLS on this port. To log in without encryption, use ${origin.replace('https:', 'http:')} --unencrypted`
+      : messageOf(cause);
     throw new LatticeError('UNREACHABLE', `${origin}: ${reason}.`, { cause });
   } finally {
     socket.destroy();

@@ -50,7 +50,8 @@ export function addServeCommand(program: Command): void {
     .addOption(encryptionOption())
     .details(`
 Without --join, an empty data folder starts a new site. --json prints one line with addresses and credentials when
-ready. Warnings go to standard error; LATTICE_LOG_LEVEL=info logs more.
+ready. Otherwise only a terminal gets the login link and the passwords; \`lattice credentials\` prints them on request.
+Warnings go to standard error; LATTICE_LOG_LEVEL=info logs more.
 A stopped \`lattice up\` folder is taken over for good, with its readings, accounts and rules.
 Settings are in settings.yaml in the data folder; see \`lattice config check\` and docs/operating.md.
 

@@ -4,7 +4,7 @@ import { statSync } from 'node:fs';
 import { printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints, loginLink, readSecrets } from '../../../core/local-mesh/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { BANNER_FILE } from '../service/unit.ts';
 import { banner } from '../up/banner.ts';
@@ -49,8 +49,10 @@ export async function serveAsService(
       throw new LatticeError('UNREACHABLE', 'The service has not started; see `sudo journalctl -eu lattice`.');
     await delay(systemClock, POLL_MS);
   }
-  const endpoints = loadEndpoints(dataDir);
-  return printResult(json, endpoints, banner(endpoints, undefined, true));
+  const [endpoints, secrets] = [loadEndpoints(dataDir), readSecrets(dataDir)];
+  // The saved link may have expired.
+  if (secrets) endpoints.console = loginLink(new URL(endpoints.console).origin, secrets);
+  return printResult(json, endpoints, banner(endpoints, { isService: true, hasSecrets: true }));
 }
 
 /** Runs the node as the service's user. With a pipe, it is stopped as soon as it reports that it is ready. */

@@ -36,7 +36,7 @@ export const BANNER_FILE = '/run/lattice.banner';
 
 const packagedLines = (user: string, dataDir: string): string => `# Takes over files that were restored or copied in.
 ExecStartPre=-+/bin/chown -R ${user}: ${dataDir}/
-# Keeps the passwords out of the journal.
+# Shows \`lattice serve\` when the node is ready.
 ExecStopPost=+/bin/rm -f ${BANNER_FILE}
 StandardOutput=file:${BANNER_FILE}
 StandardError=journal

@@ -2,7 +2,8 @@ import { resolve } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { TlsFiles } from '../../../core/files/index.ts';
 import { loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
-import { hostPort, tlsUrl } from '../../../core/net/index.ts';
+import { urlForLogin } from '../../../core/net/http/plaintext.ts';
+import { hostOf, hostPort, tlsUrl } from '../../../core/net/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { meshOf } from '../../clients/mqtt.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
@@ -37,11 +38,13 @@ export async function fleetTarget(options: TargetOptions): Promise<FleetTarget> 
   const target = await brokersAndLogin(options);
   const [first, ...others] = target.brokers.map((url) => meshOf(url, data));
   const mesh = others.every(Boolean) ? first : undefined;
-  const isAutomatic = mesh?.ca !== undefined && (mesh.tlsRequired || isContext(data));
+  // Some simulated devices log in as the operator, who needs TLS to another node.
+  const isRemote = mesh?.brokers.some(({ host, usesTls }) => usesTls && target.brokers.map(hostOf).includes(host));
+  const isAutomatic = mesh?.ca !== undefined && (mesh.tlsRequired || isContext(data) || isRemote);
   const isTls = tls || isAutomatic || (caFile ?? certFile) !== undefined;
   return {
     ...target,
-    brokers: isTls ? target.brokers.map(tlsUrl) : target.brokers,
+    brokers: isTls ? target.brokers.map(tlsUrl) : target.brokers.map((url) => urlForLogin(url, options)),
     ca: mesh?.ca,
     isOwnSite: mesh !== undefined,
   };

@@ -1,30 +1,41 @@
 import { pasteableCommand, pasteableProgram } from '../../../core/command/pasteable-command.ts';
 import { deviceBrokerUrls, type Endpoints, LOOPBACK, storeTitle } from '../../../core/local-mesh/index.ts';
-import { isLoopback, withHost } from '../../../core/net/index.ts';
+import { isLoopback, remoteTlsUrl, withHost } from '../../../core/net/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
+import { consoleAddress, isOutputLogged, serverFingerprint } from './banner.ts';
 
 /** A terminal of 80 by 24, less one row for the live counts. */
 const SCREEN = { columns: 80, rows: 23 };
 
+type Line = [text: string, isOptional?: true];
+
 /** The text that the demo prints when it is ready. If long paths make its commands wrap, optional lines go, the last one first. */
-export function demoBanner(endpoints: Endpoints, portBase?: number): string {
+export function demoBanner(endpoints: Endpoints, portBase?: number, hasSecrets = !isOutputLogged()): string {
   const { store, reader, dataDir, listen = LOOPBACK, deviceHosts: [host = LOOPBACK] = [] } = endpoints;
   const command = pasteableCommand(dataDir);
   const ports = portBase === undefined ? '' : ` --port-base ${portBase}`;
-  const encryption = endpoints.tlsRequired ? 'TLS is required' : 'mqtt:// and http:// are unencrypted';
+  const encryption = endpoints.tlsRequired ? 'TLS is required' : 'mqtt:// is unencrypted';
   const [network, change] = isLoopback(listen)
     ? ['This machine only. To make it a real site for good, stop it, then:', 'serve --listen 0.0.0.0']
     : [`Open to other machines; ${encryption}. Undo:`, 'up --listen localhost'];
-  const lines: [text: string, isOptional?: true][] = [
-    ['Lattice is running. Ctrl-C stops it.'],
-    ['', true],
-    [`  Console     ${withHost(endpoints.console, host)}`],
-    [`  MQTT        ${deviceBrokerUrls(endpoints).slice(0, 2).join('   ')}`],
-    [
-      `  Store       ${outputOf(store).isEmbedded ? withHost(store.url, host) : storeTitle(store)}   (database ${store.db})`,
-    ],
+  const address = consoleAddress(endpoints, hasSecrets);
+  const fingerprint = address.startsWith('https:') && serverFingerprint(endpoints);
+  const secrets: Line[] = [
     [`  Username    ${endpoints.username}   Password ${endpoints.password}`],
     [`  Read only   ${reader ? `${reader.username} / ${reader.password}` : command('user add NAME')}`, true],
+  ];
+  const lines: Line[] = [
+    ['Lattice is running. Ctrl-C stops it.'],
+    ['', true],
+    [`  Console     ${address}`],
+    ...(fingerprint
+      ? [[`  Your browser warns of this certificate. Go on if its SHA-256 is ${fingerprint}`] as Line]
+      : []),
+    [`  MQTT        ${deviceBrokerUrls(endpoints).slice(0, 2).join('   ')}`],
+    [
+      `  Store       ${outputOf(store).isEmbedded ? remoteTlsUrl(withHost(store.url, host)) : storeTitle(store)}   (database ${store.db})`,
+    ],
+    ...(hasSecrets ? secrets : [[`  Log in      ${command('credentials')}`] as Line]),
     [`  Data        ${dataDir}   (logs are in logs/)`, true],
     [`  Network     ${network}`],
     [`              ${command(change + ports)}`],

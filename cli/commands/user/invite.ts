@@ -1,8 +1,10 @@
 import { resolve } from 'node:path';
 import { printResult } from '../../../core/command/output.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
-import { consoleOrigin, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { linkBase } from '../../../core/net/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
+import { SITE } from '../../../core/operations/site.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import type { AccountOptions } from '../../clients/account-admin.ts';
 import { accessText, type ScopeOptions, scopeOf, warnOfLocations } from './scope.ts';
@@ -16,7 +18,8 @@ export async function userInvite(username: string, options: Options): Promise<nu
     return printResult(options.json, { username, isWithdrawn: true }, `Withdrew the invitation of ${username}.`);
   }
   const body = { username, role: options.role, scope: scopeOf(options) };
-  const { publicUrl = consoleOrigin(endpoints) } = (await callGateways(endpoints, SETTINGS.get)).settings;
+  const { settings } = await callGateways(endpoints, SETTINGS.get);
+  const publicUrl = linkBase(settings.publicUrl, (await callGateways(endpoints, SITE.describe)).consoleUrl);
   const { path, expiresMs } = await callGateways(endpoints, USERS.invite, { body });
   await warnOfLocations(endpoints, body.scope);
   const url = (publicUrl ?? '') + path;

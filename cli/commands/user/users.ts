@@ -5,6 +5,7 @@ import {
   type Grants,
   generatePassword,
   hashPassword,
+  mayChangeSite,
   scopeText,
   validPassword,
 } from '../../../core/auth/index.ts';
@@ -12,7 +13,8 @@ import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { apiUrls, type Endpoints, webSocketUrls } from '../../../core/local-mesh/index.ts';
+import { apiUrls, type Endpoints, hasCertificates, webSocketUrls } from '../../../core/local-mesh/index.ts';
+import { hostOf, isLoopback, tlsUrl } from '../../../core/net/index.ts';
 import { brokerAddresses } from '../../../gateway/admin/device-settings.ts';
 import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
 import { savePasswordAhead, updateSavedPasswords } from '../../clients/saved-passwords.ts';
@@ -195,22 +197,27 @@ async function setPassword(
   const text = acl
     ? `Added the user ${username} (${accessText(user)}).${grantLines(acl)}`
     : `Changed the password of ${username}.`;
-  const all = options.allUrls ? allUrlsOf(admin.endpoints) : undefined;
-  const { url } = brokerAddresses(admin.endpoints);
-  const json = { ...user, ...(chosen === undefined && { password }), url, ...all };
+  const isRemote = brokerAddresses(admin.endpoints).urls.some((each) => !isLoopback(hostOf(each)));
+  const isTls = mayChangeSite(user) && isRemote && hasCertificates(admin.endpoints);
+  const site = isTls ? { ...admin.endpoints, tlsRequired: true } : admin.endpoints;
+  const all = options.allUrls ? allUrlsOf(site) : undefined;
+  const { url, ca } = brokerAddresses(site);
+  const json = { ...user, ...(chosen === undefined && { password }), url, ...(isTls && { ca }), ...all };
   const lines = [
     text,
     chosen === undefined && `Password: ${password}`,
     all && `MQTT: ${url}`,
     all?.wsUrl && `WebSocket: ${all.wsUrl}`,
     all && `HTTP API: ${all.apiUrl}`,
+    isTls && 'From another machine, this user needs TLS. For programs, `lattice ca export` prints the CA.',
   ];
   return { json, text: lines.filter(Boolean).join('\n') };
 }
 
 /** Printed only on request, since a CA would switch a program's own `url` to TLS. */
 function allUrlsOf(endpoints: Endpoints) {
-  const [api, [wsUrl]] = [apiUrls(endpoints), webSocketUrls(endpoints)];
+  const [wsUrl] = webSocketUrls(endpoints);
+  const api = apiUrls(endpoints).map((url) => (endpoints.tlsRequired ? tlsUrl(url) : url));
   return { ...brokerAddresses(endpoints), wsUrl, apiUrl: api[0], apiUrls: api };
 }
 

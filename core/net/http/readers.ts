@@ -9,6 +9,7 @@ import {
   type Sees,
 } from '../../auth/index.ts';
 import { ERROR_CODES, type ErrorCode } from '../../errors/index.ts';
+import { needsTls } from './plaintext.ts';
 
 declare module 'fastify' {
   interface FastifyRequest {
@@ -47,6 +48,7 @@ export function letReadersIn(app: FastifyInstance, authenticator: Authenticator,
       return refuse(reply.header('retry-after', result.retryAfterS), 429, 'AUTH_THROTTLED');
     }
     if (result.outcome === 'wrong' || !READERS.has(result.identity.role)) return refuse(reply, 401, 'AUTH_FAILED');
+    if (needsTls(authenticator, result.identity, request.socket)) return refuse(reply, 403, 'TLS_REQUIRED');
     if (result.identity.scope && !admitsScope(request.routeOptions.config.scope))
       return refuse(reply, 403, 'OUT_OF_SCOPE');
     request.identity = result.identity;

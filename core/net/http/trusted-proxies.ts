@@ -1,8 +1,12 @@
 import type { IncomingMessage } from 'node:http';
 import { BlockList, isIP, isIPv6 } from 'node:net';
+import type { AccountDirectory } from '../../auth/index.ts';
 
-/** A removed pseudo-account whose record carries the site's `trustedProxies` to the brokers, so that logins need no gateway. */
+/** A removed pseudo-account whose record carries the site's `trustedProxies` to the brokers and stores, so that logins need no gateway. */
 export const PROXIES_ACCOUNT = '$trusted-proxies';
+
+export const proxiesIn = (directory: Pick<AccountDirectory, 'records'> | undefined): readonly string[] =>
+  (directory?.records.get(PROXIES_ACCOUNT)?.['proxies'] as string[] | undefined) ?? [];
 
 const familyOf = (address: string): 'ipv4' | 'ipv6' => (isIPv6(address) ? 'ipv6' : 'ipv4');
 

@@ -1,6 +1,7 @@
-import type { FastifyInstance, FastifyRequest, FastifyServerOptions } from 'fastify';
+import type { FastifyInstance, FastifyReply, FastifyRequest, FastifyServerOptions } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { isForwarded, isLocalRequest, isTrustedProxy } from '../../../core/net/http/index.ts';
+import { isExposed, isForwarded, isLocalRequest, isTrustedProxy } from '../../../core/net/http/index.ts';
+import { linkBase, tlsUrl } from '../../../core/net/index.ts';
 import { withoutBase } from '../model/base-path.ts';
 import { rebaseHtml } from './html.ts';
 import { isKnownHost, isSameOrigin } from './origin.ts';
@@ -15,6 +16,10 @@ import { isKnownHost, isSameOrigin } from './origin.ts';
 export interface Entry {
   /** Whether the browser uses HTTPS. */
   isSecure: boolean;
+  /** Whether the request has crossed the network unencrypted, although this port has TLS. */
+  isExposed: boolean;
+  /** Whether a reverse proxy seems to have sent it. */
+  isProxied: boolean;
   /** Whether the browser is certainly on this machine. */
   isLocal: boolean;
   /** Advice to show if a proxy has rewritten the Host header and no public URL is set, since a login would then fail the origin check. */
@@ -33,6 +38,13 @@ export interface ProxySettings {
   refresh(): Promise<unknown>;
 }
 
+interface EntryOptions {
+  names: readonly string[];
+  settings: ProxySettings;
+  /** Whether the listener has a certificate. */
+  hasTls: boolean;
+}
+
 const ADVICE = 'Behind a reverse proxy, set the public URL under Settings, or run: lattice site set --public-url URL';
 const NOT_LOADED = 'The site settings, which hold the public URL, are not loaded yet; try again shortly.';
 
@@ -48,29 +60,46 @@ export function proxyOptions(settings: ProxySettings): Pick<FastifyServerOptions
 }
 
 /** Refuses unknown hosts and origins, sets `request.entry`, and adds the public URL's path to redirects and pages. */
-export function checkEntry(app: FastifyInstance, names: readonly string[], settings: ProxySettings): void {
+export function checkEntry(app: FastifyInstance, options: EntryOptions): void {
+  const { names, settings, hasTls } = options;
   app.decorateRequest('entry');
   app.addHook('onRequest', async (request, reply) => {
     if (request.url !== '/health' || !isKnownHost(request.headers.host, names)) await settings.refresh();
     if (request.url === withoutBase(baseOf(settings), request.originalUrl)) {
-      request.entry = entryOf(request, names, settings);
+      request.entry = entryOf(request, options);
       return;
     }
     // The request was routed with outdated proxy settings, so it is routed again.
     reply.hijack();
     app.routing(Object.assign(request.raw, { url: request.originalUrl }), reply.raw);
   });
-  app.addHook('onSend', (_request, reply, payload, done) => {
+  app.addHook('onSend', ({ socket }, reply, payload, done) => {
     const publicUrl = settings.current?.publicUrl;
     if (publicUrl === undefined) return done();
     const [base, location] = [baseOf(settings), String(reply.getHeader('location'))];
     if (location.startsWith('/')) reply.header('location', base + location);
     const isPage = typeof payload === 'string' && String(reply.getHeader('content-type')).startsWith('text/html');
-    done(null, isPage ? rebaseHtml(payload, base, publicUrl) : payload);
+    const own = hasTls && socket.localPort ? `https://localhost:${socket.localPort}` : undefined;
+    done(null, isPage ? rebaseHtml(payload, base, linkBase(publicUrl, own) ?? publicUrl) : payload);
   });
 }
 
-function entryOf(request: FastifyRequest, names: readonly string[], { current }: ProxySettings): Entry {
+/**
+ * Sends a browser to the same host and port over TLS. They are those of its own address bar, which differ from the listener's behind a
+ * container's published port. Throws TLS_REQUIRED for a program, which would follow the redirect and never learn of its mistake.
+ */
+export function redirectToTls(request: FastifyRequest, reply: FastifyReply): FastifyReply {
+  if (request.entry.isProxied) {
+    const advice = `If that is your reverse proxy, run: lattice site set --trusted-proxy ${request.ip.replace(/^::ffff:/, '')}`;
+    throw new LatticeError('TLS_REQUIRED', `Another machine forwarded this request without encryption. ${advice}`);
+  }
+  const origin = tlsUrl(`http://${request.headers.host}`);
+  if (!['GET', 'HEAD'].includes(request.method) || request.url.startsWith('/api/'))
+    throw new LatticeError('TLS_REQUIRED', `This connection is not encrypted. Open ${origin} instead.`);
+  return reply.redirect(origin + request.originalUrl, 307);
+}
+
+function entryOf(request: FastifyRequest, { names, hasTls, settings: { current } }: EntryOptions): Entry {
   const { host, origin } = request.headers;
   const url = URL.parse(current?.publicUrl ?? '');
   const advice = current === undefined ? NOT_LOADED : ADVICE;
@@ -85,6 +114,8 @@ function entryOf(request: FastifyRequest, names: readonly string[], { current }:
   const isPublic = url !== null && (isProxied || (host === url.host && !hasOwnPort));
   return {
     isSecure: (origin ?? (isPublic ? url.protocol : (request.protocol ?? ''))).startsWith('https'),
+    isExposed: hasTls && isExposed(request.socket, current?.trustedProxies ?? []),
+    isProxied: isProxied || (isPublic && url.protocol === 'https:'),
     isLocal: url === null && current?.trustedProxies.length === 0 && isLocalRequest(request.raw),
     warning: url === null && isProxied && hasOwnPort ? advice : undefined,
   };

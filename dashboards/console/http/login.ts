@@ -3,7 +3,9 @@ import {
   type Authenticator,
   type Delegation,
   equalSecrets,
+  isLinkTokenValid,
   LOGIN_LINK_USER,
+  mayChangeSite,
   parseBasicAuth,
   sameAccess,
 } from '../../../core/auth/index.ts';
@@ -43,7 +45,14 @@ export class LoginThrottled extends LatticeError {
   }
 }
 
-type Options = { authenticator: Authenticator; sessions: Sessions; accessToken: string; clock: Clock };
+interface Options {
+  authenticator: Authenticator;
+  sessions: Sessions;
+  accessToken: string;
+  clock: Clock;
+  /** In monotonic time. Earlier login links are void. */
+  startedMs: number;
+}
 
 /** Authenticates by session cookie, login link token, or username and password. */
 export class Login {
@@ -118,18 +127,22 @@ export class Login {
       : undefined;
   }
 
-  /** Returns the username. Throws AUTH_FAILED or LoginThrottled. */
-  async withPassword({ ip, socket }: FastifyRequest, username: string, password: string): Promise<string> {
+  /** Returns the username. Throws AUTH_FAILED, TLS_REQUIRED or LoginThrottled. */
+  async withPassword({ ip, socket, entry }: FastifyRequest, username: string, password: string): Promise<string> {
     const result = await this.#options.authenticator.login({ address: ip, socket, username, password });
     if (result.outcome === 'throttled') throw new LoginThrottled(result.retryAfterS);
     if (result.outcome === 'wrong' || !ROLES.includes(result.identity.role)) {
       throw new LatticeError('AUTH_FAILED', 'Incorrect username or password.');
     }
+    if (entry.isExposed && mayChangeSite(result.identity))
+      throw new LatticeError('TLS_REQUIRED', `${username} can change the site, and needs TLS from another machine.`);
     return result.identity.username;
   }
 
   /** The login link's token has 128 bits, so attempts need no throttling. */
   isToken(token: string): boolean {
-    return equalSecrets(token, this.#options.accessToken);
+    const { accessToken, clock, startedMs } = this.#options;
+    const uptimeMs = clock.monotonicMs() - startedMs;
+    return equalSecrets(token, accessToken) || isLinkTokenValid(accessToken, token, clock.wallMs(), uptimeMs);
   }
 }

@@ -24,7 +24,7 @@ import { accountRoutes } from './account.ts';
 import { type Asset, loadAssets, loadScript } from './assets.ts';
 import { admitLink } from './boards.ts';
 import { checked } from './checked.ts';
-import { checkEntry, type ProxySettings, proxyOptions } from './entry.ts';
+import { checkEntry, type ProxySettings, proxyOptions, redirectToTls } from './entry.ts';
 import { forwardRoutes } from './forward.ts';
 import { historyRoutes, siteQuery } from './history.ts';
 import { errorPage } from './html.ts';
@@ -40,16 +40,9 @@ const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
 const ROWS_DEFAULT = 200;
 
-/**
- * The paths that need no login: the health check, the login, recovery and invitation pages, the HTML shell of a shared board (which
- * contains no data), and the assets of those pages.
- */
-const OPEN_PATHS: readonly string[] = [
+/** The paths that need neither a login nor TLS: the health check, the HTML shell of a shared board (which contains no data), and assets. */
+const PUBLIC_PATHS: readonly string[] = [
   '/health',
-  '/login',
-  ...SSO_PATHS,
-  '/invite',
-  '/login/recover',
   '/style.css',
   '/icon.svg',
   '/icon.png',
@@ -57,6 +50,7 @@ const OPEN_PATHS: readonly string[] = [
   WALL_PATH,
   '/wall.js',
 ];
+const LOGIN_PATHS: readonly string[] = ['/login', ...SSO_PATHS, '/invite', '/login/recover'];
 
 const listQuery = z.object({
   query: z.string().max(200).default('').describe('Words, then terms such as `type=freezer`.'),
@@ -89,6 +83,7 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
   AUTH_FAILED: 401,
   AUTH_THROTTLED: 429,
   REFUSED_FOR_SAFETY: 403,
+  TLS_REQUIRED: 403,
   OUT_OF_SCOPE: 403,
   OPERATOR_REQUIRED: 403,
   DEMO_FAULT_REFUSED: 409,
@@ -107,6 +102,7 @@ const STATUS_OF: Partial<Record<ErrorCode, number>> = {
 export interface ConsoleServerOptions {
   site: string;
   names: readonly string[];
+  hasTls: boolean;
   model: MeshModel;
   store: StoreReader;
   poller: Pick<Poller, 'refresh'>;
@@ -153,19 +149,30 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   });
 
   app.addHook('onRequest', async (_request, reply) => void reply.headers(headers));
-  checkEntry(app, options.names, settings);
+  checkEntry(app, options);
   app.decorateRequest('user', undefined);
   app.addHook('onRequest', async (request, reply) => {
     const isChange = request.method !== 'GET' && request.method !== 'HEAD';
     // Drops a `site` parameter that names the console's own site, so that route handlers can treat any `site` as a remote one.
     const query = request.query as { site?: unknown };
     if (query.site === options.site) delete query.site;
-    if (OPEN_PATHS.includes(pathOf(request))) return;
+    const { isExposed, isProxied } = request.entry;
+    // A cookie that has crossed the network unencrypted is no longer a secret.
+    if (isExposed && !isProxied && sessions.isSigned(request.headers.cookie))
+      reply.header('set-cookie', await sessions.close(request.headers.cookie));
+    if (PUBLIC_PATHS.includes(pathOf(request))) return;
+    if (LOGIN_PATHS.includes(pathOf(request))) return isExposed ? redirectToTls(request, reply) : undefined;
+    // Like a reader's program, a wall tablet may do without TLS: nobody is there to accept a certificate.
     if (request.headers[LINK_HEADER] !== undefined) return admitLink(options.boards, request);
+    const isProgram = request.headers.authorization && !request.headers.cookie && !isPagePath(pathOf(request));
+    if (isExposed && !isProgram) return redirectToTls(request, reply);
     const token = z.object({ token: z.string() }).safeParse(request.query);
     if (!isChange && isPagePath(pathOf(request)) && token.success) {
       if (!login.isToken(token.data.token)) {
-        throw new LatticeError('AUTH_FAILED', 'This login link is invalid or has expired.');
+        throw new LatticeError(
+          'AUTH_FAILED',
+          'This login link is invalid or has expired. For a new one, run: lattice credentials',
+        );
       }
       await login.open(request, reply, LOGIN_LINK_USER);
       return reply.redirect(pageUrlOf(request.url), 303);

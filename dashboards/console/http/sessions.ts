@@ -57,6 +57,11 @@ export class Sessions {
     return cookie;
   }
 
+  /** Whether a Cookie header holds one of this site's session cookies, ended or not. */
+  isSigned(cookieHeader: string | undefined): boolean {
+    return this.#signed(cookieHeader).length > 0;
+  }
+
   /** Ends the request's sessions, and returns the Set-Cookie headers that clear them. */
   async close(cookieHeader: string | undefined): Promise<string[]> {
     for (const { username, entry } of this.#signed(cookieHeader)) await this.end(username, [entry]);

@@ -82,7 +82,7 @@ export function ssoRoutes({ gateways, settings, login }: Parts): FastifyPluginAs
       // Retries without the `groups` scope. A provider can offer it without granting it to this client, and may send the groups anyway.
       if (!account) return begin(reply, next, true);
       const { username, updatedMs } = account;
-      request.entry.isSecure = isSecure();
+      request.entry.isSecure ||= isSecure();
       await login.open(request, reply, username, { updatedMs });
       return reply.redirect(pageUrlOf(Buffer.from(next, 'base64url').toString()), 303);
     });

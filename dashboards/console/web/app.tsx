@@ -1,11 +1,11 @@
 import * as icons from 'lucide';
 import type { ComponentChildren, FunctionComponent } from 'preact';
-import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { useErrorBoundary, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { byTone, toneOf } from './alert-tone.ts';
 import { AlertsProvider, firingOf, sumOf, useAlerts } from './alerts.tsx';
 import { renewal, request } from './api.ts';
 import { withBase } from './base.ts';
-import { Card, Empty, ErrorMessage, Icon, Menu, Page } from './components/index.ts';
+import { Card, Empty, ErrorMessage, FormDialog, Icon, Menu, Page } from './components/index.ts';
 import { count } from './format.ts';
 import { startLive, stopLive, useIsDisconnected, useOverview } from './live.ts';
 import { AccountPage } from './pages/account/index.tsx';
@@ -172,23 +172,48 @@ function useMeshState(): { tone: string; words: string[] } {
   return { tone, words: all.sort(byTone).map(({ text }) => text) };
 }
 
+const LOGOUT_TIMEOUT_MS = 5_000;
+
 function Logout() {
   const session = useSession();
-  const logOut = (): void => {
-    const leave = (): void => location.assign(withBase('/login'));
-    stopLive();
+  const [hasFailed, setHasFailed] = useState(false);
+  /** Only the server can end the session, and a script cannot delete its cookie. */
+  const logOut = async (): Promise<void> => {
+    const resumeLive = stopLive();
     renewal.isPending = true;
-    request('/logout', { method: 'POST' }).then(leave, () => location.reload());
+    await request('/logout', { method: 'POST', signal: AbortSignal.timeout(LOGOUT_TIMEOUT_MS) }).catch((error) => {
+      // The session had ended already.
+      if (error.status === 401) return;
+      renewal.isPending = false;
+      resumeLive();
+      throw error;
+    });
+    location.assign(withBase('/login'));
   };
   return (
-    <button
-      class="quiet logout"
-      type="button"
-      title={session && `${session.username} (${session.role})`}
-      onClick={logOut}
-    >
-      Log out
-    </button>
+    <>
+      <button
+        class="quiet logout"
+        type="button"
+        title={session && `${session.username} (${session.role})`}
+        onClick={() => logOut().catch(() => setHasFailed(true))}
+      >
+        Log out
+      </button>
+      {hasFailed && (
+        <FormDialog
+          title="You are still logged in"
+          submitLabel="Try again"
+          onSubmit={logOut}
+          onClose={() => setHasFailed(false)}
+        >
+          <p>
+            The site did not respond, so your session has not ended. If you must leave this device now, delete this
+            site's cookies in the browser's settings.
+          </p>
+        </FormDialog>
+      )}
+    </>
   );
 }
 

@@ -32,10 +32,15 @@ export function startLive(): void {
   connectSoon();
 }
 
-/** Call before logging out, or the server would end the stream and the page would report a lost connection. */
-export function stopLive(): void {
+/** Call before logging out, or the server would end the stream and the page would report a lost connection. Returns the call that resumes. */
+export function stopLive(): () => void {
   isStopped = true;
   stream?.close();
+  stream = undefined;
+  return () => {
+    isStopped = false;
+    connectSoon();
+  };
 }
 
 /** The state of the mesh; undefined until the first event. */

@@ -2,6 +2,7 @@ import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf } from '../../../core/errors/index.ts';
 import { stateFile } from '../../../core/files/index.ts';
+import { linkBase } from '../../../core/net/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { migratedAlertsFile } from '../../../migrations/alerts.ts';
@@ -118,7 +119,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
     gateway: config.id,
     timeZone: () => (site.settings.state === 'unloaded' ? config.timeZone : site.settings.current.timeZone),
     units: () => site.settings.current.units,
-    publicUrl: () => site.settings.current.publicUrl ?? localUrl(),
+    publicUrl: () => linkBase(site.settings.current.publicUrl, localUrl()),
     people: { accounts: () => site.authenticator.directory, facts: () => site.scopes.facts() },
     machines: config.machines,
     sites: () => site.connected?.directory?.contacts(),

@@ -1,4 +1,5 @@
 import type { Server, Socket } from 'node:net';
+import { needsTls } from '../../../core/net/http/index.ts';
 import { credentialsOf, passOnLogin } from '../auth.ts';
 import type { BodyBudget } from '../body-budget.ts';
 import type { StoreAppDeps } from '../deps.ts';
@@ -59,7 +60,7 @@ export class WriteFastPath {
     if (credentials === undefined || contentLength > this.#deps.limits.bodyBytesMax) return undefined;
     const address = socket.remoteAddress ?? '';
     const result = await this.#deps.authenticator.login({ address, socket, ...credentials });
-    if (result.outcome !== 'known') {
+    if (result.outcome !== 'known' || needsTls(this.#deps.authenticator, result.identity, socket)) {
       passOnLogin(socket, authorization, result);
       return undefined;
     }

@@ -61,13 +61,16 @@ for (const shell of ['sh', 'bash', 'zsh'])
         stores: [],
         store: { url: 'http://[::1]:8086' },
       };
-      const text = banner({
-        ...login,
-        ...parts,
-        site: 'home',
-        dataDir: '/data',
-        console: 'http://[::1]:8080',
-      } as unknown as Endpoints);
+      const text = banner(
+        {
+          ...login,
+          ...parts,
+          site: 'home',
+          dataDir: '/data',
+          console: 'http://[::1]:8080',
+        } as unknown as Endpoints,
+        { hasSecrets: true },
+      );
       expect(wordsOf(/mosquitto_sub .*/.exec(text)?.[0] as string)).toContain(PASSWORD);
     });
 

@@ -11,7 +11,7 @@ async function post(loaded: ProxySettings['current'], headers = {}, url = '/echo
     refresh: async (): Promise<unknown> => Object.assign(settings, { current: loaded }),
   };
   const app = Fastify(proxyOptions(settings));
-  checkEntry(app, [], settings);
+  checkEntry(app, { names: [], settings, hasTls: false });
   app.post('/echo', async ({ entry, ip, body }) => ({ ...entry, ip, body }));
   return (await app.inject({ method: 'POST', url, headers, remoteAddress, body: { a: 1 } })).json();
 }

@@ -108,7 +108,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await influxd?.stop();
   });
 
-  it('shows a login page to anonymous users, and logs the operator in by name', async () => {
+  it('shows a login page to anonymous users, logs the operator in by name, and says if logging out failed', async () => {
     await page.goto(mesh.url);
     await page.fill('#username', OPERATOR.username);
     await page.fill('#password', 'wrong');
@@ -118,10 +118,15 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await page.fill('#password', OPERATOR.password);
     await page.click('button[type=submit]');
     await page.getByRole('heading', { name: 'Home' }).waitFor();
+    await page.route('**/*', (route) => route.abort());
     await page.click('text=Log out');
+    await page.getByRole('dialog', { name: 'You are still logged in' }).waitFor();
+    await page.unroute('**/*');
+    await page.getByRole('button', { name: 'Try again' }).click();
     await page.locator('#username').waitFor();
-    // Chromium logs both 401 responses above to its console.
-    expect(consoleErrors.every((text) => text.includes('401'))).toBe(true);
+    expect((await page.request.get(`${mesh.url}/api/session`)).status()).toBe(401);
+    // Chromium logs the 401 responses and the failed requests above to its console.
+    expect(consoleErrors.every((text) => /401|ERR_FAILED/.test(text))).toBe(true);
     consoleErrors.length = 0;
   });
 

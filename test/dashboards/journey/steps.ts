@@ -60,7 +60,7 @@ export async function firstAlarm(launch: Launch) {
   return { owner, origin: link.origin };
 }
 
-/** Runs `lattice serve`, and reads the login from its banner. */
+/** Runs `lattice serve`, and asks for the login as its banner says. */
 async function serve() {
   const site = await TestMesh.prepare();
   const args = [ENTRY, 'serve', '--data', site.dataDir, '--port-base', `${site.portBase}`];
@@ -72,7 +72,8 @@ async function serve() {
   const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => output.push(chunk));
   await expect.poll(() => output.join(''), { timeout: 180_000 }).toContain('Ctrl-C');
-  const printed = (label: string): string => new RegExp(`^ +${label} +(\\S+)`, 'm').exec(output.join(''))![1]!;
+  const login = await site.cli('credentials');
+  const printed = (label: string): string => new RegExp(`^ +${label} +(\\S+)`, 'm').exec(login)![1]!;
   return { link: new URL(printed('Console')), password: printed('Password') };
 }
 

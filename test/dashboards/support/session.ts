@@ -1,4 +1,4 @@
-import { readSecrets } from '../../../core/local-mesh/index.ts';
+import { loginLink, type MeshSecrets, readSecrets } from '../../../core/local-mesh/index.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 
 export interface ConsoleSession {
@@ -14,7 +14,7 @@ export function consoleUrlOf({ endpoints }: TestMesh): string {
 }
 
 export function loginLinkOf(mesh: TestMesh): string {
-  return `${consoleUrlOf(mesh)}/?token=${readSecrets(mesh.dataDir)?.consoleToken}`;
+  return loginLink(consoleUrlOf(mesh), readSecrets(mesh.dataDir) as MeshSecrets);
 }
 
 /** Logs in with a password, or else by the login link. */

@@ -10,9 +10,7 @@ export function consoleLink(meshDir: string | undefined, clock: Clock): () => st
   return () => {
     if (meshDir === undefined || clock.monotonicMs() < dueMs) return origin;
     try {
-      const site = loadEndpoints(meshDir);
-      // Nodes reach each other over TLS, but a phone does not know the site's CA.
-      origin = consoleOrigin(site)?.replace(/^https/, site.tlsRequired ? 'https' : 'http');
+      origin = consoleOrigin(loadEndpoints(meshDir));
       dueMs = clock.monotonicMs() + REREAD_MS;
     } catch {
       // A failing disk must not hold up an alarm, which gets the last known address.

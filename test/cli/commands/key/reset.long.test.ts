@@ -7,7 +7,13 @@ import type { Exposure } from '../../../../cli/commands/key/exposure.ts';
 import * as auth from '../../../../core/auth/index.ts';
 import { loadOrCreateSigningKey } from '../../../../core/auth/index.ts';
 import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
-import { loadEndpoints, type MeshSecrets, readSecrets, saveBuiltInUser } from '../../../../core/local-mesh/index.ts';
+import {
+  loadEndpoints,
+  loginLink,
+  type MeshSecrets,
+  readSecrets,
+  saveBuiltInUser,
+} from '../../../../core/local-mesh/index.ts';
 import { trustCa } from '../../../../core/tls/index.ts';
 import { LINK_HEADER } from '../../../../dashboards/console/model/boards.ts';
 import { adminAccount } from '../../../../gateway/admin/accounts.ts';
@@ -99,7 +105,7 @@ async function fromBackup(): Promise<Record<string, Credential>> {
     store: ofPassword(derived('store', 'gateway-1')),
     console: ofPassword(derived('console', 'console')),
     loginLink: async (at) => {
-      const response = await fetch(`${at.console}/?token=${secrets.consoleToken}`, { redirect: 'manual' });
+      const response = await fetch(loginLink(at.console, secrets), { redirect: 'manual' });
       return { console: response.headers.has('set-cookie') };
     },
     auditKey: async () => {

@@ -38,11 +38,17 @@ afterEach(() => {
 it.each([{}, OPEN, { dataDir: '/tmp/mesh' }, { ...OPEN, dataDir: '/a long/folder'.repeat(8) }])(
   'fits 80 by 24 with the live counts, and leads to the four uses and chaos: %j',
   (changes) => {
-    const text = demoBanner({ ...DEMO, ...changes }, 21_000);
+    const text = demoBanner({ ...DEMO, ...changes }, 21_000, true);
     expect(text.replace(/.{80}(?=.)/g, '$&\n').split('\n').length).toBeLessThanOrEqual(23);
     expect(text).toMatch(/\?token=.* sim .* flash .* grafana .* sub .* chaos /s);
   },
 );
+
+it('keeps the link and the passwords out of a log', () => {
+  const text = demoBanner(DEMO, undefined, false);
+  expect(text).not.toContain(SECRET);
+  expect(text).toContain('lattice.js credentials');
+});
 
 it('passes the folder and the ports to the commands that take them', () => {
   const text = demoBanner({ ...DEMO, dataDir: '/my mesh' }, 21_000);
@@ -57,4 +63,5 @@ it('shows the LAN address of an open demo, and warns of plaintext', () => {
   const text = demoBanner({ ...DEMO, ...OPEN });
   expect(text).not.toContain('127.0.0.1');
   expect(text).toContain('unencrypted');
+  expect(text).not.toContain('http://');
 });

@@ -16,7 +16,7 @@ export function OwnLoginDialog({ onClose }: { onClose: () => void }) {
     return new Promise(() => {});
   };
   const secret = { type: 'password', required: true } as const;
-  const hint = 'Lattice printed it below the login link, after “Password”.';
+  const hint = 'Lattice printed it below the login link, after “Password”. To see it again, run: lattice credentials';
   return (
     <FormDialog title="Your own login" submitLabel="Create and log in" onSubmit={submit} onClose={onClose}>
       {isLink && (

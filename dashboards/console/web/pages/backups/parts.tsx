@@ -19,7 +19,7 @@ export function useFields<Key extends string>(initial: Record<Key, string>) {
 }
 
 export function OperatorPassword(props: Bound) {
-  const hint = 'With the login link or single sign-on: the password that Lattice printed when it started here.';
+  const hint = 'With the login link or single sign-on: the password that Lattice printed with its login link.';
   return <TextField label="Your password" type="password" hint={hint} required {...props} />;
 }
 

@@ -14,7 +14,7 @@ import {
   TextField,
 } from '../../components/index.ts';
 import { useApi } from '../../hooks.ts';
-import { useIsOperator, useIsScoped, useSession } from '../../session.ts';
+import { useIsOperator, useIsScoped, useMayOperate, useSession } from '../../session.ts';
 import { hasOwnPassword, LINK_USER } from '../account/users.tsx';
 import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Clients } from './clients.tsx';
@@ -29,15 +29,18 @@ const NEEDS = {
 type Program = keyof typeof NEEDS;
 
 export function ConnectPage() {
-  const [me = '', isOperator] = [useSession()?.username, useIsOperator()];
+  const [me = '', isOperator, mayOperate] = [useSession()?.username, useIsOperator(), useMayOperate()];
   const [typed, setTyped] = useState<Login>({
     username: !isOperator && hasOwnPassword(me) ? me : 'reader',
     password: '',
   });
   const login = { ...typed, password: typed.password || 'PASSWORD' };
+  const needsTls = typed.username === 'operator' || (typed.username === me && mayOperate);
+  const resource = useApi<ConnectView>('/api/connect');
+  const data = needsTls && resource.data ? overTls(resource.data) : resource.data;
   return (
     <Page title="Connect" hint="Use the readings in your own programs and in Grafana.">
-      <Loaded resource={useApi<ConnectView>('/api/connect')}>
+      <Loaded resource={{ ...resource, data }}>
         {(view) => (
           <div class="columns connect">
             <div>
@@ -64,6 +67,17 @@ export function ConnectPage() {
       {!useIsScoped() && <Clients />}
     </Page>
   );
+}
+
+/** The addresses for a login that can change the site, which needs TLS from another machine. */
+function overTls(view: ConnectView): ConnectView {
+  const { ca, grafana } = view;
+  if (view.isLoopback || ca === undefined) return view;
+  const secure = (url = ''): string => url.replace(/^(ws|http):/, '$1s:');
+  const source = grafana &&
+    !grafana.external && { ...grafana, ca, fields: { ...grafana.fields, URL: secure(grafana.fields['URL']) } };
+  const brokers = view.brokers.filter((url) => url.startsWith('mqtts:'));
+  return { ...view, brokers, webSocket: secure(view.webSocket), api: secure(view.api), grafana: source || grafana };
 }
 
 function Account({
@@ -99,7 +113,7 @@ function Account({
           {created === login.username
             ? 'Copy the password now. It is not shown again.'
             : 'These only fill in the lines on this page.'}
-          {command && login.username === 'reader' && ' Lattice prints the password of reader when it starts.'}
+          {command && login.username === 'reader' && ' For the password of reader, run: lattice credentials'}
           {isLink && ' The login link cannot add an account. For a new one, run:'}
         </p>
         {isLink && command && <CodeBlock text={command} label="the command that adds an account" />}
@@ -119,7 +133,8 @@ function Account({
 }
 
 function Subscribe({ view: { brokers, topic, ca, isLoopback }, login }: { view: ConnectView; login: Login }) {
-  const [url, setUrl] = useState(brokers[0] ?? '');
+  const [chosen, setUrl] = useState('');
+  const url = brokers.includes(chosen) ? chosen : (brokers[0] ?? '');
   const [program, setProgram] = useState<Program>('mosquitto_sub');
   const programs = (Object.keys(NEEDS) as Program[]).map((each) => [each, each] as const);
   const hint = isLoopback
