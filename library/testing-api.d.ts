@@ -23,7 +23,7 @@ export interface DeviceLogin extends Login {
 export interface TestSite {
   readonly name: string;
   readonly dataDir: string;
-  /** A link that logs in to the console. */
+  /** A link that logs in to the console, for an hour. `json('credentials')` has a new one. */
   readonly consoleUrl: string;
   /** The operator's login, for `subscribe` and `history`. */
   readonly login: Readonly<{ url: string; wsUrl: string; apiUrl: string; username: string; password: string }>;

@@ -45,7 +45,7 @@ The demo includes a simulated farm with generated history, a board, two alert ru
 demo-cooling. They are created once, and only on a site without registered devices or rules. What you remove stays removed.
 
 --listen opens the brokers, console, store, time service and OTA downloads. Clients need a password, and
-traffic is unencrypted unless they use TLS (see \`lattice ca export\`). The data folder remembers --listen and
+the console, operators and staff also need TLS (see \`lattice ca export\`). The data folder remembers --listen and
 --advertise until the next --listen; --listen 127.0.0.1 closes the mesh again.
 
 Changing the number of brokers, gateways or stores is refused (exit code 4), because they may hold acknowledged
