@@ -24,3 +24,14 @@ export interface GrafanaView {
   external: string | undefined;
   dashboards: { uid: string; title: string }[];
 }
+
+/** The addresses for a login that can change the site, which needs TLS from another machine. */
+export function overTls(view: ConnectView): ConnectView {
+  const { ca, grafana } = view;
+  if (view.isLoopback || ca === undefined) return view;
+  const secure = (url = ''): string => url.replace(/^(ws|http):/, '$1s:');
+  const source = grafana &&
+    !grafana.external && { ...grafana, ca, fields: { ...grafana.fields, URL: secure(grafana.fields['URL']) } };
+  const brokers = view.brokers.filter((url) => url.startsWith('mqtts:'));
+  return { ...view, brokers, webSocket: secure(view.webSocket), api: secure(view.api), grafana: source || grafana };
+}

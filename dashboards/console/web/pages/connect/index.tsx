@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { USERS } from '../../../../../core/operations/users.ts';
-import type { ConnectView } from '../../../model/connect.ts';
+import { type ConnectView, overTls } from '../../../model/connect.ts';
 import { gateway } from '../../api.ts';
 import {
   Card,
@@ -67,17 +67,6 @@ export function ConnectPage() {
       {!useIsScoped() && <Clients />}
     </Page>
   );
-}
-
-/** The addresses for a login that can change the site, which needs TLS from another machine. */
-function overTls(view: ConnectView): ConnectView {
-  const { ca, grafana } = view;
-  if (view.isLoopback || ca === undefined) return view;
-  const secure = (url = ''): string => url.replace(/^(ws|http):/, '$1s:');
-  const source = grafana &&
-    !grafana.external && { ...grafana, ca, fields: { ...grafana.fields, URL: secure(grafana.fields['URL']) } };
-  const brokers = view.brokers.filter((url) => url.startsWith('mqtts:'));
-  return { ...view, brokers, webSocket: secure(view.webSocket), api: secure(view.api), grafana: source || grafana };
 }
 
 function Account({
