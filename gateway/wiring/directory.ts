@@ -115,6 +115,8 @@ export function deviceDirectory(
     const [location, attributes] = [labels.locationOf(device), labels.attributesOf(device)];
     return { location, attributes, area: meta?.area, model, firmware: meta?.software };
   };
+  const limitsOf = (entry: DeviceEntry): DeviceLimits =>
+    fleet.state?.devices.limitsOf(entry) ?? new DeviceLimits(entry, [], undefined);
   function* everyName(): Generator<string> {
     const reported = new Set(eachName());
     yield* reported;
@@ -141,9 +143,9 @@ export function deviceDirectory(
       return [...sites].sort();
     },
     silenceOf(entry, fields) {
-      const limits = fleet.state?.devices.limitsOf(entry) ?? new DeviceLimits(entry, [], undefined);
-      return fields === undefined ? limits.whole : limits.device(fields);
+      return fields === undefined ? limitsOf(entry).whole : limitsOf(entry).device(fields);
     },
+    limitsOf,
     labels,
     entryIn,
     ofAllSites,
@@ -193,6 +195,7 @@ export interface DeviceDirectory {
   live: (device: string) => LiveDevice | undefined;
   /** How long a device may send nothing; with `fields`, for a rule that reads only those. */
   silenceOf: (entry: DeviceEntry, fields?: readonly string[]) => SilenceLimit;
+  limitsOf: (entry: DeviceEntry) => DeviceLimits;
   labels: LabelMirror;
   /**
    * Maps a device's present name to the name in its login and topics. Any other name is returned as it is. `site` defaults to this site.

@@ -134,8 +134,8 @@ it("audits the owner's limit, warns of shorter rules, and keeps it through a ren
   expect(await node.cli('alert add dead --when silent --device cold')).toContain(warning);
   expect(await node.cli('alert edit dead --for 1h')).not.toContain(warning);
   const add = 'automation add cool --switch fan --device cold --when temperature>8';
-  expect(await eventually(() => node.cli(add))).toContain(warning);
-  expect(await node.cli(`${add} --replace --stale 1h`)).not.toContain(warning);
+  expect(await eventually(() => node.cli(`${add} --stale 15m`))).toContain(warning);
+  expect(await node.cli(`${add} --replace`)).not.toContain(warning);
 
   await node.cli('device rename cold chill --yes');
   await send('cool');

@@ -77,7 +77,7 @@ export function addAutomationCommands(program: Command): void {
     .option('--max-run <duration>', 'then stay off until the condition or the schedule has ended', durationOf)
     .option(
       '--stale <duration>',
-      'a reading counts for this long (default: 15m); for one input, as in power@solar=1m; repeatable',
+      "a reading counts for this long (default: the sensor's silence limit); for one input, as in power@solar=1m; repeatable",
       staleOf,
     )
     .option('--device-timer <duration>', TIMER_HELP, timerOf)

@@ -5,6 +5,7 @@ import { automationFactSchema, faultsSchema, reasonSchema } from './automation-f
 import { RUNS_MAX } from './automation-runs.ts';
 
 export const AUTOMATIONS_MAX = 100;
+/** The stale time of a sensor whose silence limit is not known. */
 export const STALE_MS_DEFAULT = 900_000;
 export const DEVICE_TIMER_MS_DEFAULT = 300_000;
 export const OVERRIDE_MS_DEFAULT = 3_600_000;
@@ -52,7 +53,9 @@ export const automationRequestSchema = z.strictObject({
   minOnMs: span(0, 1).default(0),
   minOffMs: span(0, 1).default(0),
   maxRunMs: span(1_000, 30).optional(),
-  staleMs: span(1_000, 30).default(STALE_MS_DEFAULT),
+  staleMs: span(1_000, 30)
+    .optional()
+    .describe("Default: each sensor's silence limit, up to 4 h, or 15 min if that is unknown."),
   staleMsByInput: z
     .record(z.string().max(200), span(1_000, 30))
     .optional()
@@ -97,6 +100,9 @@ export const automationSchema = z.object({
   isPaused: z.boolean(),
   createdBy: z.string(),
   shown: shownLimitsSchema,
+  /** With `hasDefaultStale`, the longest of its sensors' at present. */
+  staleMs: z.number(),
+  hasDefaultStale: z.boolean().optional(),
   /** The gateway could not check its saved copy of the rule against the KV store. */
   isUnconfirmed: z.boolean().optional(),
   /** The switch goes off at most this long after Lattice fails, by `deviceTimerMs` or its default. Absent without a timer. */

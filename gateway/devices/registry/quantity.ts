@@ -196,6 +196,8 @@ export function isOptional(entry: Pick<DeviceSnapshot, 'metrics' | 'settings'> |
   );
 }
 
+export const isEvent = (field: string): boolean => EVENT.test(wordsOf(field));
+
 /**
  * Whether a field is a state, such as a door contact or a mode. A device may report a state only when it changes, so the last value stays
  * valid while the device is online, whereas a measurement goes stale.
@@ -203,7 +205,7 @@ export function isOptional(entry: Pick<DeviceSnapshot, 'metrics' | 'settings'> |
 export function isHeldState(field: string, value: MetricValue | null, notes: FieldNotes = {}): boolean {
   // A computed field never counts as a state, since it goes stale with the measurements that its formula reads.
   if (value === null || own(notes.settings, field)?.formula !== undefined) return false;
-  if (EVENT.test(wordsOf(field))) return false;
+  if (isEvent(field)) return false;
   if (typeof value === 'boolean') return true;
   if (quantityOf(field, notes) !== undefined || own(notes.units, field) !== undefined) return false;
   if (typeof value === 'string' || own(notes.roles, field) === 'state') return true;

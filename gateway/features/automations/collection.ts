@@ -38,6 +38,7 @@ export const AUTOMATION_RULES: Declaration<Rule> = {
     createdBy: 'ada',
     isPaused: false,
     holdsStates: true,
+    staleMs: 60_000,
     locations: [location],
     onEnter: [],
     onLeave: [],

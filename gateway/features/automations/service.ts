@@ -1,12 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { SilenceLimit } from '../../../core/liveness/index.ts';
 import { shortWaitWarning } from '../../../core/liveness/words.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import type * as api from '../../../core/protocol/automations/automations.ts';
-import { AUTOMATIONS_MAX, OVERRIDE_MS_DEFAULT } from '../../../core/protocol/automations/automations.ts';
+import {
+  AUTOMATIONS_MAX,
+  OVERRIDE_MS_DEFAULT,
+  STALE_MS_DEFAULT,
+} from '../../../core/protocol/automations/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { factText, faultsText } from '../../../core/protocol/wording/automation-text.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
@@ -17,7 +20,7 @@ import { actionText, checkTopic, parseAction, refuse, writtenAction } from './ac
 import { checkRule, checkSensors, checkTimer, conflictOf, timeFlags } from './checks.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { isLeftOn } from './core/controller.ts';
-import { INPUT_DEVICES_MAX } from './core/inputs.ts';
+import { INPUT_DEVICES_MAX, staleMsOf } from './core/inputs.ts';
 import { routedAction, SWITCHING, withRoute } from './core/route.ts';
 import { isProtected, keyOf, type Request, type Rule, switchKey, type Target } from './core/rule.ts';
 import { OUTPUTS_MAX } from './core/table.ts';
@@ -44,7 +47,6 @@ export interface AutomationServiceOptions {
   directory: Directory & {
     names(): string[];
     ownName(device: string): string;
-    silenceOf?(entry: DeviceEntry): SilenceLimit;
   };
   /** Whether the user's own ACL denies a topic. */
   isDenied: (user: string, topic: string) => boolean;
@@ -144,6 +146,8 @@ export class AutomationService {
       onEnter: old?.onEnter ?? onEnter,
       onLeave: old?.onLeave ?? onLeave,
       isPaused: request.isPaused ?? false,
+      staleMs: request.staleMs ?? STALE_MS_DEFAULT,
+      ...(request.staleMs === undefined && { hasDefaultStale: true }),
       holdsStates: old?.holdsStates ?? true,
       ...(old?.formerNames && { formerNames: old.formerNames }),
       createdBy: by,
@@ -219,14 +223,12 @@ export class AutomationService {
     const warnings = read.slice(0, INPUT_DEVICES_MAX).flatMap((device) => {
       const entry = directory.entry(device);
       if (entry === undefined) return [];
-      const waitsMs = inputsFrom(rule, device, directory)
-        .filter((input) =>
-          Object.entries(entry.metrics).some(
-            ([field, value]) => readsField(input, field, entry) && !isHeldState(field, value, entry),
-          ),
-        )
-        .map((input) => rule.staleMsByInput?.[inputName(input)] ?? rule.staleMs);
-      return shortWaitWarning(device, directory.silenceOf?.(entry), Math.min(...waitsMs)) ?? [];
+      const waitsMs = inputsFrom(rule, device, directory).flatMap((input) =>
+        Object.entries(entry.metrics)
+          .filter(([field, value]) => readsField(input, field, entry) && !isHeldState(field, value, entry))
+          .map(([field]) => rule.staleMsByInput?.[inputName(input)] ?? staleMsOf(rule, entry, field, directory)),
+      );
+      return shortWaitWarning(device, directory.limitsOf?.(entry).whole, Math.min(...waitsMs)) ?? [];
     });
     return warnings.slice(0, 3).map((text) => `${text} Raise the stale time.`);
   }

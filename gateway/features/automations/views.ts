@@ -119,6 +119,7 @@ export function ruleView(engine: Engine, rule: Rule, warnings: AutomationFault[]
   const named = inputs.named(target);
   return {
     ...settings,
+    staleMs: inputs.longestStaleMs(rule),
     revision: revisionOf(rule),
     switch: target && switchName(target),
     onEnter: onEnter.map(actionText),

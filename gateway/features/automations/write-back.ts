@@ -20,6 +20,14 @@ export const automationWriteBack = (automations: () => AutomationService) =>
         });
       // A revision means nothing on another site, where the listed limits cannot have been typed either.
       const stored = !view && { storedUnits: true };
-      return { ...body, ...stored, revision: undefined, onEnter: actions('onEnter'), onLeave: actions('onLeave') };
+      const isDefault = record.hasDefaultStale && record.staleMs === (view?.hasDefaultStale ? view : record).staleMs;
+      return {
+        ...body,
+        ...stored,
+        ...(isDefault && { staleMs: undefined }),
+        revision: undefined,
+        onEnter: actions('onEnter'),
+        onLeave: actions('onLeave'),
+      };
     },
   });

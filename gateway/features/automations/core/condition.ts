@@ -1,5 +1,6 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { AutomationInput } from '../../../../core/protocol/automations/automation-facts.ts';
+import type { DeviceLimits } from '../../../devices/live-state/limits.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import {
   defaultHysteresis,
@@ -24,6 +25,7 @@ export interface Directory {
   names?(): string[];
   entry(device: string): DeviceEntry | undefined;
   locationOf(device: string): string | undefined;
+  limitsOf?(entry: DeviceEntry): Pick<DeviceLimits, 'whole' | 'device' | 'metric'>;
   /** The present name of the device that has this name in its topics. */
   nameOf(ownName: string): string;
 }

@@ -1,4 +1,7 @@
+import { limitForGapMs } from '../../../../core/liveness/limit.ts';
+import { isKnownLimit } from '../../../../core/liveness/words.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { isEvent } from '../../../devices/registry/quantity.ts';
 import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
 import {
   type Directory,
@@ -19,6 +22,10 @@ const EVICTED_AT_ONCE = 250;
 const RANKS = { breach: 0, band: 1, clear: 2, unknown: 3 };
 /** A sample younger than this takes precedence over the device's stored state, which may not have reached every gateway yet. */
 const RECENT_MS = 30_000;
+/** A switch must not stay on for longer on a dead sensor, unless the owner chooses that. */
+const STALE_MS_MAX = 4 * 3_600_000;
+/** How long a sample's default stale time is reused, since looking it up is slow. */
+const LIMIT_CACHE_MS = 5_000;
 
 interface Owner {
   rules: ReadonlyMap<string, Rule>;
@@ -34,6 +41,7 @@ export class Inputs {
   readonly #owner: Owner;
   /** Caches the devices' directory entries for each `Now` object, so that rules that are evaluated together build each entry only once. */
   readonly #entries = new WeakMap<Now, Map<string, DeviceEntry | undefined>>();
+  readonly #limits = new WeakMap<Sample, { staleMs: number; atMs: number }>();
 
   constructor(directory: Directory, owner: Owner) {
     this.#owner = owner;
@@ -91,7 +99,7 @@ export class Inputs {
           .filter((input) => readsField(input, sample.metric, (input.isQuantity && entry()) || {}))
           .map((input) => own(rule.staleMsByInput, inputName(input)));
         if (limits.length === 0) continue;
-        const staleMs = Math.min(...limits.map((ms) => ms ?? rule.staleMs));
+        const staleMs = Math.min(...limits.map((ms) => ms ?? this.#staleMs(rule, sample, now, entry)));
         // Fast path: a fresh number above 1 is no on/off state, so it is used without the cost of building the device's directory entry.
         const isFreshNumber = typeof sample.value === 'number' && sample.value > 1 && now.nowMs - sample.atMs < staleMs;
         const mayHold = rule.holdsStates && !isFreshNumber && limits.every((ms) => ms === undefined);
@@ -102,6 +110,25 @@ export class Inputs {
       }
     }
     return samples;
+  }
+
+  /** The longest stale time of the inputs that have none of their own. */
+  longestStaleMs(rule: Rule): number {
+    if (!rule.hasDefaultStale) return rule.staleMs;
+    const { fresh, stale } = this.samplesFor(rule, this.#owner.now());
+    const all = [...fresh, ...stale].map(({ device, metric }) =>
+      staleMsOf(rule, this.#directory.entry(device), metric, this.#directory),
+    );
+    return all.length > 0 ? Math.max(...all) : rule.staleMs;
+  }
+
+  #staleMs(rule: Rule, sample: Sample, { nowMs }: Now, entry: () => DeviceEntry | undefined): number {
+    if (!rule.hasDefaultStale || nowMs - sample.atMs < LIMIT_CACHE_MS) return rule.staleMs;
+    const known = this.#limits.get(sample);
+    if (known && nowMs - known.atMs < LIMIT_CACHE_MS) return known.staleMs;
+    const staleMs = staleMsOf(rule, entry(), sample.metric, this.#directory);
+    this.#limits.set(sample, { staleMs, atMs: nowMs });
+    return staleMs;
   }
 
   evaluate(rule: Rule, now: Now): Samples & Evaluation {
@@ -150,6 +177,21 @@ export class Inputs {
     const level = known === undefined ? undefined : levelOf({ operator: '>', limit: 0 }, 0, known);
     return { isOn: level && level === 'breach', atMs };
   }
+}
+
+/** How long a sensor's value counts for a rule: the rule's own time, or else the sensor's silence limit. */
+export function staleMsOf(rule: Rule, entry: DeviceEntry | undefined, metric: string, directory: Directory): number {
+  // An event, such as a button's, must not last for hours because its device reports rarely.
+  const limits = entry && rule.hasDefaultStale && !isEvent(metric) ? directory.limitsOf?.(entry) : undefined;
+  const silence = limits?.device([metric]);
+  if (!entry || !limits || !isKnownLimit(silence)) return rule.staleMs;
+  // A state already holds while its device is online, and its changes say little about how often it reports.
+  const isState = isHeldState(metric, own(entry.metrics, metric) ?? null, entry);
+  if (isState && (entry.availability !== undefined || silence.source === 'learned')) return rule.staleMs;
+  // A learned limit may come from a burst of readings, and a declared one may be that of a faster metric.
+  const { intervalMs } = limits.metric(metric).pace;
+  const leastMs = { set: 0, learned: rule.staleMs, declared: Math.min(rule.staleMs, limitForGapMs(intervalMs)) };
+  return Math.min(STALE_MS_MAX, Math.max(silence.limitMs, leastMs[silence.source]));
 }
 
 /**

@@ -43,7 +43,10 @@ export type Action =
 
 /** An automation in the KV store. */
 export interface Rule
-  extends Omit<Request, 'replace' | 'revision' | 'requireSensors' | 'switch' | 'isPaused' | 'onEnter' | 'onLeave'> {
+  extends Omit<
+    Request,
+    'replace' | 'revision' | 'requireSensors' | 'switch' | 'isPaused' | 'staleMs' | 'onEnter' | 'onLeave'
+  > {
   /** Changes with every edit, pause and resume. */
   id: string;
   /** Changes only with a resume, which ends a lockout. */
@@ -59,6 +62,9 @@ export interface Rule
   formerNames?: string[];
   /** Whether a state such as a door contact stays valid beyond `staleMs` while its device is online. An edit keeps this. */
   holdsStates: boolean;
+  staleMs: number;
+  /** A sensor's own silence limit replaces `staleMs`, once it is known. */
+  hasDefaultStale?: true;
 }
 
 /** A metric's latest live value; null while its sensor is unavailable. `atMs` is monotonic. */

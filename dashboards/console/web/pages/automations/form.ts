@@ -1,4 +1,3 @@
-import { isKnownLimit } from '../../../../../core/liveness/words.ts';
 import { DAYS, dailyCron, dailyOf, runsOf } from '../../../../../core/protocol/automations/automation-runs.ts';
 import {
   type Automation,
@@ -28,7 +27,7 @@ export const FIELDS = {
   minOnMs: ['Minimum on time', 'none'],
   minOffMs: ['Minimum off time', 'none'],
   maxRunMs: ['Maximum run time', 'none'],
-  staleMs: ['A reading is stale after', '15 minutes'],
+  staleMs: ['A reading is stale after', 'its silence limit'],
   staleMsByInput: ['Except for these readings', 'such as power@solar=1m', 'stale'],
   deviceTimerMs: ['If Lattice fails, off after', 'default', 'device-timer'],
   switch: ['Output by name', 'such as pi:pump'],
@@ -74,20 +73,11 @@ export function sensorOf({ sensor, metric = '' }: Pick<Form, 'sensor' | 'metric'
   return { row, metric, states, value: row?.values[metric], unit: display(metric, unitIn(row, metric)) };
 }
 
-/** A switch must not stay on for longer on a dead sensor unless the owner chooses that. */
-const PROPOSED_STALE_MS_MAX = 4 * 3_600_000;
-
-/** The sensor's silence limit. A learned one is raised to the default, since it may come from a burst of readings, or a faster metric. */
-export function proposedStale({ kind, devices, sensor, test }: Form, rows: Rows): string {
-  const silence = rows.find(({ id }) => id === (kind === 'custom' ? devices : sensor))?.silence;
-  if (!isKnownLimit(silence) || silence.limitMs > PROPOSED_STALE_MS_MAX || isStateTest(test)) return '';
-  return exactDuration(Math.max(silence.limitMs, silence.source === 'learned' ? 15 * 60_000 : 0));
-}
-
-export function customFormOf(rule: Settings): Form {
+export function customFormOf(rule: Settings & Pick<Automation, 'hasDefaultStale'>): Form {
   const { label = rule.name, when, until, cron, safe = NEW_FORM.safe, staleMsByInput = {} } = rule;
   const form: Form = { ...NEW_FORM, kind: 'custom', label, when, until, cron, safe, switch: rule.switch };
   for (const key of [...TIMERS, 'durationMs'] as const) form[key] = rule[key] ? exactDuration(rule[key]) : '';
+  if (rule.hasDefaultStale) form.staleMs = '';
   if (rule.deviceTimerMs === 0) form.deviceTimerMs = NO_TIMER;
   for (const key of ['devices', 'between'] as const) form[key] = rule[key]?.join(', ');
   const more = rule.moreRuns?.map(({ cron, durationMs }) => ({
@@ -204,5 +194,6 @@ export function editOf(rule: Automation, before: Settings, after: Settings): Aut
   const isSame = (key: keyof Settings): boolean => JSON.stringify(before[key]) === JSON.stringify(after[key]);
   const settings = Object.fromEntries(keys.map((key) => [key, (isSame(key) ? rule : after)[key]]));
   const requireSensors = !(isSame('when') && isSame('until') && isSame('devices'));
-  return { ...settings, name: rule.name, revision: rule.revision, requireSensors };
+  const { staleMs } = rule.hasDefaultStale || !isSame('staleMs') ? after : rule;
+  return { ...settings, staleMs, name: rule.name, revision: rule.revision, requireSensors };
 }

@@ -51,10 +51,9 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
   const [site, device] = [useOverview()?.site, switches.find((id) => id === edited.switch)?.split(':')[0]];
   const outputs = useGateway(AUTOMATIONS.outputs, site && device ? { params: { site, device } } : undefined).data;
   const timer = edited.safe === 'off' ? outputs?.find((output) => output.switch === edited.switch)?.timer : undefined;
-  const form = { ...edited };
+  const form = edited;
   const isTimerDefault = timer !== undefined && !timer.needs;
   const hasTimer = form.deviceTimerMs ? form.deviceTimerMs !== forms.NO_TIMER : isTimerDefault;
-  form.staleMs ??= forms.proposedStale(form, initial.rows);
   const { kind, test } = form;
   const sensor = forms.sensorOf(form, rows);
   const defaultLabel = switchText(form.switch ?? '', rows);
@@ -84,7 +83,7 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
     });
   const set = (key: keyof Form) => (value: unknown) => setForm((old) => fitted({ ...old, [key]: value }, old, rows));
   const setKind = (next: string) =>
-    next === 'custom' && draft ? setForm({ ...forms.customFormOf(draft), staleMs: edited.staleMs }) : set('kind')(next);
+    next === 'custom' && draft ? setForm(forms.customFormOf(draft)) : set('kind')(next);
   const pick = (key: Exclude<keyof Form, 'days' | 'more'>) => ({
     name: key,
     value: form[key] ?? '',
@@ -172,7 +171,7 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
       </details>
       <p class="hint">
         {rule && editNotes(rule, form, rows)}{' '}
-        {row && `Without a fresh reading${form.staleMs && ` for ${form.staleMs}`} it is ${form.safe}.`} This is no
+        {row && `Without a fresh reading${form.staleMs ? ` for ${form.staleMs}` : ''} it is ${form.safe}.`} This is no
         safety system
         {hasTimer ? ': set the plug to start off after a power cut' : ': give the device a timeout of its own'}.
       </p>
