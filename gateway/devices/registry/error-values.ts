@@ -49,7 +49,7 @@ export function measuredBy(field: string, notes: Parameters<typeof quantityOf>[1
  * `isErrorValue` also doubts, such as any temperature below -273 °C, since a sensor that sends hundredths can stay there for days.
  */
 export function mayBeErrorValue(measured: Measured, value: number): boolean {
-  if (value > 0 && value < 85) return false;
+  if (value > 0 ? value < 85 : value < -1 && value > -40) return false;
   const [name = '', code] = [measured?.name, hundredths(value)];
   if (name === 'humidity') return value === 0 || CODES[name]!.has(code);
   if (name !== 'temperature') return OTHER_CODES.has(code) || (name === '' && CODES['temperature']!.has(code));
