@@ -64,6 +64,13 @@ export class EncryptionKey {
     return message;
   }
 
+  /** Like `encrypt`, but equal contents give equal messages. The salt is their keyed hash, so other contents get another subkey. */
+  encryptRepeatably(plain: Uint8Array, context: Uint8Array): Buffer {
+    const salt = this.createHmac().update(context).update(plain).digest().subarray(0, SALT_BYTES);
+    const cipher = createCipheriv(ALGORITHM, this.#subkey(salt).key, Buffer.alloc(12)).setAAD(context);
+    return Buffer.concat([salt, Buffer.alloc(4), cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+  }
+
   encryptInto(into: Buffer, offset: number, plain: Uint8Array, context: Uint8Array): void {
     if (this.#writing === undefined || this.#writing.bytes >= SUBKEY_BYTES_MAX) {
       this.#writing = { ...this.#subkey(randomBytes(SALT_BYTES)), counter: 0, bytes: 0 };

@@ -5,6 +5,7 @@ export {
   credentialsOf,
   saveBuiltInUser,
   updateBuiltInUser,
+  withLaterUsers,
 } from './built-in-users.ts';
 export { certificateRenewer } from './certificates.ts';
 export {

@@ -25,6 +25,7 @@ const changeSchema = settingSchema.extend({
     .describe('Continue, on this gateway, the backups that a restore or a key rotation has paused.'),
   newKey: z.boolean().optional().describe('Start again with a new recovery key.'),
   ack: z.boolean().optional().describe('Acknowledge the damaged or vanished snapshots.'),
+  declineCopy: z.boolean().optional().describe("Stop asking for a copy off the site's disk. False asks again."),
 });
 export type BackupsChange = z.output<typeof changeSchema>;
 
@@ -68,11 +69,17 @@ const viewSchema = z.object({
   progress: z.object({ share: z.number().optional(), leftMs: z.number().optional() }).optional(),
   /** Backups are paused because the site was restored, and may be only a trial copy. `lattice backups --resume` resumes them. */
   isPaused: z.boolean().optional(),
-  /** Nobody has fetched the recovery sheet (the credentials for a restore) since the backup server or the recovery key changed. */
+  /** Nobody has fetched the recovery sheet (the credentials for a restore) since a backup came to need it, or it changed. */
   needsSheet: z.boolean().optional(),
   /** Snapshots are damaged or have vanished, and nobody has acknowledged it. */
   hasDamage: z.boolean().optional(),
-  /** The site has a month of readings, and no recent copy off its disk. */
+  /** The snapshots are in the data folder, within a share of its disk. */
+  isAutomatic: z.boolean().optional(),
+  /** The last of those was skipped, since it did not fit. */
+  lacksRoom: z.boolean().optional(),
+  /** The site has no recent copy off its disk, and the owner has not declined one. */
+  asksForCopy: z.boolean().optional(),
+  /** The site has a month of readings, and `asksForCopy` applies. */
   lacksCopy: z.boolean().optional(),
   /** Set if each scheduled backup is one large file, so that changing `kind` to `snapshots` would make backups faster and smaller. */
   suggestsSnapshots: z.boolean().optional(),
@@ -90,11 +97,11 @@ const driveSchema = z.object({
 });
 export type Drive = z.output<typeof driveSchema>;
 
-/** All that a restore needs: `lattice restore ADDRESS` reads the password and the key from standard input, one line each. */
+/** All that a restore needs. For a server, `lattice restore ADDRESS` reads the password and the key from standard input, one line each. */
 export const sheetSchema = z.object({
   site: z.string(),
-  address: z.string(),
-  password: z.string(),
+  address: z.string().optional(),
+  password: z.string().optional(),
   recoveryKey: z.string(),
   steps: z.array(z.string()),
 });
@@ -135,12 +142,27 @@ export const BACKUPS = {
     body: reportSchema,
     response: z.object({ known: ids }),
   }),
+  keys: operation('POST /backups/keys', 'The recovery keys, for `lattice backup` and `lattice restore --readings`.', {
+    access: 'admin',
+    audit: 'backups.keys',
+    isIdempotent: true,
+    response: z.object({
+      recoveryKeys: z.array(z.string()).describe('The present one first.'),
+      isSaved: z.boolean().describe('The owner has fetched its sheet.'),
+      isEncrypted: z.boolean().describe("This node's data folder is encrypted."),
+    }),
+  }),
+  made: operation('POST /backups/made', 'Record that `lattice backup` has written a backup.', {
+    access: 'admin',
+    isIdempotent: true,
+    body: z.strictObject({ isOffDisk: z.boolean(), needsKey: z.boolean() }),
+  }),
   drives: operation('GET /backups/drives', 'The mounted drives of this node, other than the disk of its data.', {
     access: 'admin',
     console: true,
     response: z.object({ drives: z.array(driveSchema) }),
   }),
-  sheet: operation('POST /backups/sheet', 'The recovery sheet. It opens the remote backups, which hold the site key.', {
+  sheet: operation('POST /backups/sheet', 'The recovery sheet. It opens the backups, which hold the site key.', {
     access: 'admin',
     console: true,
     audit: 'backups.sheet',

@@ -16,12 +16,30 @@ const restoreSchema = confirmation.extend({
   snapshot: z.int().min(1).optional(),
   remotePassword: line.default(''),
   recoveryKey: line.default(''),
+  keyFile: line
+    .optional()
+    .describe("A key file on the node. It opens an encrypted node's backup, and encrypts the data folder."),
   confirm: z
-    .strictObject({ revokeSites: z.array(line), disconnectHub: z.boolean(), trial: z.boolean().optional() })
+    .strictObject({
+      revokeSites: z.array(line),
+      disconnectHub: z.boolean(),
+      trial: z.boolean().optional(),
+      withoutKey: z.boolean().optional().describe('Restore only the readings, since the recovery key is lost.'),
+      unencrypted: z.boolean().optional().describe('Restore an encrypted site without encryption.'),
+    })
     .optional()
     .describe('Without it, the backup is only described.'),
 });
 export type RestoreRequest = z.output<typeof restoreSchema>;
+
+/** The logins that work after a restore. It cannot know of revocations after `knownUntil`. */
+export interface RestoredLogins {
+  knownUntil: string;
+  users: string[];
+  devices: string[];
+  /** Board links and connected sites, in words. */
+  others: string[];
+}
 
 export interface Work {
   /** Set while the work runs. */
@@ -43,7 +61,11 @@ export interface RestoreState extends Work {
     createdAt: string;
     hubSites?: string[];
     hasHub?: true;
-    wasEncrypted?: boolean;
+    /** It was encrypted, and no key would encrypt the restored data folder. */
+    needsKeyFile?: boolean;
+    /** Its secrets need the recovery key. */
+    needsKey?: true;
+    logins?: RestoredLogins;
     retentionDays?: number;
     externalStore?: string;
     missing?: string[];

@@ -27,6 +27,8 @@ export function backupRoutes(route: Route, api: AdminApi & { backups?: Scheduled
       : auditedRequest(api, request, shown, change);
   });
   route(BACKUPS.report, async ({ body }) => ({ known: await backups().report(body) }));
+  route(BACKUPS.keys, () => backups().keys());
+  route(BACKUPS.made, ({ body }) => backups().made(body));
   route(BACKUPS.drives, async () => ({ drives: await backups().drives() }));
   route(BACKUPS.sheet, ({ body }, request, reply) => {
     reply.header('cache-control', 'no-store');

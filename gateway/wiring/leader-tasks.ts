@@ -4,6 +4,7 @@ import { codeOf } from '../../core/errors/index.ts';
 import type { GatewayStatus, JobsView } from '../../core/protocol/index.ts';
 import { outputOf } from '../../core/store-client/index.ts';
 import type { Clock, TimeTrust } from '../../core/time/index.ts';
+import { runningTrial } from '../../core/trial/index.ts';
 import { type AuditAuthor, enrolInBackground, siteRootKey } from '../cluster/audit-log/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { GatewayConfig } from '../config.ts';
@@ -120,6 +121,9 @@ export class LeaderTasks {
         ...node,
         keys: config,
         needsCopy,
+        isReplicated,
+        // Only `lattice serve` sets `machines`.
+        hasDefault: config.machines !== undefined && !runningTrial(),
         group: coordinator,
         clock,
         random: random.fork('backups'),

@@ -17,11 +17,12 @@ import type { SpaceGuard } from '../../core/local-mesh/index.ts';
 import { snapshotRecordSchema } from '../../gateway/admin/index.ts';
 import { migratedEntries } from '../../migrations/kv.ts';
 import { readMedium } from './medium.ts';
+import { unsealed } from './sealed.ts';
 
 /* A backup is gzipped NDJSON: a format line, the records, and a line with the SHA-256 of all lines before it. It may be encrypted as a whole. */
-const FORMAT = { format: 'lattice-backup', version: 2 } as const;
-/** Version 1 has the same records, but its accounts and KV records need migrations. */
-const VERSIONS_READ: readonly number[] = [1, FORMAT.version];
+const FORMAT = { format: 'lattice-backup', version: 3 } as const;
+/** Versions 1 and 2 have no sealed records, and the accounts and KV records of version 1 need migrations. */
+const VERSIONS_READ: readonly number[] = [1, 2, FORMAT.version];
 /** Chunks are large, because each one costs a round trip to zlib's thread. */
 const CHUNKS = { chunkSize: 256 * 1024 };
 
@@ -37,6 +38,8 @@ export const recordSchema = z.discriminatedUnion('type', [
     missing: z.array(z.string()).optional(),
   }),
   ...snapshotRecordSchema.options,
+  /** Encrypted records; see sealed.ts. The chunks of an artifact share none with other records. */
+  z.object({ type: z.literal('sealed'), keyId: z.string(), artifact: z.string().optional(), data: z.string() }),
   z.object({
     type: z.literal('database'),
     name: z.string(),
@@ -84,8 +87,21 @@ export function archiveOf(records: AsyncIterable<BackupRecord>): AsyncIterable<B
 export function readArchive(
   file: string,
   keyOf: () => EncryptionKey | undefined = () => undefined,
+  recoveryKeys: readonly EncryptionKey[] = [],
 ): AsyncGenerator<BackupRecord> {
-  return migratedRecords(storedRecords(file, keyOf));
+  return migratedRecords(opened(storedRecords(file, keyOf), recoveryKeys));
+}
+
+/** Replaces each sealed record that one of the keys opens with its contents. */
+export async function* opened(
+  records: AsyncIterable<BackupRecord>,
+  keys: readonly EncryptionKey[],
+): AsyncGenerator<BackupRecord> {
+  for await (const record of records) {
+    const lines = record.type === 'sealed' ? unsealed(record, keys) : undefined;
+    if (lines === undefined) yield record;
+    else for (const line of lines) yield recordSchema.parse(JSON.parse(line));
+  }
 }
 
 /** Passes a backup's records on, with its KV records in today's form. Those wait until all are read, since a migration may need two. */

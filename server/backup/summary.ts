@@ -19,6 +19,8 @@ export class Summary {
   missing: string[] | undefined;
   /** The original data folder was encrypted. */
   wasEncrypted: boolean | undefined;
+  /** Its secrets need a recovery key that was not given, so only its readings are known. */
+  needsKey: true | undefined;
   /** The folders of other recovery keys that may have newer snapshots. */
   newerFolders: string[] | undefined;
   readings = 0;
@@ -65,6 +67,8 @@ export class Summary {
   toString(): string {
     const about = this.snapshot && this.readings ? 'about ' : '';
     const readings = this.externalStore === undefined ? `${about}${count(this.readings)} readings, ` : '';
+    if (this.needsKey)
+      return `${readings && `${readings.slice(0, -2)}, and `}settings and secrets that need the recovery key`;
     const keys = [`${count(this.keys)} KV keys`, ...RESTORE_POLICIES.flatMap((each) => each.contents?.(this) ?? [])];
     return `${readings}${keys.join(', ')} and ${count(this.retained)} retained messages`;
   }
@@ -77,6 +81,7 @@ export class Summary {
     if (record.type === 'site' && record.missing?.length) this.missing = record.missing;
     if (record.type === 'chunk' && record.data === undefined)
       this.missing = [...new Set(this.missing).add(`parts of the artifact ${record.artifact}`)];
+    if (record.type === 'sealed') this.needsKey = true;
     if (record.type === 'file') this.files.push(record.name);
     if (record.type === 'key' && !record.key.startsWith('lattice/')) this.keys++;
     if (record.type === 'key') policyOf(record.key)?.summarize?.(record, this);

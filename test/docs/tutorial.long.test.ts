@@ -85,7 +85,8 @@ it('leads from an empty folder to a sensor, an alert, a fan and a backup', async
   await follow(/Balanced/);
   expect(steps).toEqual([]);
 
-  await run(process.execPath, [ENTRY, 'restore', join(home, 'site/greenhouse-backups'), '--data', join(home, 'copy')]);
+  const backups = join(home, 'site/greenhouse-backups');
+  await run(process.execPath, [ENTRY, 'restore', backups, '--without-key', '--data', join(home, 'copy')]);
   const engine = await openHere(join(home, 'copy/store'));
   let points = '';
   for (const database of engine.databases()) for await (const text of exportDatabase(database)) points += text;

@@ -69,7 +69,12 @@ beforeAll(async () => {
   );
   await device.endAsync();
 
-  expect(await json('backup site.backup')).toMatchObject({ readings: READINGS, keys: 1, alertRules: 1, missing: [] });
+  expect(await json('backup --unencrypted site.backup')).toMatchObject({
+    readings: READINGS,
+    keys: 1,
+    alertRules: 1,
+    missing: [],
+  });
   before = await contents();
   await json('kv put later lost');
   token = await fencingToken();

@@ -198,7 +198,7 @@ describeOnLan('a site built with the commands of docs/deployment.md', () => {
       expect(uncounted).toBeGreaterThanOrEqual(0);
       expect(uncounted).toBeLessThanOrEqual((storePoints ?? 0) - required.length);
     });
-    await lattice(laptop, 'backup', 'site.backup');
+    await lattice(laptop, 'backup', '--unencrypted', 'site.backup');
   });
 
   it('heals when every node gets a new address', SLOW, async () => {

@@ -41,7 +41,7 @@ describeOnLan('a Pi', () => {
     await Promise.all([one, stranger].map((node) => node.serve('--listen', '0.0.0.0')));
     await site.provision(pi, one);
     await site.deliversTo(one);
-    await one.shell(`lattice backup ${trial.home}/site.backup`);
+    await one.shell(`lattice backup --unencrypted ${trial.home}/site.backup`);
     await trial.shell('lattice restore site.backup --trial');
     expect(await trial.serve('--listen', '0.0.0.0')).toContain('trial copy');
     await site.join(two, one);

@@ -9,10 +9,11 @@ import { findKeyNote } from '../../../core/files/index.ts';
 import { type Endpoints, guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { archiveOf, type BackupRecord, whileRoom, writeArchive } from '../../../server/backup/archive.ts';
 import { betweenEdits } from '../../../server/backup/between-edits.ts';
+import { sealed } from '../../../server/backup/sealed.ts';
 import { externalStoreOf, fileRecords } from '../../../server/backup/site-records.ts';
 import { Summary } from '../../../server/backup/summary.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
-import { adviceFor, type KeyOptions, keyToWrite } from './keys.ts';
+import { adviceFor, type KeyOptions, type Protection, protectionOf, reportBackup } from './keys.ts';
 
 interface BackupOptions extends KeyOptions {
   json: boolean;
@@ -34,19 +35,21 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   }
   if (existing !== undefined && !options.force)
     throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists; add --force to replace it.`);
-  const key = keyToWrite(options);
   const endpoints = loadEndpoints(resolve(options.data));
   const guard = await guardSpace(options.data, dirname(file));
+  const protection = await protectionOf(options, endpoints);
+  const { key, sealKey } = protection;
   const save: Save = (records) =>
-    writeArchive(file, whileRoom(records, guard), key).catch((cause: unknown) => {
+    writeArchive(file, whileRoom(sealed(records, sealKey), guard), key).catch((cause: unknown) => {
       if (cause instanceof LatticeError) throw cause;
       throw new LatticeError('BACKUP_FAILED', `${file} was not written: ${messageOf(cause)}.`, { cause });
     });
   const { summary, missing } = await betweenEdits(endpoints, (...attempt) =>
-    exportSite(endpoints, options, save, ...attempt),
+    exportSite(endpoints, { ...options, ...protection }, save, ...attempt),
   );
+  await reportBackup(endpoints, options.data, protection, dirname(file));
   const { size } = statSync(file);
-  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${adviceFor('file', endpoints, key)}`;
+  const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${adviceFor('file', endpoints, protection)}`;
   io().stdout.write(
     `${options.json ? JSON.stringify({ file, bytes: size, encrypted: key !== undefined, ...summary, missing: [...missing] }) : text}\n`,
   );
@@ -57,19 +60,24 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
 export async function backupToStdout(options: BackupOptions): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));
   const save: Save = (records) => pipeline(archiveOf(records), io().stdout, { end: false });
-  await betweenEdits(endpoints, (...attempt) => exportSite(endpoints, options, save, ...attempt), 1);
+  const isEncrypted = findKeyNote(resolve(options.data)) !== undefined;
+  await betweenEdits(
+    endpoints,
+    (...attempt) => exportSite(endpoints, { ...options, isEncrypted }, save, ...attempt),
+    1,
+  );
   return EXIT.ok;
 }
 
 async function exportSite(
   endpoints: Endpoints,
-  options: BackupOptions,
+  options: BackupOptions & Protection,
   save: Save,
   missing: Set<string>,
   verify: () => Promise<void>,
 ) {
   const summary = new Summary();
-  const wasEncrypted = findKeyNote(resolve(options.data)) && true;
+  const wasEncrypted = options.isEncrypted || undefined;
   const write = async (stores: readonly StoreRemote[]): Promise<void> => {
     const [[store], total, progress] = [stores, await linesIn(stores), progressOf('Backing up', options)];
     if (total >= LARGE_SITE_LINES && !options.json)

@@ -37,17 +37,15 @@ export function addBackupCommands(program: Command): void {
     .option('--force', 'replace the file if it exists; for a snapshot, accept a mount point without its drive', false)
     .option(
       '--encryption-key-file <file>',
-      'encrypt the backup with this key (default: the key of an encrypted data folder)',
+      'encrypt the whole backup with this key (default: the key of an encrypted data folder)',
     )
     .addOption(
-      new Option('--unencrypted', 'do not encrypt the backup of an encrypted data folder').conflicts(
-        'encryptionKeyFile',
-      ),
+      new Option('--unencrypted', "encrypt nothing, not even the site's secrets").conflicts('encryptionKeyFile'),
     )
     .details(`
-Covers readings, keys, accounts, the KV store, shadows, retained messages, artifacts and settings. A backup holds the
-site key. From a login context, it is encrypted only with --encryption-key-file. Exit code 1 if it was written
-but lacks something; a warning says what.
+Covers readings, keys, accounts, the KV store, shadows, retained messages, artifacts and settings. Without a key file,
+all but the readings is encrypted with the recovery key, which \`lattice backups --sheet\` prints, and so are the
+readings of an encrypted site. Exit code 1 if it was written but lacks something; a warning says what.
 
 Examples:
   $ lattice backup --snapshot /mnt/usb/lattice
@@ -70,16 +68,18 @@ To back up on a schedule, see \`lattice backups --help\`.`)
       '--schedule <when>',
       "hourly, daily (03:00), weekly, HH:MM, a cron expression or off, in the site's time zone",
     )
-    .option('--folder <dir>', 'where to write them (default: backups in the data folder)')
+    .option('--folder <dir>', 'where to write them (default: the data folder, within a share of its disk)')
     .option('--remote <address>', 'send them, encrypted, to an S3, SFTP or WebDAV server; asks for its password')
     .addOption(new Option('--kind <kind>', 'what to write (default: snapshots)').choices(['snapshots', 'files']))
     .option('--keep <n>', 'how many to keep, besides daily, weekly and monthly snapshots (default: 7)', whole(1, 1_000))
     .option('--node <name>', 'the node that has the folder (default: this one, or the first that responds)')
     .option('--resume', 'continue the backups on this node, after a restore or a key rotation')
     .option('--ack', 'acknowledge damaged or vanished snapshots')
+    .option('--decline-copy', "stop asking for a copy off the site's disk")
+    .option('--no-decline-copy', 'ask for such a copy again')
     .option('--new-key', "replace the recovery key; a remote's snapshots start again")
     .addOption(
-      new Option('--sheet', "print a remote's recovery sheet").conflicts([
+      new Option('--sheet', 'print the recovery sheet, with the key that a restore needs').conflicts([
         'schedule',
         'folder',
         'remote',
@@ -88,9 +88,11 @@ To back up on a schedule, see \`lattice backups --help\`.`)
         'resume',
         'newKey',
         'ack',
+        'declineCopy',
       ]),
     )
     .details(`
+A site makes daily snapshots in its data folder until you choose another place, or turn them off.
 Omitted options keep their value. The first backup in a folder starts at once, and a missed one is made up. Without
 options, the exit code is 1 if backups are failing or overdue, as it is for \`lattice status\`.
 
@@ -124,9 +126,15 @@ Examples:
     .option('--no-trial', 'restore the real site without asking (default without a terminal)')
     .option('--single-node', 'restore a larger `lattice up` mesh as one broker, gateway and store', false)
     .option('--encryption-key-file <file>', 'key of an encrypted backup; the restored folder is encrypted with it too')
-    .option(
-      '--recovery-key',
-      'ask for the recovery key of a download from the console, or of a copy of a remote folder',
+    .addOption(
+      new Option('--unencrypted', 'restore an encrypted site without encryption').conflicts('encryptionKeyFile'),
+    )
+    .option('--recovery-key', 'ask for the recovery key, or read it from standard input')
+    .addOption(
+      new Option('--without-key', 'the recovery key is lost: restore only the readings, into a new site').conflicts([
+        'recoveryKey',
+        'readings',
+      ]),
     )
     .addOption(
       new Option('--unverified', 'with --dry-run: skip the readings, for the console')
@@ -137,12 +145,13 @@ Examples:
     .option('--keep-sites', 'for a hub: confirm that all sites in the backup may still send')
     .option('--disconnect-hub', 'for a connected site: do not send to its hub')
     .details(`
+Logins that were revoked since the backup stay revoked, as far as its folder knows; the others are listed.
 A damaged backup changes nothing. A site of several nodes is restored as one node, which the others join again.
 For a remote, it asks for the password and the key on the recovery sheet, or reads them as two lines of input.
 --readings searches all snapshots of this site, and overwrites no value. Exit code 1 if a loss from damage remains.
 
 Examples:
-  $ lattice restore /mnt/usb/lattice
+  $ lattice restore /mnt/usb/lattice --recovery-key
   $ lattice restore sftp://ada@nas.example.com/backups
   $ lattice restore /mnt/usb/lattice --readings --dry-run
   $ lattice restore /mnt/usb/lattice --readings --device freezer --from 2026-03-01 --to 2026-03-08

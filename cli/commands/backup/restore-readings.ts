@@ -11,6 +11,7 @@ import { EDITS } from '../../../core/operations/edits.ts';
 import { READINGS_BACK, type ReadingsBack } from '../../../core/operations/readings-back.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import type { Edit } from '../../../gateway/edits/index.ts';
+import { readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
 import { EmbeddedStoreClient, type RepairSide, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { type PointStore, remoteStore } from '../../../server/backup/bring-back/point-store.ts';
 import { bringBack, type Found, type StoreHole } from '../../../server/backup/bring-back/search.ts';
@@ -21,6 +22,7 @@ import { callSite } from '../../clients/gateway-api.ts';
 import { awaitEdits } from '../store/edited.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
 import { startRecomputing } from '../store/rollups.ts';
+import { siteKeys } from './keys.ts';
 
 export interface ReadingsOptions {
   data: string;
@@ -53,6 +55,8 @@ export async function restoreReadings(repository: Repository, options: ReadingsO
     (device ?? from ?? to) === undefined
       ? undefined
       : { ...timeRangeOf(options, timeZone, nowMs), devices: device ?? ['*'], database: endpoints.store.db };
+  const isSealed = snapshots.some((one) => one.isSealed);
+  const recoveryKeys = isSealed ? (await siteKeys(endpoints)).recoveryKeys.map(readRecoveryKey) : [];
   await awaitEdits(endpoints);
   const edits = await settledEdits(options);
   return withStores(dataDir, 'backup', async (stores) => {
@@ -91,7 +95,16 @@ export async function restoreReadings(repository: Repository, options: ReadingsO
     const found = await inTemporaryFolder(dataDir, async (folder) => {
       const wanted = selected ?? losses.flatMap(({ holes = [] }) => holes);
       const [guard, warn] = [await guardSpace(dataDir, folder), (what: string) => void warnings.add(what)];
-      const from = { repository, snapshots, site: endpoints.site, folder, open: openTemporary, guard, warn };
+      const from = {
+        repository,
+        snapshots,
+        recoveryKeys,
+        site: endpoints.site,
+        folder,
+        open: openTemporary,
+        guard,
+        warn,
+      };
       return bringBack({ ...from, live: { ...remote, write }, wanted, edits, retimings, nowMs, confirm });
     }).finally(() => Promise.all([...clients.values()].map((client) => client.close())));
     for (const { store, id } of dryRun ? [] : endedBy(found)) await store.ask('POST', '/store/damage/accept', { id });

@@ -1,27 +1,37 @@
 import { existsSync, statSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
-import { bytes, count, printResult, table } from '../../../core/command/output.ts';
+import { bytes, count, oneLine, printResult, table } from '../../../core/command/output.ts';
 import { shellQuote } from '../../../core/command/pasteable-command.ts';
 import { progressOf } from '../../../core/command/progress.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { useEncryption } from '../../../core/encryption/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type EncryptionKey, readKeyFile, serviceFolder } from '../../../core/files/index.ts';
+import { type EncryptionKey, findKeyNote, readKeyFile, serviceFolder } from '../../../core/files/index.ts';
 import { guardSpace, readCounts } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
+import type { RestoredLogins } from '../../../core/operations/recovery.ts';
 import { isTrialFolder, TRIAL_NOTICE, trialRefusal } from '../../../core/trial/index.ts';
 import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
-import { DRIVE_FOLDER, readRecoveryKey, remoteFolderOf } from '../../../gateway/jobs/backups/index.ts';
-import { readArchive, whileRoom } from '../../../server/backup/archive.ts';
+import {
+  AUTOMATIC_FOLDER,
+  DRIVE_FOLDER,
+  isRevocationFile,
+  type Logins,
+  prefixOf,
+  readRecoveryKey,
+  remoteFolderOf,
+} from '../../../gateway/jobs/backups/index.ts';
+import { type BackupRecord, readArchive, whileRoom } from '../../../server/backup/archive.ts';
 import { fillEmptyFolder } from '../../../server/backup/restore/data-folder.ts';
 import { rebuildFolder } from '../../../server/backup/restore/rebuild.ts';
+import { loginsOfBackup, readRevocations, revivedLogins } from '../../../server/backup/restore/revocations.ts';
 import { restoreStore } from '../../../server/backup/restore/store.ts';
 import { chooseSnapshot, openRepository } from '../../../server/backup/snapshots/choose.ts';
 import { bytesOf, refsOf } from '../../../server/backup/snapshots/manifest.ts';
 import { type ReadOptions, SnapshotReader } from '../../../server/backup/snapshots/reader.ts';
-import { keysIn, prefixOf, type Repository } from '../../../server/backup/snapshots/repository.ts';
+import { keysIn, type Repository } from '../../../server/backup/snapshots/repository.ts';
 import { tarReader } from '../../../server/backup/snapshots/tar.ts';
 import { folderTarget, type Target } from '../../../server/backup/snapshots/target.ts';
 import { Summary } from '../../../server/backup/summary.ts';
@@ -36,6 +46,8 @@ export interface RestoreOptions extends ReadOptions, ReadingsOptions {
   list?: boolean;
   trial?: boolean;
   recoveryKey?: boolean;
+  withoutKey?: boolean;
+  unencrypted?: boolean;
   unverified?: boolean;
   snapshot?: number;
   data: string;
@@ -45,12 +57,22 @@ export interface RestoreOptions extends ReadOptions, ReadingsOptions {
   encryptionKeyFile?: string;
 }
 
+/** What the place of a backup knows of later revocations, and the recovery keys that open the backup. */
+interface Later {
+  known: Logins[];
+  recoveryKeys: EncryptionKey[];
+  /** The place has revocations that no given key opens. */
+  isUnread: boolean;
+}
+
+const LISTED_MAX = 50;
+
 /** Restores a file or a folder of snapshots; a damaged one changes nothing. Throws BACKUP_DAMAGED, REFUSED_FOR_SAFETY, BACKUP_FAILED. */
 export async function restore(path: string, options: RestoreOptions): Promise<number> {
   if (!options.readings && (options.device ?? options.from ?? options.to) !== undefined)
     throw new LatticeError('USAGE', '--device, --from and --to need --readings.');
   if (options.readings && isTrialFolder(options.data)) throw trialRefusal('accept readings');
-  if (isRemoteAddress(path)) return withRemote(path, (target, key) => restoreSnapshot(target, key, options));
+  if (isRemoteAddress(path)) return withRemote(path, (target, key) => restoreSnapshot(target, key, options, key));
   const file = resolve(path);
   // The restored folder uses the given key, or else the key that decrypted the backup.
   let key = givenKey(options);
@@ -58,12 +80,19 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
   const keyOf = typed
     ? () => typed
     : (): EncryptionKey | undefined => (key ??= keyToRead(options.readings ? options.data : file));
+  const withKey = (): Promise<number> => restore(path, { ...options, recoveryKey: true });
   const found = await findSnapshots(file, typed).catch(failed(options));
   if (found !== undefined) {
     const { target, keys } = found;
     const isPlain = keys.has(prefixOf(undefined)) && (keys.size === 1 || !keys.has(prefixOf(keyOf())));
-    const readKey = isPlain ? undefined : keyOf();
-    return restoreSnapshot(target, readKey, { ...options, ...(key && { encryptionKeyFile: key.file }) });
+    const readKey = isPlain ? undefined : typed && key && keys.has(prefixOf(key)) ? key : keyOf();
+    return restoreSnapshot(
+      target,
+      readKey,
+      { ...options, ...(key && { encryptionKeyFile: key.file }) },
+      typed,
+      withKey,
+    );
   }
   if (options.list || options.readings || options.snapshot !== undefined || options.allowDamaged)
     throw new LatticeError('USAGE', `${file} is not a folder of snapshots.`);
@@ -75,12 +104,46 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     total = lines;
     replaceLine(io().stderr, `Verifying: ${count(summary.readings)} readings`);
   };
-  for await (const _record of summary.track(readArchive(file, keyOf), onVerified))
-    if (options.unverified && summary.readings > 0) break;
-  return restoreSite(summary, key, options, async (staging) => {
-    const records = whileRoom(readArchive(file, keyOf), await guardSpace(staging, staging));
+  const later = await laterIn(folderTarget(dirname(file)), [key ?? keyToRead(file), typed], typed);
+  const read = () => readArchive(file, keyOf, later.recoveryKeys);
+  for await (const _record of summary.track(read(), onVerified))
+    if ((options.unverified && summary.readings > 0) || (summary.needsKey && lacksKey(options))) break;
+  if (asksForKey(summary, options)) return withKey();
+  return restoreSite(summary, key, later, options, read, async (staging) => {
+    const records = whileRoom(read(), await guardSpace(staging, staging));
     const tracked = new Summary().track(records, (lines) => progress(lines, total));
-    await rebuildFolder(staging, restoreStore(join(staging, 'store'), tracked), options);
+    await rebuildFolder(staging, restoreStore(join(staging, 'store'), tracked), options, later.known);
+  });
+}
+
+/** A newer recovery key also opens older backups, since the revocations and the newest snapshot name the keys before it. */
+async function laterIn(
+  target: Target,
+  keys: (EncryptionKey | undefined)[],
+  typed: EncryptionKey | undefined,
+  newest?: SnapshotReader,
+): Promise<Later> {
+  const known = await readRevocations(target, keys).catch((): Logins[] => []);
+  const isUnread =
+    known.length === 0 && [...(await target.list().catch(() => new Map())).keys()].some(isRevocationFile);
+  const keysOf = () => [...(typed ? [typed] : []), ...known.flatMap((each) => each.recoveryKeys.map(readRecoveryKey))];
+  // A damaged newest snapshot may be the reason for restoring an older one.
+  if (newest) known.push(...(await loginsOfBackup(newest.records(keysOf())).catch(() => [])));
+  return { known, recoveryKeys: keysOf(), isUnread };
+}
+
+const lacksKey = ({ dryRun, withoutKey }: RestoreOptions): boolean => !dryRun && !withoutKey;
+
+/** Whether to ask for the recovery key at the terminal. Throws if the backup needs one that was not given. */
+function asksForKey({ needsKey }: Summary, options: RestoreOptions): boolean {
+  const remedy =
+    'Add --recovery-key, and give the key on your newest recovery sheet. If it is lost, --without-key restores the readings.';
+  if (needsKey && options.recoveryKey)
+    throw new LatticeError('ENCRYPTION_KEY_WRONG', 'The backup has another recovery key.', { remedy });
+  if (!needsKey || !lacksKey(options)) return false;
+  if (io().stdin.isTTY) return true;
+  throw new LatticeError('ENCRYPTION_KEY_MISSING', "The backup's settings and secrets need the recovery key.", {
+    remedy,
   });
 }
 
@@ -95,7 +158,12 @@ async function findSnapshots(
   const target = isFolder(folder) ? folderTarget(folder) : await tarReader(folder);
   if (target === undefined) return undefined;
   const keys = keysIn((await target.list()).keys());
-  for (const name of [...(key ? [remoteFolderOf(key)] : []), DRIVE_FOLDER]) {
+  for (const name of [
+    ...(key ? [remoteFolderOf(key)] : []),
+    DRIVE_FOLDER,
+    basename(AUTOMATIC_FOLDER),
+    AUTOMATIC_FOLDER,
+  ]) {
     const below = join(folder, name);
     if (!isFolder(below)) continue;
     if (keys.size === 0) return findSnapshots(below);
@@ -109,6 +177,8 @@ export async function restoreSnapshot(
   target: Target,
   key: EncryptionKey | undefined,
   options: RestoreOptions,
+  typed?: EncryptionKey,
+  withKey?: () => Promise<number>,
 ): Promise<number> {
   const repository = await openRepository(target, key).catch(failed(options));
   if (options.list) return listSnapshots(repository, options.json);
@@ -116,16 +186,25 @@ export async function restoreSnapshot(
   const manifest = chooseSnapshot(repository, options.snapshot);
   const [reader, summary] = [new SnapshotReader(repository, manifest, options), new Summary()];
   try {
-    for await (const _record of summary.track(reader.records()));
+    const newest = repository.snapshots.find(({ siteId }) => siteId === manifest.siteId) as typeof manifest;
+    const later = await laterIn(
+      target,
+      [key, typed],
+      typed,
+      newest === manifest ? undefined : new SnapshotReader(repository, newest, {}),
+    );
+    const read = () => reader.records(later.recoveryKeys);
+    for await (const _record of summary.track(read()));
+    if (withKey && asksForKey(summary, options)) return await withKey();
     summary.addSnapshot(manifest);
     summary.missing = reader.missing;
     if (repository.newerFolders.length > 0) summary.newerFolders = repository.newerFolders;
     summary.wasEncrypted = manifest.wasEncrypted;
     if (options.dryRun && !options.unverified) await reader.verifyStores();
-    return await restoreSite(summary, givenKey(options), options, async (staging) => {
+    return await restoreSite(summary, givenKey(options), later, options, read, async (staging) => {
       await guardSpace(staging, staging, bytesOf(refsOf(manifest)));
       await reader.restoreStore(join(staging, 'store'));
-      await rebuildFolder(staging, reader.records(), options);
+      await rebuildFolder(staging, read(), options, later.known);
     });
   } catch (error) {
     replaceLine(io().stderr);
@@ -165,7 +244,9 @@ const failed =
 async function restoreSite(
   summary: Summary,
   key: EncryptionKey | undefined,
+  later: Later,
   options: RestoreOptions,
+  read: () => AsyncIterable<BackupRecord>,
   fill: (staging: string) => Promise<void>,
 ): Promise<number> {
   const dataDir = resolve(options.data);
@@ -175,19 +256,23 @@ async function restoreSite(
     return printResult(options.json, result, text);
   };
   const contents = `the site ${summary.site} as of ${summary.createdAt}, with ${summary}${summary.externalStore ? `; its readings are in ${summary.externalStore}, not in the backup` : ''}`;
+  const logins = summary.needsKey ? undefined : await revivedLogins(read(), later.known, options);
+  const needsKeyFile = (summary.wasEncrypted && !key && !options.unencrypted && !findKeyNote(dataDir)) || undefined;
   if (options.dryRun) {
-    return print(summary, `The backup is ${summary.missing?.length ? 'incomplete' : 'intact'}. It holds ${contents}.`);
+    const state = summary.missing?.length ? 'incomplete' : 'intact';
+    return print({ ...summary, logins, needsKeyFile }, `The backup is ${state}. It holds ${contents}.`);
   }
+  if (needsKeyFile)
+    throw new LatticeError('REFUSED_FOR_SAFETY', 'The original data folder was encrypted.', {
+      remedy: 'Name a key for the restored one with --encryption-key-file, or add --unencrypted.',
+    });
   // Changes `options` in place, since `fill` reads them too.
   if (options.trial ?? (await asksForTrial(options.json)))
     Object.assign(options, { trial: true, singleNode: true, disconnectHub: true });
   const advice = options.trial
     ? [TRIAL_NOTICE]
     : RESTORE_POLICIES.flatMap((policy) => policy.review?.(summary, options) ?? []);
-  if (summary.wasEncrypted && key === undefined)
-    io().stderr.write(
-      'Warning: the original data folder was encrypted. To encrypt this one, start it with --encryption-key-file.\n',
-    );
+  if (!options.trial) advice.push(...loginLines(logins, later));
   await fillFolder(dataDir, async (staging) => {
     if (key !== undefined) await useEncryption({ dataDir: staging, encryptionKeyFile: key.file });
     await fill(staging);
@@ -198,8 +283,25 @@ async function restoreSite(
   const expiry = summary.retentionDays
     ? `Once started, it deletes readings older than ${summary.retentionDays} days. To keep them, first set a higher gateway.retention.readingsDays in its settings.yaml.\n`
     : '';
-  const text = `Restored ${contents}.\n${expiry}${advice.join('\n')}\nStart it with: lattice ${command} --data ${shellQuote(dataDir)}${ports}`;
-  return print({ ...summary, dataDir, ...(options.trial && { isTrial: true }) }, text);
+  const text = `Restored ${summary.needsKey ? `the readings of ${summary.site} as of ${summary.createdAt}` : contents}.\n${expiry}${advice.join('\n')}\nStart it with: lattice ${command} --data ${shellQuote(dataDir)}${ports}`;
+  return print({ ...summary, logins, dataDir, ...(options.trial && { isTrial: true }) }, text);
+}
+
+function loginLines(logins: RestoredLogins | undefined, { isUnread }: Later): string[] {
+  if (!logins)
+    return ['It is a new site, with new passwords. Add each device under its old name to continue its history.'];
+  const { knownUntil, users, devices, others } = logins;
+  const line = (title: string, names: string[]): string[] => {
+    const more = names.length > LISTED_MAX ? ` and ${count(names.length - LISTED_MAX)} more (see --json)` : '';
+    return names.length > 0 ? [`  ${title}: ${oneLine(names.slice(0, LISTED_MAX).join(', '), Infinity)}${more}`] : [];
+  };
+  return [
+    `What was revoked until ${knownUntil} stays revoked. These logins work again; revoke any that you removed or changed after that:`,
+    ...[line('Users', users), line('Devices', devices), line('Others', others)].flat(),
+    ...(isUnread
+      ? ["The backup's folder has revocations that need a newer key. To apply them, restore again with --recovery-key."]
+      : []),
+  ];
 }
 
 const fillFolder: typeof fillEmptyFolder = (dataDir, fill) =>

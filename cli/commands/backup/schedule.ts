@@ -24,7 +24,7 @@ export async function backups(
     sheet?: boolean;
   },
 ): Promise<number> {
-  const { schedule, keep, kind, resume, newKey, ack, node } = options;
+  const { schedule, keep, kind, resume, newKey, ack, declineCopy, node } = options;
   const endpoints = loadEndpoints(resolve(options.data));
   if (options.sheet)
     return printResult(options.json, await callGateways(endpoints, BACKUPS.sheet, { body: {} }), sheetText);
@@ -53,7 +53,7 @@ export async function backups(
   }
   const remote =
     options.remote === undefined ? undefined : { ...parseAddress(options.remote), password: await readPassword() };
-  const body = { schedule, folder, keep, kind, remote, resume, newKey, ack };
+  const body = { schedule, folder, keep, kind, remote, resume, newKey, ack, declineCopy };
   const isChange = Object.values(body).some((value) => value !== undefined);
   const view = isChange
     ? await callGateways(endpoints, BACKUPS.set, { body, ...(at && { at }) })
@@ -65,13 +65,11 @@ export async function backups(
 function sheetText({ site, address, password, recoveryKey, steps }: RecoverySheet): string {
   return `Recovery sheet of the Lattice site ${site}
 
-Address       ${address}
-Password      ${password}
-Recovery key  ${recoveryKey}
+${address ? `Address       ${address}\nPassword      ${password}\n` : ''}Recovery key  ${recoveryKey}
 
 ${steps.map((step, at) => `${at + 1}. ${step}`).join('\n')}
 
-Print this, and keep it safe in another building. It gives full access to the site, and no restore works without it.`;
+Print this, and keep it safe in another building. With a backup, it gives full access to the site, and a restore needs it.`;
 }
 
 export function backupsText({ backups, problem, progress, ...view }: BackupsView): string {
@@ -94,9 +92,11 @@ export function backupsText({ backups, problem, progress, ...view }: BackupsView
     ...(last?.warnings ?? []).map((warning) => `Warning   ${oneLine(warning, 600)}`),
     last?.isOffDisk === false &&
       'The last backup is on the same disk as the site, or in memory, and would be lost with it.',
-    view.needsSheet && 'Print the recovery sheet now, since no restore works without it: lattice backups --sheet',
+    view.needsSheet && 'Print the recovery sheet now, since a restore needs it: lattice backups --sheet',
     view.hasDamage && 'To acknowledge the damaged or vanished snapshots: lattice backups --ack',
-    view.lacksCopy && 'The site has no recent copy off its disk.',
+    view.lacksRoom && 'The last snapshot was skipped, since it does not fit in its share of the disk.',
+    view.asksForCopy &&
+      'The site has no recent copy off its disk. Choose one with --folder or --remote, or add --decline-copy.',
     view.suggestsSnapshots && 'Snapshots would be faster and smaller. To change: lattice backups --kind snapshots',
   ]
     .filter(Boolean)

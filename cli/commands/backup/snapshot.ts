@@ -7,24 +7,26 @@ import { io } from '../../../core/command/io.ts';
 import { bytes, count, printResult } from '../../../core/command/output.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type EncryptionKey, makePrivateDirectory } from '../../../core/files/index.ts';
+import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../core/files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
 import {
+  AUTOMATIC_FOLDER,
+  automaticBytesMax,
   DRIVE_FOLDER,
   guardDrive,
   isUnmounted,
   lacksDrive,
+  prefixOf,
   readRecoveryKey,
   whyUnwritable,
 } from '../../../gateway/jobs/backups/index.ts';
 import { atAnyGateway, externalStoreOf } from '../../../server/backup/site-records.ts';
 import { bytesOf, refsOf } from '../../../server/backup/snapshots/manifest.ts';
 import { handOver } from '../../../server/backup/snapshots/owner.ts';
-import { prefixOf } from '../../../server/backup/snapshots/repository.ts';
 import type { RunOptions } from '../../../server/backup/snapshots/run.ts';
 import { snapshotSite } from '../../../server/backup/snapshots/take.ts';
 import { tarWriter } from '../../../server/backup/snapshots/tar.ts';
@@ -32,11 +34,21 @@ import { folderTarget, type Target } from '../../../server/backup/snapshots/targ
 import { isContext } from '../../clients/contexts.ts';
 import { eachStore } from '../../clients/store-damage.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
-import { adviceFor, type KeyOptions, keyToWrite } from './keys.ts';
+import {
+  adviceFor,
+  type KeyOptions,
+  keyToWrite,
+  type Protection,
+  protectionOf,
+  reportBackup,
+  siteKeys,
+} from './keys.ts';
 import { withRemote } from './prompts.ts';
 import { siteFiles, siteUser } from './site-owner.ts';
 
-export interface SnapshotOptions extends RunOptions {
+export interface SnapshotOptions extends RunOptions, Protection {
+  /** Absent for a server. */
+  folder?: string;
   data: string;
   json: boolean;
   force?: boolean;
@@ -55,6 +67,7 @@ export function snapshotTo(path: string, options: SnapshotOptions & KeyOptions):
     takeSnapshot(target, key, {
       ...options,
       ...(await linkToSite(options, target.title, key)),
+      isEncrypted: isContext(options.data) && (await siteKeys(loadEndpoints(resolve(options.data)))).isEncrypted,
       rereadBytesMin: REMOTE_REREAD_BYTES_MIN,
     }),
   );
@@ -70,8 +83,11 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
   if (reason !== undefined) refuse(reason);
   if (!options.force && (await (isNew || readdirSync(folder).length === 0 ? lacksDrive : isUnmounted)(folder)))
     refuse('its drive is not mounted; to use the disk below, add --force');
-  loadEndpoints(resolve(options.data));
-  const key = keyToWrite(options);
+  const endpoints = loadEndpoints(resolve(options.data));
+  // The automatic snapshots lie beside the site's secrets, so a key that the owner may never have seen would protect nothing.
+  const isAutomatic = folder === resolve(options.data, AUTOMATIC_FOLDER);
+  const protection = isAutomatic ? { key: keyToWrite(options) } : await protectionOf(options, endpoints);
+  const [{ key }, bytesMax] = [protection, isAutomatic ? await automaticBytesMax(resolve(options.data)) : undefined];
   const user = await siteUser(options.data);
   const userOf = (path: string) => (statSync(path).uid === user?.uid ? user : undefined);
   await makePrivateDirectory(folder, userOf(dirname(folder))).catch(failed(folder));
@@ -85,7 +101,13 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
     await assertDrive();
     await guardSpace(options.data, folder, size);
   };
-  return takeSnapshot(folderTarget(folder, { guard, owner }), key, { ...options, ...link });
+  return takeSnapshot(folderTarget(folder, { guard, owner }), key, {
+    ...options,
+    ...link,
+    ...protection,
+    bytesMax,
+    folder,
+  });
 }
 
 /** Connects a run to the site's schedule and inventory. `place` is a real path or a server's address. */
@@ -126,8 +148,9 @@ async function writeSnapshot(
 ) {
   const dataDir = resolve(options.data);
   const endpoints = loadEndpoints(dataDir);
+  const isEncrypted = options.isEncrypted || (key && findKeyNote(dataDir) && true);
   const run = (stores: readonly StoreRemote[]) =>
-    snapshotSite({ dataDir, endpoints, stores }, target, key, options, attempts);
+    snapshotSite({ dataDir, endpoints, isEncrypted, stores }, target, key, options, attempts);
   const { manifest, summary, ...outcome } = await (externalStoreOf(endpoints)
     ? run([])
     : withStores(dataDir, 'backup', run)
@@ -147,6 +170,7 @@ export async function takeSnapshot(
   options: SnapshotOptions,
 ): Promise<number> {
   const { manifest, summary, endpoints, outcome } = await writeSnapshot(target, key, options);
+  await reportBackup(endpoints, options.data, options, options.folder);
   // A store names this destination if it loses readings later.
   const path = `/store/snapshot/saved?target=${encodeURIComponent(target.title)}`;
   await eachStore(endpoints, 5_000, (http) => http.send({ method: 'POST', path }).catch(() => {}));
@@ -164,7 +188,7 @@ export async function takeSnapshot(
       (one) =>
         `Snapshot ${one} is held, since it may have readings that the site has lost. To end that, add --release ${one}.`,
     ),
-    adviceFor('snapshot', endpoints, key),
+    adviceFor('snapshot', endpoints, { ...options, key }),
   ];
   const result = { target: target.title, bytes: size, ...outcome, encrypted: key !== undefined, ...summary };
   printResult(

@@ -72,7 +72,7 @@ export async function resetKeys({
       `Password of operator: ${password}`,
       ...(reader ? [`Password of reader: ${reader.password}`] : []),
       `Login link: ${link}`,
-      'Make a new backup, because an older one brings the old secrets back.',
+      'The recovery key of backups has changed. Print the new one: lattice backups --sheet',
       `\nStill exposed:\n${listed(exposed)}`,
     ].join('\n'),
   );

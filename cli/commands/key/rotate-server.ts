@@ -24,7 +24,6 @@ export async function rotateServerKey(options: Options): Promise<number> {
       serverKey: { pem, rsaPem, generation: (keys.serverKey?.generation ?? 0) + 1 },
     })),
   );
-  const text = `The server's key is now sha256//${keyPin}. Running nodes use it within seconds, and others once they are back.
-Make a new backup, because an older one brings the old key back.`;
+  const text = `The server's key is now sha256//${keyPin}. Running nodes use it within seconds, and others once they are back.`;
   return printResult(options.json, { keyPin }, text);
 }

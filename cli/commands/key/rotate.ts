@@ -21,6 +21,7 @@ interface Options {
 
 const HUB_NOTE =
   'Links between sites and their hub keep working, and still rely on the old key. After a theft, renew each: lattice hub invite NAME --replace';
+const SHEET_NOTE = 'The recovery key of backups has changed. Print the new one: lattice backups --sheet';
 const BACKUP_NOTE = 'Backups to the remote are paused. To continue them: lattice backups --new-key';
 
 export function rotateKey(options: Options & { grace: number }): Promise<number> {
@@ -57,7 +58,7 @@ async function changeKeys(
     const next = '`lattice key status` lists the devices that are still on old credentials.';
     const hub = status?.sites || status?.uplink ? [HUB_NOTE] : [];
     const ended = op === ADMIN.rotateKey ? ['Any open tokens, invitations and board links no longer work.'] : [];
-    const paused = backups?.remote ? [BACKUP_NOTE] : [];
+    const paused = backups ? [backups.remote ? BACKUP_NOTE : SHEET_NOTE] : [];
     io().stdout.write(`${[...summaryLines(summary), ...waiting, ...hub, ...paused, ...ended, next].join('\n')}\n`);
   }
   return isLate ? EXIT.failed : EXIT.ok;

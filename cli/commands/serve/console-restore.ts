@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { mkdtemp, open, rm, writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { equalSecrets } from '../../../core/auth/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
-import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { findKeyNote, keyFor, makePrivateDirectory, readKeyFile, writeKeyNote } from '../../../core/files/index.ts';
 import { guardSpace, loadSettings, settleNetwork } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import type { RestoreRequest, Restorer, RestoreState } from '../../../core/operations/recovery.ts';
@@ -97,7 +97,14 @@ export class ConsoleRestore implements Restorer {
     const { state } = this;
     const { confirm, source = this.#file } = request;
     const onProgress = (progress: RestoreState['progress']) => Object.assign(state, { progress });
-    const job = { ...request, source, signal: this.#stopped.signal, onProgress };
+    // An encrypted installation stays encrypted, with its own key.
+    const [own, note] = [keyFor(this.#dataDir), findKeyNote(this.#dataDir)];
+    if (own && request.keyFile && !readKeyFile(request.keyFile).id.equals(own.id))
+      refuse("This installation is encrypted with another key. Install it again with the backup's key, or with none.");
+    const keyFile = own?.file ?? request.keyFile;
+    if (keyFile && !relative(this.#dataDir, keyFile).startsWith('..'))
+      refuse('Keep the key file outside the data folder.');
+    const job = { ...request, source, keyFile, signal: this.#stopped.signal, onProgress };
     if (confirm === undefined) {
       state.found = await findBackups(job);
       state.backup = await runRestore({ ...job, ...state.found[0] }, '--dry-run', '--unverified');
@@ -109,8 +116,12 @@ export class ConsoleRestore implements Restorer {
     const choices = confirm.revokeSites.map((name) => `--revoke-site=${name}`);
     if (confirm.trial) choices.push('--trial');
     if (confirm.disconnectHub) choices.push('--disconnect-hub');
+    if (confirm.withoutKey) choices.push('--without-key');
+    if (confirm.unencrypted && !keyFile) choices.push('--unencrypted');
     try {
       await runRestore(job, '--data', staged, '--single-node', '--keep-sites', ...choices);
+      // The installation's own note is set aside with its other files.
+      if (note) await writeKeyNote({ ...note, folder: staged });
       // Check again that the site is empty, since it kept running during the restore and may have received data.
       await this.#assertEmpty();
     } catch (error) {

@@ -2,7 +2,6 @@ import { decodeRecord } from '../../../broker/persistence/state/index.ts';
 import { accountKeyOf, accountTopic, decodeAccount } from '../../../core/auth/index.ts';
 import { splitLines } from '../../../core/bytes/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
-import { keyFor } from '../../../core/files/index.ts';
 import { openAtGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
 import { MEASUREMENTS, meshDelivery } from '../../../core/protocol/index.ts';
@@ -26,8 +25,6 @@ export async function whyNotEmpty(dataDir: string): Promise<string | undefined> 
     const endpoints = loadEndpoints(dataDir);
     if (endpoints.nodes?.length !== 1) return 'it is not a single node';
     if (endpoints.stores?.length !== 1 || endpoints.etcd || endpoints.zookeeper) return 'it uses an external engine';
-    // Refuses to replace an encrypted site, since the new site might not be encrypted.
-    if (keyFor(dataDir) !== undefined) return 'it is encrypted';
     return (await findReadings(endpoints)) ?? (await findRecords(endpoints, readSecrets(dataDir)?.siteKey ?? ''));
   } catch (error) {
     return `it is stopped or does not respond (${messageOf(error)})`;

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { io } from '../../../core/command/io.ts';
+import { findKeyNote } from '../../../core/files/folder-key.ts';
 import { serviceFolder } from '../../../core/files/service-folder.ts';
 import { setAside } from './set-aside.ts';
 import { hasSystemd, systemctl } from './systemctl.ts';
@@ -14,7 +15,10 @@ const tell = (text: string): void => void io().stderr.write(`${text}\n`);
 export async function replacingEmptySite<T>(dataDir: string, fill: () => Promise<T>): Promise<T> {
   const hasSite = (): boolean => existsSync(join(dataDir, 'secrets.json'));
   if (dataDir !== serviceFolder() || !hasSystemd() || !hasSite()) return fill();
-  const obstacle = await (await import('./empty-site.ts')).whyNotEmpty(dataDir);
+  // The new site might not be encrypted.
+  const obstacle = findKeyNote(dataDir)
+    ? 'it is encrypted'
+    : await (await import('./empty-site.ts')).whyNotEmpty(dataDir);
   if (obstacle !== undefined) {
     tell(`The site in ${dataDir} is kept, since ${obstacle}. Only a running, empty site is replaced.`);
     return fill();

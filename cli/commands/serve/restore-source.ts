@@ -11,10 +11,12 @@ type Job = RestoreRequest & Run & { source: string };
 
 /** Resolves with the JSON result of `lattice restore`. */
 export async function runRestore(job: Job, ...options: string[]) {
-  const { source, snapshot, remotePassword, recoveryKey } = job;
+  const { source, snapshot, remotePassword, recoveryKey, keyFile } = job;
   const isRemote = isRemoteAddress(source);
   if (!isRemote && !isAbsolute(source)) refuse('Give the whole address or path.');
   if (!isRemote && recoveryKey) options.push('--recovery-key');
+  if (keyFile && !isAbsolute(keyFile)) refuse('Give the whole path of the key file.');
+  if (keyFile) options.push(`--encryption-key-file=${keyFile}`);
   if (snapshot !== undefined) options.push(`--snapshot=${snapshot}`);
   const input = `${isRemote ? `${remotePassword}\n` : ''}${recoveryKey}\n`;
   return commandResult(['restore', source, ...options], job, input);

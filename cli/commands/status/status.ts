@@ -416,6 +416,7 @@ export function statusText(mesh: MeshStatus): string {
     ...(mesh.waitingPis ? [`Pis      ${count(mesh.waitingPis)} waiting for approval: lattice device waiting`] : []),
     ...hubLines(mesh.gateways),
     ...alertLines(mesh.gateways),
+    ...backupLines(mesh),
     ...verdictLines(mesh),
     ...(mesh.isTrial ? ['', TRIAL_NOTICE] : []),
   ].join('\n');
@@ -436,6 +437,16 @@ function storeLines(mesh: MeshStatus): string[] {
     ...(mesh.storeMayCountTwice ? [`Store    ${inexact}`] : []),
     ...(storeLacks > 0 ? [`Store    is missing ${count(storeLacks)} readings that were written to it: ${advice}`] : []),
   ];
+}
+
+function backupLines({ gateways }: MeshStatus): string[] {
+  const { asksForCopy, needsSheet, lacksRoom } = gateways.find(({ backups }) => backups)?.backups ?? {};
+  return [
+    lacksRoom && 'the daily snapshot does not fit in its share of the disk',
+    asksForCopy &&
+      "no copy is off this site's disk: run `lattice backups --folder DIR` for a drive, or `lattice backups --decline-copy`",
+    needsSheet && 'a restore needs the recovery key: print it with `lattice backups --sheet`',
+  ].flatMap((line) => (line ? `Backups  ${line}` : []));
 }
 
 function verdictLines(mesh: MeshStatus): string[] {

@@ -104,6 +104,8 @@ export const gatewayStatusSchema = z.object({
     )
     .optional(),
   refusals: refusalsSchema,
+  /** What the owner should do about backups. It is no problem. `GET /backups` explains the fields. */
+  backups: z.object({ asksForCopy: z.boolean(), needsSheet: z.boolean(), lacksRoom: z.boolean() }).partial().optional(),
   /** The use of limits that a large fleet can reach. `advice` says what happens at the limit, and what to do. */
   limits: z.array(z.object({ name: z.string(), used: count, max: count, advice: z.string() })).optional(),
   /** This gateway's own store writes, regardless of which gateway owns the devices now. */

@@ -58,14 +58,13 @@ async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
     recoveryCodes(collections.of(RECOVERY_CODES), clock, directory).valid(),
   ]);
   const fixedZone = overrides.find(({ name }) => name === 'timeZone')?.value.toString();
-  const { last, schedule } = backups?.backups ?? {};
   const done = {
     login: [...directory.users.values()].some(({ username, role }) => role === 'operator' && username !== 'operator'),
     region: (fixedZone ? saved.units : saved.timeZone) !== undefined,
     phone: contacts.records.size > 0,
     device: hasDevice(site),
     alarm: [...rules.records.values()].some((rule) => targetsOf(rule).length > 1),
-    backup: last?.isOffDisk === true && schedule !== 'off',
+    backup: backups !== undefined && !backups.asksForCopy && !backups.needsSheet,
     recoveryCode: codes.size > 0,
   };
   return { done, hasHeartbeat: heartbeat.records.size > 0, fixedZone, dhcp: site.deps.network?.().dhcp };

@@ -9,18 +9,26 @@ import { adminAccess, confirmedRequest, router } from '../../api/index.ts';
 import { readRecoveryKey, spawnCommand } from '../../jobs/backups/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { readingsRoutes } from './readings.ts';
+import { RevocationWriter } from './revocations.ts';
 
 const TICKET_MS = 3_600_000;
 
-/** Downloads a backup, restores one on a new installation, and brings back readings. */
+/** Downloads a backup, restores one on a new installation, brings back readings, and tells the backups of revocations. */
 export const recovery: Feature = {
   name: 'recovery',
-  start: (site) => ({
-    routes(app) {
-      serve(app, site);
-      readingsRoutes(app, site);
-    },
-  }),
+  start(site) {
+    const backups = site.cluster.leaderTasks?.backups;
+    const revocations = backups && new RevocationWriter(site, backups);
+    revocations?.start();
+    return {
+      routes(app) {
+        serve(app, site);
+        readingsRoutes(app, site);
+      },
+      status: () => ({ backups: backups?.advice }),
+      close: () => revocations?.stop(),
+    };
+  },
 };
 
 function refuse(reason: string): never {
@@ -64,6 +72,7 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Si
     async function* whole(): AsyncGenerator<Uint8Array> {
       yield* output;
       await ended;
+      void cluster.leaderTasks?.backups?.made({ isOffDisk: true, needsKey: false }).catch(() => {});
     }
     // The command encrypts a snapshot's files one by one, so that a restore can read them in any order.
     return Readable.from(isSnapshot ? whole() : encryptStream(readRecoveryKey(allowed.recoveryKey), whole()));

@@ -4,11 +4,12 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import type { BackupsChange } from '../../../core/operations/backups.ts';
 import { type Clock, DAY_MS } from '../../../core/time/index.ts';
+import { AUTOMATIC_FOLDER, isAutomatic } from './automatic.ts';
 import { lacksDrive } from './drives.ts';
 import { checkFolder } from './files.ts';
 import { testRemote } from './rclone.ts';
 import { firstRecoveryKey, newRecoveryKey, readRecoveryKey, sheetOf } from './recovery.ts';
-import { kindOf, type Secrets, type Setting, secretsOf } from './setting.ts';
+import { kindOf, recoveryKeysOf, type Secrets, type Setting, secretsOf } from './setting.ts';
 
 const sheetText = (secrets?: Secrets) =>
   secrets?.login && JSON.stringify(sheetOf('', secrets.login, secrets.recoveryKey, secrets.hostKeys));
@@ -20,12 +21,13 @@ const sheetText = (secrets?: Secrets) =>
 export async function changeDestination(
   old: Setting | undefined,
   change: BackupsChange,
-  { meshDir, keys, clock }: { clock: Clock; meshDir: string; keys: SiteKeyRing },
+  { meshDir, keys, clock, hasDefault }: { clock: Clock; meshDir: string; keys: SiteKeyRing; hasDefault?: boolean },
 ): Promise<{ place?: Pick<Setting, 'folder' | 'isMounted'> | undefined; snapshots: Setting['snapshots'] }> {
   const { remote, resume, newKey } = change;
   // An unchanged folder is not normalized: `adoptBackups` sends a remote's address back in this field, and its `//` must survive.
   const given = change.folder === old?.folder ? change.folder : change.folder && normalize(change.folder);
-  const folder = remote ? addressOf(remote) : (given ?? old?.folder ?? join(meshDir, 'backups'));
+  const own = join(meshDir, hasDefault && change.kind !== 'files' ? AUTOMATIC_FOLDER : 'backups');
+  const folder = remote ? addressOf(remote) : (given ?? (old && !isAutomatic(old.folder) ? old.folder : own));
   const isRemote = isRemoteAddress(folder);
   const kind = change.kind ?? (old && !isRemote ? kindOf(old) : 'snapshots');
   // Checks that the address can be parsed again once it has been saved.
@@ -39,6 +41,7 @@ export async function changeDestination(
   if (change.keep || folder !== old?.folder) snapshots.adoptsKeep = change.keep === undefined;
   const saved = secretsOf(old, keys);
   const predatesRotation = saved && !(resume && isRemote) && !secretsOf(old, { siteKey: keys.siteKey });
+  if (saved || newKey) snapshots.earlierKeys = encryptSecret('backups', recoveryKeysOf(old, keys), keys);
   if (remote || newKey) {
     const recoveryKey =
       newKey || predatesRotation ? newRecoveryKey() : (saved?.recoveryKey ?? firstRecoveryKey(keys.siteKey));
@@ -53,7 +56,7 @@ export async function changeDestination(
   else if (saved && resume) snapshots.secret = encryptSecret('backups', saved, keys);
   // Backups that a restore has paused stay paused, unless the change gives a destination, `resume`, or a new key for a remote. A new key
   // gets its own folder on the remote, so a restored copy of the site cannot overwrite the original site's backups.
-  if (old && !(remote || given || resume || (newKey && isRemote))) return { snapshots };
+  if (old?.folder === folder && !(remote || given || resume || (newKey && isRemote))) return { snapshots };
   const { isMounted, isDrive } = isRemote
     ? { isMounted: false, isDrive: false }
     : await checkFolder(folder, meshDir, old);

@@ -3,6 +3,7 @@ import { dirname, isAbsolute, join, sep } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../core/files/index.ts';
 import { guardSpace } from '../../../core/local-mesh/index.ts';
+import { AUTOMATIC_FOLDER } from './automatic.ts';
 import type { Run, WriteBackup } from './command.ts';
 import { guardDrive, isMountPoint, isOffDisk, isUnmounted, whyUnwritable } from './drives.ts';
 import { keepOption, kindOf, type Setting } from './setting.ts';
@@ -18,16 +19,17 @@ export async function checkFolder(folder: string, meshDir: string, old?: Setting
     throw new LatticeError('USAGE', `Cannot use the folder ${folder}: ${reason}.`);
   };
   if (!isAbsolute(folder) || /\p{Cc}/u.test(folder)) refuse('give an absolute path');
-  if (folder === join(meshDir, 'backups')) await makePrivateDirectory(folder);
+  const own = ['backups', AUTOMATIC_FOLDER];
+  if (own.some((each) => folder === join(meshDir, each))) await makePrivateDirectory(folder);
   if (await isUnmounted(folder)) refuse('its disk is not mounted');
   const reason = await whyUnwritable(folder);
   if (reason !== undefined) refuse(reason);
   const real = await realpath(folder);
-  const [own, root, data] = await Promise.all([stat(real), stat(sep), realpath(meshDir)]);
-  if (`${real}${sep}`.startsWith(`${data}${sep}`) && real !== join(data, 'backups'))
+  const [found, root, data] = await Promise.all([stat(real), stat(sep), realpath(meshDir)]);
+  if (`${real}${sep}`.startsWith(`${data}${sep}`) && !own.some((each) => real === join(data, each)))
     refuse(`within the data folder, only ${join(meshDir, 'backups')} may hold backups`);
   // The empty mount point of a missing disk is writable, and would fill the system's disk.
-  const [isMounted, isDrive] = [own.dev !== root.dev, await isMountPoint(real)];
+  const [isMounted, isDrive] = [found.dev !== root.dev, await isMountPoint(real)];
   if (old?.folder === folder && ((old.isMounted && !isMounted) || (old.snapshots.drive === folder && !isDrive)))
     refuse('its disk is not mounted');
   return { isMounted, isDrive };

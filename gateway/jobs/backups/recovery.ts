@@ -35,6 +35,13 @@ export function readRecoveryKey(typed: string): EncryptionKey {
   return new EncryptionKey(hashOf('key', digits), 'the recovery sheet');
 }
 
+const FOLDER_STEPS = [
+  "Install Lattice on the new machine, and mount the drive. Give it the old one's network address, so that devices reconnect.",
+  'Open its console, choose to restore a backup, and enter the recovery key. Or run, with sudo if it is the Debian package: lattice restore FOLDER --recovery-key',
+  'Log in with your old password.',
+  'Unless this is a trial, resume the backups in the console, or run `lattice backups --resume`. This sheet stays valid.',
+];
+
 export const HOST_KEY_MARK = '?hostkey=';
 
 /** One fingerprint over all keys in the known_hosts lines, since rclone may choose any. It omits the host's name, which may change. */
@@ -43,7 +50,14 @@ export function fingerprintOf(hostKeys: string): string {
   return hashOf('host', [...new Set(keys)].sort().join()).toString('hex', 0, 10);
 }
 
-export function sheetOf(site: string, login: RemoteLogin, recoveryKey: string, hostKeys?: string): RecoverySheet {
+/** `login` is absent for backups in a folder. */
+export function sheetOf(
+  site: string,
+  login: RemoteLogin | undefined,
+  recoveryKey: string,
+  hostKeys?: string,
+): RecoverySheet {
+  if (login === undefined) return { site, recoveryKey, steps: FOLDER_STEPS };
   const address = addressOf(login) + (hostKeys ? HOST_KEY_MARK + fingerprintOf(hostKeys) : '');
   const steps = [
     "Install Lattice and rclone on the new machine. Give it the old one's network address, so that devices reconnect.",

@@ -1,8 +1,10 @@
+import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
 import { factsOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
+import { type EncryptionKey, findKeyNote, keyFor } from '../../../core/files/index.ts';
+import { addressOf, isRemoteAddress, parseAddress, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import type {
   Backups,
   BackupsChange,
@@ -15,8 +17,9 @@ import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
 import { type Clock, DAY_MS, HOUR_MS, type Timer } from '../../../core/time/index.ts';
-import { type Coordinator, type Followed, follow } from '../../cluster/coordination/index.ts';
+import { type Coordinator, type Followed, follow, type KeyValue } from '../../cluster/coordination/index.ts';
 import { cronSchedule, isCronExpression, type Schedule } from '../scheduler/index.ts';
+import { AUTOMATIC_FOLDER, evictAutomatic, isAutomatic } from './automatic.ts';
 import type { Run, WriteBackup } from './command.ts';
 import { changeDestination } from './destination.ts';
 import { listDrives } from './drives.ts';
@@ -30,8 +33,21 @@ import {
   knownIn,
   withReport,
 } from './inventory.ts';
-import { firstRecoveryKey, sheetOf } from './recovery.ts';
-import { KEY, keepOption, kindOf, type Setting, SNAPSHOTS_KEY, secretsOf, settingIn } from './setting.ts';
+import { readRecoveryKey, sheetOf } from './recovery.ts';
+import { prefixOf } from './revocations.ts';
+import {
+  KEY,
+  keepOption,
+  kindOf,
+  OWNER_KEY,
+  type Owner,
+  ownerIn,
+  recoveryKeysOf,
+  type Setting,
+  SNAPSHOTS_KEY,
+  secretsOf,
+  settingIn,
+} from './setting.ts';
 
 const PRESETS = new Map([
   ['hourly', '0 * * * *'],
@@ -43,6 +59,8 @@ const RETRY_MS = { min: 10_000, max: HOUR_MS };
 const OVERDUE_MS = 15 * 60_000;
 /** An older backup no longer counts as a copy of the site. The limit allows for a monthly schedule. */
 const COPY_AGE_MS_MAX = 32 * DAY_MS;
+/** The automatic snapshots begin this long after a site's first start, and their space is then checked at this interval. */
+const TEND_MS = { first: 15 * 60_000, every: 60_000 };
 const LARGE_FILE_BYTES = 50_000_000;
 const ROTATED = findingOf(
   'BACKUP_FAILED',
@@ -57,6 +75,13 @@ const RESTORED = findingOf(
   ' or with `lattice backups --resume`.',
 );
 
+/** A place with backups of the site, and the key that their secrets need. */
+export interface Destination {
+  place: string;
+  key: EncryptionKey | undefined;
+  remote?: { login: RemoteLogin; hostKeys?: string | undefined };
+}
+
 export interface ScheduledBackupsOptions {
   site: string;
   gateway: string;
@@ -66,6 +91,10 @@ export interface ScheduledBackupsOptions {
   group: Pick<Coordinator, 'get' | 'range' | 'watch' | 'transaction'>;
   keys: SiteKeyRing;
   write: WriteBackup;
+  /** Whether a site without a schedule makes automatic snapshots. */
+  hasDefault?: boolean;
+  /** Whether several nodes hold the site, so that it has a copy off each disk. */
+  isReplicated?: boolean;
   /** Whether the site has a month of readings on only one disk, and so depends on its backups. */
   needsCopy?: (() => Promise<boolean>) | undefined;
   clock: Clock;
@@ -80,10 +109,14 @@ export interface ScheduledBackupsOptions {
  * jobs do, because the folder is on one machine.
  */
 export class ScheduledBackups {
+  /** Called when the setting, the recovery key or the known places may have changed. */
+  onChange = (): void => {};
   readonly #options: ScheduledBackupsOptions;
   readonly #stopped = new AbortController();
   #backups: Setting | undefined;
-  #damage: Finding | undefined;
+  /** Undefined until the KV store has been read. */
+  #known: { owner: Owner; inventory: Inventory } | undefined;
+  #tending: Timer | undefined;
   #progress: { shown: BackupsView['progress']; atMs: number } | undefined;
   #schedule: Schedule | undefined;
   #retry: Timer | undefined;
@@ -96,9 +129,12 @@ export class ScheduledBackups {
   /** Follows the setting until `stop`. Never rejects. */
   start(): Promise<void> {
     const apply = ({ records, changed, isReload }: Followed): void => {
-      this.#damage = damageIn(inventoryIn([...records.values()]));
-      if (changed.length > 0) this.#follow(settingIn([...records.values()]), isReload ? RETRY_MS.min : 0);
+      const all = [...records.values()];
+      this.#known = { owner: ownerIn(all), inventory: inventoryIn(all) };
+      if (changed.length > 0) this.#follow(settingIn(all), isReload ? RETRY_MS.min : 0);
+      this.onChange();
     };
+    if (this.#options.hasDefault) this.tendAfter(TEND_MS.first);
     // Without a quorum, the last known setting stays in force.
     return follow(this.#options, { prefix: KEY }, this.#stopped.signal, {
       unloaded: 'wait',
@@ -107,8 +143,18 @@ export class ScheduledBackups {
     });
   }
 
+  /** Looks after the automatic snapshots, from then on. */
+  tendAfter(waitMs: number): void {
+    const { clock, log } = this.#options;
+    this.#tending = clock.setTimer(waitMs, async () => {
+      await this.#tend().catch((error) => log.debug({ reason: messageOf(error) }, 'failed to tend the snapshots'));
+      if (!this.#stopped.signal.aborted) this.tendAfter(TEND_MS.every);
+    });
+  }
+
   async stop(): Promise<void> {
     this.#stopped.abort();
+    this.#tending?.cancel();
     this.#follow(undefined);
     await this.#running;
   }
@@ -117,33 +163,61 @@ export class ScheduledBackups {
   get problems(): Finding[] {
     const backups = this.#backups;
     const isOwn = !backups || backups.schedule === 'off' || backups.gateway === this.#options.gateway;
-    const damage = this.#damage && {
-      ...this.#damage,
-      reason: `${this.#damage.reason} Or run \`lattice backups --ack\`.`,
-    };
+    const found = damageIn(this.#known?.inventory ?? []);
+    const damage = found && { ...found, reason: `${found.reason} Or run \`lattice backups --ack\`.` };
     const own = isOwn ? [damage, this.#sheetProblem(backups)] : [];
     return [backups && this.#problemOf(backups, isOwn), ...own].filter((finding) => finding !== undefined);
   }
 
+  /** What `lattice status` asks of the owner, without failing. */
+  get advice(): Advice | undefined {
+    return this.#known && this.#options.hasDefault ? this.#adviceOf(this.#backups, this.#known.owner) : undefined;
+  }
+
+  get hasBackups(): boolean {
+    return Boolean(this.#backups?.last ?? this.#known?.inventory.some(({ kept }) => kept.length > 0));
+  }
+
+  get recoveryKeys(): string[] {
+    return recoveryKeysOf(this.#backups, this.#options.keys);
+  }
+
+  /** The schedule's destination, and the folders of other snapshots. A restored site has none of the original's until it writes there. */
+  destinations(): Destination[] {
+    const [{ meshDir, gateway }, setting] = [this.#options, this.#backups];
+    const [dataKey, recoveryKey] = [keyFor(meshDir), readRecoveryKey(this.recoveryKeys[0] as string)];
+    const known = this.#known?.inventory.filter(({ kept, key }) => kept.length > 0 && key === prefixOf(dataKey)) ?? [];
+    const folders = known.map(({ place }) => place);
+    const isOwn = setting?.last && setting.gateway === gateway && !this.#isPaused(setting);
+    if (isOwn && kindOf(setting) === 'files') folders.push(setting.folder);
+    const all = [...new Set(folders)].map(
+      (place): Destination => ({ place, key: dataKey ?? (isAutomatic(place) ? undefined : recoveryKey) }),
+    );
+    if (!isOwn || !isRemoteAddress(setting.folder) || this.#predatesRotation(setting)) return all;
+    return [
+      ...all,
+      { place: `${setting.folder} ${prefixOf(recoveryKey)}`, key: recoveryKey, remote: this.#secretsOf(setting) },
+    ];
+  }
+
   async view(): Promise<BackupsView> {
-    const { clock, needsCopy } = this.#options;
+    const { needsCopy, hasDefault } = this.#options;
     const { keyValues } = await this.#options.group.range({ prefix: KEY });
-    const [setting, damage] = [settingIn(keyValues), damageIn(inventoryIn(keyValues))?.reason];
+    const setting = settingIn(keyValues) ?? (hasDefault ? this.#defaultSetting(TEND_MS.first) : undefined);
+    const [advice, damage] = [this.#adviceOf(setting, ownerIn(keyValues)), damageIn(inventoryIn(keyValues))?.reason];
     const hasDamage = damage !== undefined || undefined;
     const last = setting?.last;
-    const hasCopy = last?.isOffDisk && clock.wallMs() - last.atMs < COPY_AGE_MS_MAX;
-    const lacksCopy = (!hasCopy && (await needsCopy?.())) || undefined;
-    if (setting === undefined) return { lacksCopy, problem: damage, hasDamage };
-    const [{ snapshots, ...backups }, kind] = [setting, kindOf(setting)];
+    const lacksCopy = (advice.asksForCopy && (await needsCopy?.())) || undefined;
+    if (setting === undefined) return { ...advice, lacksCopy, problem: damage, hasDamage };
+    const [{ snapshots: _, ...backups }, kind] = [setting, kindOf(setting)];
     return {
       backups,
       problem: this.#problemOf(setting, true)?.reason ?? damage,
       hasDamage,
       kind,
-      ...(isRemoteAddress(backups.folder) && {
-        remote: parseAddress(backups.folder),
-        needsSheet: snapshots.needsSheet,
-      }),
+      ...advice,
+      ...(isRemoteAddress(backups.folder) && { remote: parseAddress(backups.folder) }),
+      isAutomatic: isAutomatic(backups.folder) || undefined,
       progress: this.#progress?.shown,
       isPaused: this.#isPaused(setting) || undefined,
       lacksCopy,
@@ -154,6 +228,22 @@ export class ScheduledBackups {
   /** Resolves with the snapshots that the site remembers. */
   async report(report: SnapshotReport): Promise<string[]> {
     return knownIn(await this.#updateInventory((old) => withReport(old, report)));
+  }
+
+  /** Notes a backup, whether it was scheduled or not. */
+  async made({ isOffDisk, needsKey }: { isOffDisk: boolean; needsKey: boolean }): Promise<void> {
+    const [id, nowMs] = [idOf(await this.recoveryKey()), Math.floor(this.#options.clock.wallMs())];
+    await this.#updateOwner((old) => ({
+      ...(isOffDisk && { copyMs: nowMs }),
+      ...(needsKey && old.neededKey?.id !== id && { neededKey: { id, sinceMs: nowMs } }),
+    }));
+  }
+
+  async keys() {
+    const { keyValues } = await this.#options.group.range({ prefix: KEY });
+    const recoveryKeys = recoveryKeysOf(settingIn(keyValues), this.#options.keys);
+    const isSaved = ownerIn(keyValues).savedKey === idOf(recoveryKeys[0] as string);
+    return { recoveryKeys, isSaved, isEncrypted: findKeyNote(this.#options.meshDir) !== undefined };
   }
 
   /** Where the backups are, and for a remote the input that `lattice restore` needs to open it. */
@@ -168,31 +258,35 @@ export class ScheduledBackups {
     return listDrives(this.#options.meshDir);
   }
 
-  /**
-   * The recovery key that encrypts a downloaded backup. One saved before a site key rotation is not used: it may have leaked with the old
-   * site key, and the backup contains the new site key.
-   */
+  /** The recovery key of new backups. */
   async recoveryKey(): Promise<string> {
-    const { siteKey } = this.#options.keys;
-    return secretsOf(await this.#read(), { siteKey })?.recoveryKey ?? firstRecoveryKey(siteKey);
+    return (await this.keys()).recoveryKeys[0] as string;
   }
 
-  /** Throws USAGE without a remote. */
   async sheet(): Promise<RecoverySheet> {
-    const setting = await this.#update((old) => {
-      if (old && isRemoteAddress(old.folder))
-        return { ...old, snapshots: { ...old.snapshots, needsSheet: undefined, sheetDueMs: undefined } };
-      throw new LatticeError('USAGE', 'Only backups to a remote have a recovery sheet.');
-    });
-    const { login, recoveryKey, hostKeys } = this.#secretsOf(setting);
-    return sheetOf(this.#options.site, login, recoveryKey, hostKeys);
+    const [setting, { recoveryKeys, isSaved }] = [await this.#read(), await this.keys()];
+    const remote = setting && isRemoteAddress(setting.folder) ? this.#secretsOf(setting) : undefined;
+    const recoveryKey = remote?.recoveryKey ?? (recoveryKeys[0] as string);
+    await this.#updateOwner(() => ({ savedKey: idOf(recoveryKey) }));
+    // A folder's earlier snapshots can be sealed now, so the next run is due.
+    const isDue =
+      !remote && !isSaved && setting?.last && kindOf(setting) === 'snapshots' && !isAutomatic(setting.folder);
+    if (setting)
+      await this.#update((old = setting) => ({
+        ...old,
+        dueMs: isDue ? Math.min(old.dueMs, Math.floor(this.#options.clock.wallMs())) : old.dueMs,
+        snapshots: { ...old.snapshots, needsSheet: undefined, sheetDueMs: undefined },
+      }));
+    return sheetOf(this.#options.site, remote?.login, recoveryKey, remote?.hostKeys);
   }
 
   /** Choosing a destination moves the backups to this gateway. The first one there starts at once. Throws USAGE. */
-  async change({ ack, ...change }: BackupsChange): Promise<BackupsView> {
+  async change({ ack, declineCopy, ...change }: BackupsChange): Promise<BackupsView> {
     const { gateway, host, timeZone, clock, random } = this.#options;
     if (ack) await this.#updateInventory((all) => all.map(acknowledged));
-    if (ack && Object.values(change).every((value) => value === undefined)) return this.view();
+    if (declineCopy !== undefined) await this.#updateOwner(() => ({ isCopyDeclined: declineCopy }));
+    if ((ack || declineCopy !== undefined) && Object.values(change).every((value) => value === undefined))
+      return this.view();
     const before = await this.#read();
     const { folder } = await this.#update(async (old) => {
       const { schedule = old?.schedule ?? 'daily', keep = old?.keep ?? 7 } = change;
@@ -228,6 +322,55 @@ export class ScheduledBackups {
     });
   }
 
+  #defaultSetting(dueInMs: number): Setting {
+    const { gateway, host, timeZone, meshDir, clock } = this.#options;
+    const [folder, dueMs] = [join(meshDir, AUTOMATIC_FOLDER), Math.floor(clock.wallMs()) + dueInMs];
+    const here = { gateway, host, timeZone: timeZone(), folder, isMounted: false };
+    return { id: '0', schedule: 'daily', keep: 7, ...here, dueMs, failures: 0, snapshots: { folder } };
+  }
+
+  /** Frees the space of the automatic snapshots if need be. Starts them, or takes them over from a folder or node that is gone. */
+  async #tend(): Promise<void> {
+    const { meshDir, gateway, clock, log } = this.#options;
+    const own = join(meshDir, AUTOMATIC_FOLDER);
+    const isOn = (setting?: Setting): boolean =>
+      !setting || (isAutomatic(setting.folder) && setting.schedule !== 'off');
+    const isOrphaned = (setting?: Setting): boolean =>
+      !setting ||
+      (isOn(setting) &&
+        (setting.gateway === gateway ? setting.folder !== own : clock.wallMs() - setting.dueMs > 3 * HOUR_MS));
+    if (this.#running || !this.#known) return;
+    const isInUse = isOn(this.#backups) && (this.#backups?.gateway ?? gateway) === gateway;
+    const reason = await evictAutomatic(meshDir, isInUse, clock.wallMs());
+    if (reason) {
+      log.warn({ reason }, 'deleted the automatic snapshots');
+      await this.#updateInventory((all) => all.filter(({ place }) => !isAutomatic(place)));
+    }
+    if (!isOrphaned(this.#backups) && !(reason && isInUse)) return;
+    await this.#update((old) => {
+      if (old && !isOrphaned(old) && !(reason && isOn(old))) return old;
+      const next = this.#defaultSetting(0);
+      const kept = old && { id: old.id, schedule: old.schedule, keep: old.keep };
+      return { ...next, ...kept, snapshots: { ...old?.snapshots, ...next.snapshots } };
+    });
+  }
+
+  #adviceOf(setting: Setting | undefined, { copyMs = -Infinity, isCopyDeclined, savedKey, neededKey }: Owner): Advice {
+    const { clock, keys, isReplicated } = this.#options;
+    const lastCopyMs = Math.max(copyMs, setting?.last?.isOffDisk ? setting.last.atMs : -Infinity);
+    const hasCopy = isReplicated || clock.wallMs() - lastCopyMs < COPY_AGE_MS_MAX;
+    const isChosen = setting && setting.schedule !== 'off' && !isAutomatic(setting.folder);
+    const usesKey = neededKey || (isChosen && !findKeyNote(this.#options.meshDir));
+    const needsSheet = isRemoteAddress(setting?.folder ?? '')
+      ? setting?.snapshots.needsSheet
+      : usesKey && savedKey !== idOf(recoveryKeysOf(setting, keys)[0] as string);
+    return {
+      asksForCopy: !(hasCopy || isCopyDeclined) || undefined,
+      needsSheet: needsSheet || undefined,
+      lacksRoom: (setting?.schedule !== 'off' && !isChosen && setting?.snapshots.lacksRoom) || undefined,
+    };
+  }
+
   /**
    * Whether snapshot backups are paused because this site was restored, and the original site may still write to the same destination.
    * False for the data folder's own `backups`, which is not shared. Also false if the recovery key predates a rotation of the site key,
@@ -251,9 +394,12 @@ export class ScheduledBackups {
   }
 
   #sheetProblem(setting: Setting | undefined): Finding | undefined {
-    if (!setting?.snapshots.needsSheet || setting.schedule === 'off' || !isRemoteAddress(setting.folder))
-      return undefined;
-    if (this.#options.clock.wallMs() < (setting.snapshots.sheetDueMs ?? 0)) return undefined;
+    const owner = this.#known?.owner ?? {};
+    if (!setting || setting.schedule === 'off' || isAutomatic(setting.folder)) return undefined;
+    const dueMs = isRemoteAddress(setting.folder)
+      ? (setting.snapshots.sheetDueMs ?? 0)
+      : (owner.neededKey?.sinceMs ?? Infinity) + DAY_MS;
+    if (this.#options.clock.wallMs() < dueMs || !this.#adviceOf(setting, owner).needsSheet) return undefined;
     return findingOf('BACKUP_FAILED', { aspect: 'backup-sheet' });
   }
 
@@ -265,6 +411,8 @@ export class ScheduledBackups {
     // A failure and the delay that other gateways see are one problem, so the aspect is not part of the subject.
     if (error !== undefined && withError)
       return findingOf('BACKUP_FAILED', {}, { aspect: 'backup-failed', cause: setting.snapshots.cause ?? error });
+    // Another node takes over the automatic snapshots.
+    if (isAutomatic(setting.folder)) return undefined;
     // A backup that is making progress is not overdue, since a first upload can take hours.
     if (this.#progress && this.#options.clock.monotonicMs() - this.#progress.atMs < OVERDUE_MS) return undefined;
     const lateMs = this.#options.clock.wallMs() - dueMs;
@@ -281,6 +429,8 @@ export class ScheduledBackups {
     this.#schedule = undefined;
     if (backups?.gateway !== gateway || backups.schedule === 'off' || this.#stopped.signal.aborted) return;
     if (this.#running !== undefined || this.#isPaused(backups) || this.#predatesRotation(backups)) return;
+    // A restored or copied site must not write into the original's data folder.
+    if (isAutomatic(backups.folder) && backups.folder !== join(this.#options.meshDir, AUTOMATIC_FOLDER)) return;
     const run = (): void => {
       this.#running ??= this.#run(backups).finally(() => {
         this.#running = undefined;
@@ -315,24 +465,21 @@ export class ScheduledBackups {
     );
     this.#progress = undefined;
     if (signal.aborted) return;
-    if (outcome.error !== undefined) log.error({ code: 'BACKUP_FAILED', reason: outcome.error }, 'backup failed');
+    const lacksRoom = isAutomatic(backups.folder) && outcome.error?.includes('DISK_FULL: ');
+    if (outcome.error !== undefined && !lacksRoom)
+      log.error({ code: 'BACKUP_FAILED', reason: outcome.error }, 'backup failed');
     // The setting may have changed during the run.
     const ended = (now = backups): Setting => {
       if (!isSameTarget(now, backups)) return now;
+      const next = { error: undefined, failures: 0, dueMs: now.schedule === 'off' ? 0 : this.#nextMs(now) };
+      if (lacksRoom) return { ...now, ...next, snapshots: { ...now.snapshots, lacksRoom } };
       if (outcome.error !== undefined) {
         const { error, cause } = outcome;
         return { ...now, error, snapshots: { ...now.snapshots, cause }, failures: now.failures + 1 };
       }
-      const snapshots = { ...now.snapshots, isRestored: undefined, adoptsKeep: undefined };
+      const snapshots = { ...now.snapshots, isRestored: undefined, adoptsKeep: undefined, lacksRoom: undefined };
       const keep = Math.min(1_000, (now.snapshots.adoptsKeep && outcome.keep) || now.keep);
-      return {
-        ...now,
-        ...outcome,
-        keep,
-        snapshots,
-        failures: 0,
-        dueMs: now.schedule === 'off' ? 0 : this.#nextMs(now),
-      };
+      return { ...now, ...outcome, ...next, keep, snapshots };
     };
     // Also kept in memory, so that `status` shows a failure that the KV store could not record.
     this.#backups = await this.#update(ended).catch(() => ended(this.#backups));
@@ -383,11 +530,19 @@ export class ScheduledBackups {
     }
   }
 
-  async #updateInventory(change: (old: Inventory) => Inventory): Promise<Inventory> {
-    const [{ group }, key] = [this.#options, INVENTORY_KEY];
+  #updateInventory(change: (old: Inventory) => Inventory): Promise<Inventory> {
+    return this.#updateKey(INVENTORY_KEY, (found) => change(inventoryIn(found)));
+  }
+
+  #updateOwner(change: (old: Owner) => Owner): Promise<Owner> {
+    return this.#updateKey(OWNER_KEY, (found) => ({ ...ownerIn(found), ...change(ownerIn(found)) }));
+  }
+
+  async #updateKey<T>(key: string, change: (found: readonly KeyValue[]) => T): Promise<T> {
+    const { group } = this.#options;
     for (;;) {
       const { keyValues } = await group.range({ prefix: key });
-      const after = change(inventoryIn(keyValues));
+      const after = change(keyValues);
       const compare = [{ key, target: 'version', op: '=', value: keyValues[0]?.version ?? 0 } as const];
       const success = [{ op: 'put', key, value: JSON.stringify(after) } as const];
       if ((await group.transaction({ compare, success, failure: [] })).succeeded) return after;
@@ -410,6 +565,10 @@ export class ScheduledBackups {
     return nextMs;
   }
 }
+
+type Advice = Pick<BackupsView, 'asksForCopy' | 'needsSheet' | 'lacksRoom'>;
+
+const idOf = (recoveryKey: string): string => hash('sha256', recoveryKey).slice(0, 16);
 
 function isSameTarget(a: Setting, b: Setting): boolean {
   return (

@@ -1,9 +1,11 @@
 import { z } from 'zod';
-import { decryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
+import { allSiteKeys, decryptSecret, encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { isRemoteAddress, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import { type Backups, backupsSchema } from '../../../core/operations/backups.ts';
 import type { KeyValue } from '../../cluster/coordination/index.ts';
+import { isAutomatic } from './automatic.ts';
+import { firstRecoveryKey } from './recovery.ts';
 
 export const KEY = 'lattice/backups';
 /** KEY holds the record that the API shows. This key holds the rest, including the secrets. */
@@ -16,6 +18,9 @@ const snapshotsSchema = z.looseObject({
   drive: z.string().optional(),
   /** `Secrets`, encrypted. */
   secret: z.string().optional(),
+  /** Replaced recovery keys, encrypted. */
+  earlierKeys: z.string().optional(),
+  lacksRoom: z.boolean().optional(),
   needsSheet: z.boolean().optional(),
   /** When `needsSheet` becomes a problem. */
   sheetDueMs: z.number().optional(),
@@ -49,8 +54,55 @@ export const kindOf = ({ folder, snapshots }: Setting): 'snapshots' | 'files' =>
 export const keepOption = ({ keep, snapshots }: Setting): string[] =>
   snapshots.adoptsKeep ? [] : ['--keep', String(keep)];
 
-export const secretsOf = (setting: Setting | undefined, keys: SiteKeyRing) =>
+export const secretsOf = (setting: Pick<Setting, 'snapshots'> | undefined, keys: SiteKeyRing) =>
   decryptSecret('backups', setting?.snapshots.secret ?? '', keys) as Secrets | undefined;
 
-export const schedulesSnapshots = ({ key, value }: Pick<KeyValue, 'key' | 'value'>): boolean =>
-  key === SNAPSHOTS_KEY && tryParseJson(value, snapshotsSchema)?.folder !== undefined;
+/**
+ * The recovery key of new backups, and then those of older ones. One that was saved before a site key rotation is not the first: it may
+ * have leaked with the old site key, and a new backup contains the new one.
+ */
+export function recoveryKeysOf(setting: Pick<Setting, 'snapshots'> | undefined, keys: SiteKeyRing): string[] {
+  const { siteKey } = keys;
+  const present = secretsOf(setting, { siteKey })?.recoveryKey ?? firstRecoveryKey(siteKey);
+  const earlier = (decryptSecret('backups', setting?.snapshots.earlierKeys ?? '', keys) ?? []) as string[];
+  const saved = secretsOf(setting, keys)?.recoveryKey ?? present;
+  return [...new Set([present, saved, ...earlier, ...allSiteKeys(keys).map(firstRecoveryKey)])];
+}
+
+/** Gives a restored setting the recovery keys that have replaced its own. Other entries pass unchanged. */
+export function withRecoveryKeys<T extends Pick<KeyValue, 'key' | 'value'>>(
+  entry: T,
+  all: string[],
+  keys: SiteKeyRing,
+): T {
+  const snapshots = entry.key === SNAPSHOTS_KEY && tryParseJson(entry.value, snapshotsSchema);
+  if (!snapshots || recoveryKeysOf({ snapshots }, keys)[0] === all[0]) return entry;
+  const secret = encryptSecret('backups', { ...secretsOf({ snapshots }, keys), recoveryKey: all[0] }, keys);
+  return {
+    ...entry,
+    value: JSON.stringify({ ...snapshots, secret, earlierKeys: encryptSecret('backups', all, keys) }),
+  };
+}
+
+/** Whether the entry schedules snapshots in a place that a restored site would share with the original. */
+export function schedulesSnapshots({ key, value }: Pick<KeyValue, 'key' | 'value'>): boolean {
+  const folder = key === SNAPSHOTS_KEY ? tryParseJson(value, snapshotsSchema)?.folder : undefined;
+  return folder !== undefined && !isAutomatic(folder);
+}
+
+export const OWNER_KEY = `${KEY}/owner`;
+
+/** What the owner has done about backups, with or without a schedule. */
+const ownerSchema = z.object({
+  /** The last backup off the site's disk. */
+  copyMs: z.number().optional(),
+  isCopyDeclined: z.boolean().optional(),
+  /** The id of the recovery key on the last sheet. */
+  savedKey: z.string().optional(),
+  /** The id of the recovery key that the last backup needs, and since when backups do. */
+  neededKey: z.object({ id: z.string(), sinceMs: z.number() }).optional(),
+});
+export type Owner = z.output<typeof ownerSchema>;
+
+export const ownerIn = (records: readonly Pick<KeyValue, 'key' | 'value'>[]): Owner =>
+  tryParseJson(records.find(({ key }) => key === OWNER_KEY)?.value ?? '', ownerSchema) ?? {};

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf } from '../../../core/errors/index.ts';
-import { writeProtectedFile } from '../../../core/files/index.ts';
+import { type EncryptionKey, writeProtectedFile } from '../../../core/files/index.ts';
 import { readCheckpoint } from '../../../gateway/cluster/crdt/index.ts';
 import { finishedEdits } from '../../../gateway/edits/index.ts';
 import { describeFrame, type Engine, encodeFrame, framesIn, restoreFiles } from '../../../store/engine/index.ts';
@@ -24,6 +24,7 @@ export interface CopyOptions {
   /** Newest first. */
   snapshots: readonly Manifest[];
   site: string;
+  recoveryKeys?: readonly EncryptionKey[] | undefined;
   /** An empty folder for temporary files. */
   folder: string;
   open(dataDir: string): Promise<Engine>;
@@ -86,9 +87,12 @@ export async function* copiesIn(
 }
 
 /** Reads the snapshot's own edit log, since a wrong clock would misplace the snapshot among the edits. */
-async function finishedIn(manifest: Manifest, { repository, folder, site }: CopyOptions): Promise<Set<string>> {
+async function finishedIn(
+  manifest: Manifest,
+  { repository, folder, site, recoveryKeys }: CopyOptions,
+): Promise<Set<string>> {
   const [frames, path] = [[] as Buffer[], join(folder, 'checkpoint')];
-  for await (const record of new SnapshotReader(repository, manifest, {}).records())
+  for await (const record of new SnapshotReader(repository, manifest, {}).records(recoveryKeys))
     if (record.type === 'state') frames.push(Buffer.from(record.data, 'base64'));
   if (frames.length === 0) return new Set();
   await writeProtectedFile(path, Buffer.concat(frames));

@@ -7,6 +7,7 @@ import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
 import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../../../core/files/index.ts';
 import {
   coordinatorIn,
+  loadSecrets,
   planMesh,
   readCounts,
   readEngines,
@@ -23,7 +24,9 @@ import { lossMark } from '../../../gateway/cluster/audit-log/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { restored } from '../../../gateway/features/restore.ts';
+import type { Logins } from '../../../gateway/jobs/backups/index.ts';
 import type { BackupRecord } from '../archive.ts';
+import { applyRevocations } from './revocations.ts';
 import { restoreSequences } from './sequences.ts';
 import { markTrial } from './trial.ts';
 
@@ -35,32 +38,41 @@ const decoded = (data: string): Buffer => Buffer.from(data, 'base64');
 
 /**
  * Builds a data folder, except for its store, from a backup's records. The first gateway gets the shared state and the
- * artifacts; further ones replicate them after the start.
+ * artifacts; further ones replicate them after the start. What `known` has revoked stays revoked. A backup that stays sealed gives a new
+ * site of the same name.
  */
 export async function rebuildFolder(
   dataDir: string,
   records: AsyncIterable<BackupRecord>,
   options: { singleNode: boolean; trial?: boolean },
+  known: Logins[],
 ): Promise<void> {
   const write = async (name: string, data: Buffer): Promise<void> => {
     await makePrivateDirectory(dirname(join(dataDir, name)));
     await (READABLE_FILE.test(name) ? writeFileAtomic : writeProtectedFile)(join(dataDir, name), data);
   };
-  const retained: Buffer[] = [];
+  const parts = { site: '', atMs: 0, retained: [] as Buffer[], keys: [] as KeyValue[] };
   const state: Buffer[] = [];
-  const keys: KeyValue[] = [];
+  let isSealed = false;
   let revision = 0;
   let hasExternalStore = false;
   for await (const record of records) {
     if (record.type === 'site') hasExternalStore = record.externalStore !== undefined;
+    if (record.type === 'site') Object.assign(parts, { site: record.site, atMs: Date.parse(record.createdAt) });
+    if (record.type === 'sealed') isSealed = true;
     if (record.type === 'file') await write(record.name, decoded(record.data));
     if (record.type === 'chunk' && record.data !== undefined)
       await write(`gateway-1/artifacts/${record.hash}`, decoded(record.data));
-    if (record.type === 'retained') retained.push(decoded(record.data));
+    if (record.type === 'retained') parts.retained.push(decoded(record.data));
     if (record.type === 'state') state.push(decoded(record.data));
-    if (record.type === 'key') keys.push(...restored({ ...record, leaseId: '' }, options));
+    if (record.type === 'key') parts.keys.push(...restored({ ...record, leaseId: '' }, options));
     if (record.type === 'revision') revision = record.revision;
   }
+  if (isSealed) {
+    await loadSecrets(dataDir, parts.site);
+    return options.trial ? markTrial(dataDir) : undefined;
+  }
+  const { keys, retained } = await applyRevocations(dataDir, parts, known);
   await write('gateway-1/state/checkpoint', Buffer.concat(state));
   if (options.trial) await markTrial(dataDir);
   // Uses a new etcd prefix or ZooKeeper path, so that the backup's keys stay apart from the original site's.

@@ -2,8 +2,9 @@ import { io } from '../../../core/command/io.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type EncryptionKey, missingKey, wrongKey } from '../../../core/files/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
+import { prefixOf } from '../../../gateway/jobs/backups/index.ts';
 import type { Manifest } from './manifest.ts';
-import { keysIn, prefixOf, Repository } from './repository.ts';
+import { keysIn, Repository } from './repository.ts';
 import type { Target } from './target.ts';
 
 /** Opens a repository for reading. Rejects with USAGE if there is none, and for a wrong or missing key. */

@@ -2,9 +2,11 @@ import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import type { Progress } from '../../../core/command/progress.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { EncryptionKey } from '../../../core/files/index.ts';
 import { framesIn, type SnapshotSource } from '../../../store/engine/index.ts';
 import type { StoreListing } from '../../../store/http/snapshot.ts';
 import type { BackupRecord } from '../archive.ts';
+import { artifactOf, sealed } from '../sealed.ts';
 import { bytesOf, type Manifest, type Ref } from './manifest.ts';
 import type { Repository } from './repository.ts';
 
@@ -24,21 +26,28 @@ const ATTEMPTS_MAX = 8;
 export async function copyState(
   repository: Repository,
   records: AsyncIterable<BackupRecord>,
-): Promise<Pick<Manifest, 'state' | 'siteId'>> {
+  recoveryKey: EncryptionKey | undefined,
+): Promise<Pick<Manifest, 'state' | 'siteId' | 'isSealed'>> {
   const state: Ref[] = [];
   let [text, artifact, identity] = ['', '', ''];
-  for await (const record of records) {
-    // Identify the site by its CA certificate, which survives a change of the site key, or else by secrets.json. The certificate comes
-    // later in `records`, so it wins if both exist.
-    if (record.type === 'file' && ['secrets.json', 'node/ca.crt'].includes(record.name)) identity = record.data;
-    const next = record.type === 'chunk' ? record.artifact : '';
+  async function* identified(): AsyncGenerator<BackupRecord> {
+    for await (const record of records) {
+      // Identify the site by its CA certificate, which survives a change of the site key, or else by secrets.json. The certificate comes
+      // later in `records`, so it wins if both exist.
+      if (record.type === 'file' && ['secrets.json', 'node/ca.crt'].includes(record.name)) identity = record.data;
+      yield record;
+    }
+  }
+  for await (const record of sealed(identified(), recoveryKey)) {
+    const next = artifactOf(record) ?? '';
     if (next !== artifact || text.length >= STATE_CHARACTERS) {
       state.push(await repository.put(gzipSync(text)));
       [text, artifact] = ['', next];
     }
     text += `${JSON.stringify(record)}\n`;
   }
-  return { state: [...state, await repository.put(gzipSync(text))], siteId: hash('sha256', identity) };
+  state.push(await repository.put(gzipSync(text)));
+  return { state, siteId: hash('sha256', identity), isSealed: recoveryKey && true };
 }
 
 /**
@@ -49,6 +58,7 @@ export async function copyStores(
   repository: Repository,
   sources: readonly SourceStore[],
   progress: Progress,
+  bytesMax = Infinity,
 ): Promise<Copied> {
   const old = repository.snapshots.flatMap(({ stores }) =>
     stores.flatMap(({ files }) => files.flatMap(({ pieces }) => pieces)),
@@ -58,6 +68,11 @@ export async function copyStores(
     const listings = await Promise.all(sources.map(async (source) => ({ ...(await source.list()), source })));
     const absent = listings[0]?.group?.order.flat().find((name) => !sources.some((source) => source.name === name));
     if (absent) throw new LatticeError('STORE_UNREACHABLE', `${absent} is running, but this machine cannot reach it.`);
+    if (bytesOf(listings.flatMap(({ files }) => files.flatMap(({ pieces }) => pieces))) > bytesMax)
+      throw new LatticeError(
+        'DISK_FULL',
+        `The readings do not fit in the share of the disk that ${repository.target.title} has.`,
+      );
     const wanted = listings
       .flatMap(({ source, files }) =>
         files.flatMap(({ id, mtimeMs, pieces }) => pieces.map((piece) => ({ ...piece, id, mtimeMs, source }))),

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 
-/** Version 1 has the same fields, but its accounts and KV records need migrations. */
-export const MANIFEST_VERSION = 2;
+/** Versions 1 and 2 have no sealed records, and the accounts and KV records of version 1 need migrations. */
+export const MANIFEST_VERSION = 3;
 
 /** A reference to a stored object. `hash` is the only text in a manifest that becomes part of a path, so it must be hexadecimal. */
 const ref = z.object({ hash: z.string().regex(/^[0-9a-f]{32}$/), bytes: z.int().min(0) });
@@ -20,7 +20,7 @@ const file = z.object({
 });
 
 export const manifestSchema = z.object({
-  version: z.literal([1, MANIFEST_VERSION]),
+  version: z.literal([1, 2, MANIFEST_VERSION]),
   /** Orders the snapshots, since a clock can be wrong. */
   number: z.int().min(1),
   createdMs: z.number(),
@@ -34,6 +34,8 @@ export const manifestSchema = z.object({
   origin: z.string(),
   /** Gzipped NDJSON: a backup file's records, except for the points. */
   state: z.array(ref),
+  /** The state needs a recovery key; see sealed.ts. */
+  isSealed: z.boolean().optional(),
   stores: z.array(
     z.object({
       name: z.string(),

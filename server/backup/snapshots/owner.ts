@@ -1,5 +1,6 @@
 import { constants, open, readdir, readlink } from 'node:fs/promises';
 import type { Owner } from '../../../core/files/index.ts';
+import { isRevocationFile } from '../../../gateway/jobs/backups/index.ts';
 
 /**
  * Gives those of `files` that are root's to `owner`, and also a folder of root's that holds nothing else. `folder` is a real path.
@@ -10,7 +11,7 @@ export async function handOver(folder: string, owner: Owner, files: string[]): P
   try {
     const [pinned, found] = [`/proc/self/fd/${directory.fd}`, await directory.stat()];
     if ((await readlink(pinned).catch(() => '')) !== folder) return;
-    const [names, allowed] = [await readdir(pinned), new Set(files)];
+    const [names, allowed] = [(await readdir(pinned)).filter((name) => !isRevocationFile(name)), new Set(files)];
     const own = names.filter((name) => allowed.has(name));
     // Failures are ignored: FAT and some network drives have no owners.
     if (found.uid === 0 && own.length > 0 && own.length === names.length)

@@ -1,12 +1,13 @@
 import { rm } from 'node:fs/promises';
 import { type Progress, progressOf } from '../../../core/command/progress.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { EncryptionKey } from '../../../core/files/index.ts';
 import { partOf } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Engine, mergeStore, openEngine, restoreFiles, type Series } from '../../../store/engine/index.ts';
 import { Completeness } from '../../../store/group/completeness.ts';
-import { type BackupRecord, migratedRecords, recordSchema } from '../archive.ts';
+import { type BackupRecord, migratedRecords, opened, recordSchema } from '../archive.ts';
 import { isDamaged } from './copy.ts';
 import { bytesOf, type Manifest, type Ref, refsOf } from './manifest.ts';
 import { type Repository, unzip } from './repository.ts';
@@ -36,11 +37,11 @@ export class SnapshotReader {
     this.missing = [...manifest.missing];
   }
 
-  records(): AsyncGenerator<BackupRecord> {
-    return migratedRecords(this.#storedRecords());
+  records(recoveryKeys: readonly EncryptionKey[] = []): AsyncGenerator<BackupRecord> {
+    return migratedRecords(opened(this.storedRecords(), recoveryKeys));
   }
 
-  async *#storedRecords(): AsyncGenerator<BackupRecord> {
+  async *storedRecords(): AsyncGenerator<BackupRecord> {
     for (const ref of this.#manifest.state)
       for (const line of unzip(await this.#require(ref)).split('\n'))
         if (line) yield recordSchema.parse(JSON.parse(line));

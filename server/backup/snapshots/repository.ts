@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { LatticeError, unsupportedFormat } from '../../../core/errors/index.ts';
 import { CIPHER_OVERHEAD_BYTES, type EncryptionKey } from '../../../core/files/index.ts';
+import { prefixOf } from '../../../gateway/jobs/backups/index.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema, type Ref, refsOf } from './manifest.ts';
 import type { Target } from './target.ts';
 
@@ -23,7 +24,6 @@ export const unzip = (bytes: Buffer): string => gunzipSync(bytes, { maxOutputLen
 export function keysIn(names: Iterable<string>): Set<string> {
   return new Set([...names].flatMap((name) => (/\.(snapshot|mirror)$/.test(name) && NAME.exec(name)?.[1]) || []));
 }
-export const prefixOf = (key: EncryptionKey | undefined): string => key?.id.toString('hex', 0, 4) ?? 'plain';
 
 /**
  * The snapshots at a backup destination that use the same encryption key, or none. Change them only while holding the destination's lock
@@ -113,7 +113,7 @@ export class Repository {
     if (COPIES.map((kind) => this.#name(hash, kind)).some((name) => sizes.get(name) !== this.#sizes.get(name)))
       throw new LatticeError('BACKUP_FAILED', `${this.target.title} did not keep the snapshot's manifest.`);
     this.#hashes.set(manifest, hash);
-    this.snapshots.unshift(manifest);
+    this.snapshots = [manifest, ...this.snapshots].sort((a, b) => b.number - a.number);
   }
 
   filesOf(manifest: Manifest): string[] {

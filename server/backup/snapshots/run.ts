@@ -10,6 +10,7 @@ import { copyState, copyStores, type SourceStore } from './copy.ts';
 import { heldOf, idOf, lastCopies } from './holds.ts';
 import { withLock } from './lock.ts';
 import { bytesOf, MANIFEST_VERSION, type Manifest, type Ref, refsOf } from './manifest.ts';
+import { SnapshotReader } from './reader.ts';
 import { Repository } from './repository.ts';
 import type { Target } from './target.ts';
 import { keptOf, type Retention } from './thinning.ts';
@@ -39,6 +40,12 @@ export interface RunOptions extends Retention {
   release?: number | undefined;
   /** Reports to the site's inventory, and resolves with the snapshots that it remembers. */
   report?(report: Pick<SnapshotReport, 'taking' | 'present' | 'end'>): Promise<string[]>;
+  /** The recovery key that the site's secrets are sealed with. */
+  sealKey?: EncryptionKey | undefined;
+  /** Whether the owner has that key. Only then are earlier snapshots sealed too, since they restore without it. */
+  isKeySaved?: boolean | undefined;
+  /** The oldest snapshots are removed until the others fit in this. */
+  bytesMax?: number | undefined;
   rereadAll?: boolean;
   rereadBytesMin?: number;
   progress?: boolean;
@@ -75,6 +82,12 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
       ).filter((one) => one !== release);
     const thin = async (last: Manifest, failedMs?: number): Promise<number> => {
       const surplus = retention ? surplusOf(repository, { ...last, held: heldFor(last) }, retention, failedMs) : [];
+      surplus.push(
+        ...beyond(
+          repository.snapshots.filter((one) => !surplus.includes(one)),
+          options.bytesMax,
+        ),
+      );
       const end = endOf(repository, origin, surplus);
       // A failed run has saved no holds, so the next must still find which snapshots the site did not know.
       if (failedMs !== undefined) end.kept = end.kept.filter((id) => known?.includes(id));
@@ -92,8 +105,8 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
         host: hostname(),
         wasEncrypted: source.isEncrypted,
         origin,
-        ...(await copyState(repository, source.records)),
-        ...(await copyStores(repository, source.stores, progressOf('Backing up', options))),
+        ...(await copyState(repository, source.records, options.sealKey)),
+        ...(await copyStores(repository, source.stores, progressOf('Backing up', options), options.bytesMax)),
         rereadTo,
         damaged: lacking(old),
         retention,
@@ -116,6 +129,10 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
       (name) =>
         `a snapshot's manifest is unreadable, so nothing is removed until you delete ${name} in ${target.title}, or if root owns it, make one snapshot there with sudo`,
     );
+    if (options.sealKey && options.isKeySaved)
+      await sealEarlier(repository, manifest, options.sealKey).catch((error: unknown) =>
+        warnings.push(`earlier snapshots still hold readable secrets: ${messageOf(error)}`),
+      );
     const removed = await thin(manifest).catch((error: unknown) => {
       warnings.push(`old snapshots were not removed: ${messageOf(error)}`);
       return 0;
@@ -133,6 +150,29 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
       );
     replaced -= manifest.damaged.length;
     return { manifest, addedBytes: repository.addedBytes, rereadBytes, replaced, removed, warnings };
+  });
+}
+
+/** Replaces each of the site's snapshots whose secrets are readable with a sealed one. The copy is durable before the original goes. */
+async function sealEarlier(repository: Repository, { siteId, origin }: Manifest, key: EncryptionKey): Promise<void> {
+  for (const old of repository.snapshots) {
+    if (old.isSealed || (old.siteId !== siteId && old.origin !== origin)) continue;
+    if (!old.state.every((ref) => repository.has(ref))) continue;
+    // An interrupted run may have left both.
+    if (!repository.snapshots.some((one) => one.isSealed && idOf(one) === idOf(old))) {
+      const state = await copyState(repository, new SnapshotReader(repository, old, {}).storedRecords(), key);
+      await repository.commit({ ...old, ...state, version: MANIFEST_VERSION });
+    }
+    await repository.prune([old]);
+  }
+}
+
+/** The oldest of `snapshots`, which is newest first, that do not fit in `bytesMax` together with the newer ones. */
+function beyond(snapshots: readonly Manifest[], bytesMax = Infinity): Manifest[] {
+  const refs = new Map<string, Ref>();
+  return snapshots.filter((one) => {
+    for (const ref of refsOf(one)) refs.set(ref.hash, ref);
+    return bytesOf([...refs.values()]) > bytesMax;
   });
 }
 

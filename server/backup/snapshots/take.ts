@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type EncryptionKey, findKeyNote } from '../../../core/files/index.ts';
+import type { EncryptionKey } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import type { StoreRemote } from '../../../gateway/features/imports/store-remote.ts';
@@ -16,13 +16,14 @@ import type { Target } from './target.ts';
 export interface RunningSite {
   dataDir: string;
   endpoints: Endpoints;
+  isEncrypted?: boolean | undefined;
   /** Empty if the store is external. */
   stores: readonly StoreRemote[];
 }
 
 /** Writes a snapshot of the site to `target`. `attempts` limits the restarts that overlapping edits cause. */
 export async function snapshotSite(
-  { dataDir, endpoints, stores: remotes }: RunningSite,
+  { dataDir, endpoints, isEncrypted = false, stores: remotes }: RunningSite,
   target: Target,
   key: EncryptionKey | undefined,
   options: RunOptions,
@@ -31,7 +32,7 @@ export async function snapshotSite(
   const source = {
     site: endpoints.site,
     place: `${machineId()}:${dataDir}`,
-    isEncrypted: findKeyNote(dataDir) !== undefined,
+    isEncrypted,
     clock: systemClock,
     restoredMs: await readFile(join(dataDir, 'gateway-1', 'restored'), 'utf8').then(Number, () => 0),
   };

@@ -69,7 +69,8 @@ export async function backups(sites: Sites): Promise<OwnFigure[]> {
   await influxd.stop();
 
   const folder = pathOf('snapshots');
-  const snapshot = () => costOf([...LATTICE, 'backup', '--snapshot', folder, '--data', node.dataDir], node);
+  const snapshot = () =>
+    costOf([...LATTICE, 'backup', '--unencrypted', '--snapshot', folder, '--data', node.dataDir], node);
   const first = await snapshot();
   const [firstMb, storeMb] = [megabytesIn(folder), megabytesIn(join(node.dataDir, 'store/chunks'))];
   // Add a day's worth of data for the second snapshot. Future readings would get no rollups, so write the history's last day again, shifted
@@ -109,7 +110,7 @@ export async function backups(sites: Sites): Promise<OwnFigure[]> {
 export async function backupFile(sites: Sites): Promise<OwnFigure[]> {
   const node = await sites.open('aged');
   const file = join(dirname(node.dataDir), 'site.backup');
-  const written = await costOf([...LATTICE, 'backup', file, '--data', node.dataDir], node);
+  const written = await costOf([...LATTICE, 'backup', '--unencrypted', file, '--data', node.dataDir], node);
   await node.destroy();
   const { cpuS, memory } = await restore(file, 'file');
   return [

@@ -215,6 +215,8 @@ GET /energy reader console
 GET /backups reader console
 POST /backups admin console backups.set
 POST /backups/report admin
+POST /backups/keys admin backups.keys
+POST /backups/made admin
 GET /backups/drives admin console
 POST /backups/sheet admin console backups.sheet
 POST /backups/download admin console backups.download

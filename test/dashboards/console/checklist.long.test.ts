@@ -127,6 +127,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     expect(await run('site', 'checklist')).toMatch(/another disk +no.*A heartbeat +no/s);
     const { login: remote } = await startRcloneServer('webdav');
     expect((await call('POST', '/backups', { remote, password: node.endpoints.password })).status).toBe(200);
+    expect((await call('POST', '/backups/sheet', { password: node.endpoints.password })).status).toBe(200);
     await press('Set heartbeat');
     await page.getByLabel('URL').fill(`${consoleUrlOf(node)}/health`);
     await auditPage(page, 'heartbeat');

@@ -161,7 +161,7 @@ describeWithPeers('an owner with a phone', ['chromium', 'rclone'], () => {
 
   it('is told on Home that a month of readings has no copy', async () => {
     await page.getByRole('link', { name: /no recent backup/ }).click();
-    await expect.poll(text, POLL).toContain('No backups are scheduled.');
+    await expect.poll(text, POLL).toContain('backups/automatic');
   });
 
   it('restores from `rclone serve` with the sheet alone, after a kill and flipped bits', async () => {

@@ -191,7 +191,7 @@ it('refuses a bad schedule or folder, and changes nothing', async () => {
     await expect(backups.change({ schedule, folder }), schedule).rejects.toThrow(/schedule must be/);
   for (const bad of ['relative', join(folder, 'new'), meshDir, join(folder, 'link')])
     await expect(backups.change({ folder: bad })).rejects.toThrow(/Cannot use the folder/);
-  expect(await backups.view()).toEqual({ lacksCopy: true });
+  expect(await backups.view()).toEqual({ asksForCopy: true, lacksCopy: true });
 });
 
 it('names the systemd setting for a read-only folder', async ({ skip }) => {

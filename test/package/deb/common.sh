@@ -29,11 +29,11 @@ store_reading() {
   lattice pub mesh/v1/home/probe/state '{"temperature":21.625}'
   eventually has_reading
 }
-# restore_in_console DATA_FOLDER BACKUP: replaces the running, empty site, as the console's page does.
+# restore_in_console DATA_FOLDER BACKUP [RECOVERY_KEY]: replaces the running, empty site, as the console's page does.
 restore_in_console() {
   local password token api=http://127.0.0.1:8080/api
   password=$(sed -n 's/^  "password": "\(.*\)".*/\1/p' "$1/mesh.json")
   token=$(curl -fsu "operator:$password" $api/session | sed 's/.*"csrfToken":"\([^"]*\).*/\1/')
   curl --fail-with-body -su "operator:$password" -H "x-csrf-token: $token" $api/gateway/restore \
-    --json '{"password":"'"$password"'","source":"'"$2"'","confirm":{"revokeSites":[],"disconnectHub":false}}'
+    --json '{"password":"'"$password"'","source":"'"$2"'","recoveryKey":"'"${3:-}"'","confirm":{"revokeSites":[],"disconnectHub":false}}'
 }

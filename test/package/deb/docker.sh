@@ -8,7 +8,7 @@ not is_healthy
 start
 eventually is_healthy
 store_reading
-lattice backup --snapshot /data/snapshots
+lattice backup --unencrypted --snapshot /data/snapshots
 kill $!
 wait $!
 not is_healthy

@@ -40,6 +40,7 @@ mount -t tmpfs tmpfs /mnt/usb
 lattice backups --schedule daily --folder /mnt/usb/lattice
 eventually lattice restore --dry-run /mnt/usb/lattice
 lattice key rotate
+recovery_key=$(lattice backups --sheet | sed -n 's/^Recovery key  //p')
 not says . find $data ! -user lattice
 ok "sudo commands take relative paths, and leave the service's files readable; it sees a drive mounted later"
 
@@ -157,7 +158,7 @@ ok 'joins a site in place of an empty one, which a bad token leaves running'
 move_aside joined
 lattice serve
 before=$(pid)
-eventually restore_in_console $data /mnt/usb/lattice
+eventually restore_in_console $data /mnt/usb/lattice "$recovery_key"
 eventually has_reading
 [ "$(pid)" = "$before" ]
 ok 'restores from the console within its sandbox, and runs the restored site'

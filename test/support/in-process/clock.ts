@@ -3,6 +3,7 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CommandIo, io, withIo } from '../../../core/command/io.ts';
 import { type Clock, systemClock, type Timer } from '../../../core/time/index.ts';
+import { ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
 import { Activity } from './activity.ts';
 import { Patches } from './patches.ts';
 
@@ -39,6 +40,8 @@ function firingOrder(a: Pending, b: Pending): number {
  */
 export class TestClock implements Clock {
   static current: TestClock | undefined;
+  /** Set it before `install` for a site that makes its automatic snapshots. */
+  static hasSnapshots = false;
   readonly #pending = new Set<Pending>();
   readonly #activity = new Activity();
   readonly #patches = new Patches();
@@ -64,6 +67,8 @@ export class TestClock implements Clock {
       monotonicMs: () => (TestClock.current ?? REAL).monotonicMs(),
       setTimer: (...args) => (TestClock.current ?? REAL).setTimer(...args),
     });
+    // The automatic snapshots run in a child process, which knows neither this clock nor a site in the test's process.
+    if (!TestClock.hasSnapshots) this.#patches.assign(ScheduledBackups.prototype, { tendAfter() {} });
     this.#patches.assign(Date, { now });
     this.#patches.assign(globalThis, { Date: new Proxy(Date, { construct }) });
     this.#patches.assign(AbortSignal, { timeout: (delayMs) => this.#timeout(delayMs) });

@@ -40,7 +40,7 @@ it.each<[string, () => Buffer | string, string]>([
   ['a truncated file', () => intact.subarray(0, -1), 'BACKUP_DAMAGED'],
   ['an edited record', () => edited('e30=', 'e31='), 'BACKUP_DAMAGED'],
   ['a missing checksum', () => edited(/\{"sha256.*\n/, ''), 'BACKUP_DAMAGED'],
-  ['a later version', () => edited('"version":2', '"version":3'), 'FORMAT_UNSUPPORTED'],
+  ['a later version', () => edited('"version":3', '"version":4'), 'FORMAT_UNSUPPORTED'],
 ])('refuses %s and creates nothing', async (_name, content, code) => {
   writeFileSync(file, content());
   expect(await attempt()).toBe(code);

@@ -116,9 +116,16 @@ it('encrypts a node from its first start, a joining node with its own key, and b
   for (const args of [
     ['login', node.endpoints.gateways[0]!.http],
     ['backup', remote, '--encryption-key-file', backupKey],
+    ['backup', join(folder, 'default')],
   ]) {
     expect(await run(process.execPath, [ENTRY, ...args], '', { env })).toMatchObject({ code: 0 });
   }
+
+  // From another machine, the recovery key stands in for the node's key.
+  expect(readFileSync(join(folder, 'default'), 'latin1')).toMatch(/^LATTENC/);
+  const { recoveryKey } = await node.json('backups --sheet');
+  const args = [ENTRY, 'restore', join(folder, 'default'), '--recovery-key', '--data', restored.dataDir];
+  expect((await run(process.execPath, args, recoveryKey)).stderr).toContain('The original data folder was encrypted');
 
   const { token } = await node.json('token create');
   await second.up('--join', token, '--encryption-key-file', newKeyFile());

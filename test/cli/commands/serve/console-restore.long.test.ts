@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { isEncrypted } from '../../../../core/files/index.ts';
 import { loadEndpoints } from '../../../../core/local-mesh/index.ts';
 import { writeArchive } from '../../../../server/backup/archive.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../../../dashboards/support/session.ts';
@@ -45,8 +46,8 @@ beforeAll(async () => {
   hub = await TestNode.start('--site', 'farm');
   const shop = await TestNode.start();
   await shop.cli('hub connect', (await hub.json('hub invite shop')).token);
-  await shop.cli('backup', join(drive, 'shop.backup')).finally(() => shop.destroy());
-  await hub.cli('backup --snapshot', join(drive, 'hub'));
+  await shop.cli('backup --unencrypted', join(drive, 'shop.backup')).finally(() => shop.destroy());
+  await hub.cli('backup --unencrypted --snapshot', join(drive, 'hub'));
 });
 
 afterAll(async () => {
@@ -132,10 +133,10 @@ it('keeps the empty site if a backup is damaged or cannot run here, and then res
   expect((await restore({ source: join(drive, 'short'), confirm })).problem).toContain('damaged');
   expect((await restore({ source: join(drive, 'hub'), confirm })).problem).toContain('holds the site farm');
   hub.configure({ tls: { certFile: 'own.crt', keyFile: 'own.key' } });
-  await hub.cli('backup', join(drive, 'own-certificate'));
+  await hub.cli('backup --unencrypted', join(drive, 'own-certificate'));
   expect((await restore({ source: join(drive, 'own-certificate'), confirm })).problem).toContain('names a path');
   expect(await restore({ source, confirm: { ...confirm, disconnectHub: true } })).toBe('restored');
-  await node.cli('backup', join(drive, 'trial'));
+  await node.cli('backup --unencrypted', join(drive, 'trial'));
   expect(await node.json('restore --dry-run', join(drive, 'trial'))).not.toHaveProperty('hasHub');
 });
 
@@ -153,15 +154,23 @@ it('keeps a site that came into use during the restore', async () => {
   expect((await outcome()).problem).toContain('This site is kept');
 });
 
-it('warns that a backup of an encrypted site is restored without encryption', async () => {
-  const { node } = await install('--encryption-key-file', newKeyFile());
-  for (const command of ['backup', 'backup --snapshot']) {
-    const folder = mkdtempSync(join(drive, 'plain-'));
-    const source = join(folder, 'source');
-    await node.cli(command, source, '--unencrypted');
-    expect(await node.json('restore --unverified', source)).toMatchObject({ wasEncrypted: true });
-    const { stderr } = await new TestCommand(['restore', source, '--data', join(folder, 'data')]).ended;
-    expect(stderr).toContain('the original data folder was encrypted');
+it('keeps an encrypted site encrypted, with a key file or with the key of the installation', async () => {
+  const [original, newKey] = [(await install('--encryption-key-file', newKeyFile())).node, newKeyFile()];
+  const [source, { recoveryKey }] = [join(drive, 'encrypted'), await original.json('backups --sheet')];
+  const session = await logIn(original);
+  const { ticket } = (await post(session, '/backups/download', { password: original.endpoints.password })).body;
+  const url = `${consoleUrlOf(original)}/api/gateway/backups/download?ticket=${ticket}&format=snapshot`;
+  writeFileSync(source, await (await fetch(url, { headers: { cookie: session.cookie } })).bytes());
+
+  const plain = await install();
+  expect((await plain.restore({ source, recoveryKey })).backup).toMatchObject({ needsKeyFile: true });
+  expect((await plain.restore({ source, recoveryKey, confirm })).problem).toContain('was encrypted');
+  expect(await plain.restore({ source, recoveryKey, keyFile: newKey, confirm })).toBe('restored');
+  const encrypted = await install('--encryption-key-file', newKey);
+  expect(await encrypted.restore({ source, recoveryKey, confirm })).toBe('restored');
+  for (const { dataDir } of [plain.node, encrypted.node]) {
+    expect(isEncrypted(readFileSync(join(dataDir, 'secrets.json')))).toBe(true);
+    expect(loadEndpoints(dataDir).password).toBe(original.endpoints.password);
   }
 });
 

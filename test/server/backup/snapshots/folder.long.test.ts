@@ -28,10 +28,13 @@ import { startR2Mock } from '../../../support/r2-mock.ts';
 const NOBODY = 65_534;
 const LOST = 'damaged, unreadable or gone';
 
+/** Without the revocations, which the gateway writes as its own user. */
+const filesIn = (folder: string): string[] => readdirSync(folder).filter((name) => !name.includes('.revocations'));
+
 async function siteAndFolder() {
   const folder = await scratchFolder();
   const { node, clock } = await startSite();
-  const backUp = (...options: string[]) => node.json('backup --snapshot', folder, ...options);
+  const backUp = (...options: string[]) => node.json('backup --unencrypted --snapshot', folder, ...options);
   const numbers = async (): Promise<number[]> =>
     (await node.json('restore --list', folder)).snapshots.map(({ snapshot }: { snapshot: number }) => snapshot);
   return { node, clock, folder, backUp, numbers };
@@ -44,26 +47,26 @@ it("follows the schedule's retention and the service's user under sudo", async (
   await backUp('--keep=1');
   chownSync(join(node.dataDir, 'mesh.json'), NOBODY, NOBODY);
   expect(await backUp()).toMatchObject({ keep: 14, removed: 0 });
-  for (const name of ['.', ...readdirSync(folder)]) expect(statSync(join(folder, name)).uid).toBe(NOBODY);
+  for (const name of ['.', ...filesIn(folder)]) expect(statSync(join(folder, name)).uid).toBe(NOBODY);
 });
 
 it("gives nothing to a folder's other owner, and no other site's files to the site's user", async ({ skip }) => {
   skip(process.getuid?.() !== 0, 'needs root');
   const [{ node, folder, backUp }, other] = [await siteAndFolder(), await TestNode.start()];
   onTestFinished(() => other.destroy());
-  const ownedBy = (uid: number) => readdirSync(folder).filter((name) => statSync(join(folder, name)).uid === uid);
+  const ownedBy = (uid: number) => filesIn(folder).filter((name) => statSync(join(folder, name)).uid === uid);
   chownSync(folder, 1_234, 1_234);
-  await other.cli('backup --snapshot', folder);
-  const foreign = readdirSync(folder);
+  await other.cli('backup --unencrypted --snapshot', folder);
+  const foreign = filesIn(folder);
   chownSync(join(node.dataDir, 'mesh.json'), NOBODY, NOBODY);
   await backUp();
-  expect(ownedBy(0)).toEqual(readdirSync(folder));
+  expect(ownedBy(0)).toEqual(filesIn(folder));
   await node.cli('backups --schedule off --folder', folder);
   expect(foreign).toEqual(expect.arrayContaining(ownedBy(0)));
   expect(await backUp('--keep=1', '--no-history')).toMatchObject({ removed: 1 });
   const [theirs] = (await new Repository(folderTarget(folder), undefined).load()).snapshots.slice(-1);
   for (const { hash } of theirs!.state) expect(ownedBy(0).join()).toContain(hash);
-  await other.cli('backup --snapshot', folder);
+  await other.cli('backup --unencrypted --snapshot', folder);
   for (const each of [node, other]) expect((await each.json('backups')).problem).toBeUndefined();
 });
 
@@ -74,9 +77,9 @@ it('finds blocks that went bad below a mounted drive', async ({ skip }) => {
   skip(spawnSync('sh', ['-ec', script, image, folder]).status !== 0, 'needs root and a loop device');
   onTestFinished(() => void spawnSync('umount', ['-l', folder]));
   const file = join(folder, 'site.backup');
-  await node.cli('backup', file);
+  await node.cli('backup --unencrypted', file);
   await backUp();
-  for (const name of readdirSync(folder).filter((one) => /\.(data|backup)$/.test(one))) {
+  for (const name of filesIn(folder).filter((one) => /\.(data|backup)$/.test(one))) {
     // Fills the page cache.
     readFileSync(join(folder, name));
     const block = /^ *0:.*?: *(\d+)\.\./m.exec(String(spawnSync('filefrag', ['-v', join(folder, name)]).stdout))![1];
@@ -98,7 +101,7 @@ describeWithNtfy('a vanished snapshot', () => {
     await node.cli(`alert contact add owner --format ntfy --webhook ${ntfy.url()}`);
     await node.cli('site set --notify owner');
     await backUp();
-    const manifests = readdirSync(folder).flatMap((name) => (name.endsWith('.data') ? [] : join(folder, name)));
+    const manifests = filesIn(folder).flatMap((name) => (name.endsWith('.data') ? [] : join(folder, name)));
     await backUp();
     const copy = await scratchFolder();
     cpSync(folder, copy, { recursive: true });

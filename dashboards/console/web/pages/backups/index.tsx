@@ -18,7 +18,7 @@ const REFRESH_MS = 3_000;
 
 export function Backups() {
   const { data: view, error, reload } = useGateway(BACKUPS.get, {}, REFRESH_MS);
-  const { backups, problem, remote, isPaused, needsSheet, lacksCopy, suggestsSnapshots } = view ?? {};
+  const { backups, problem, isPaused, needsSheet, asksForCopy, lacksRoom, suggestsSnapshots } = view ?? {};
   const [isOperator, overview, action] = [useIsOperator(), useOverview(), useAction()];
   // Only the gateway that makes the backups knows their progress.
   const maker = backups && overview?.gateways[1] && { gateway: backups.gateway };
@@ -40,7 +40,7 @@ export function Backups() {
     </button>
   );
   const reader = backups?.gateway ?? overview?.gateways.find(({ state }) => state === 'up')?.id;
-  const last = backups?.last;
+  const [last, isSetUp] = [backups?.last, backups && !view?.isAutomatic];
   const at = (place: string): string => (place.includes('://') ? place : `${place} on ${backups?.host}`);
   return (
     <Card title="Backups" id="backups">
@@ -62,16 +62,17 @@ export function Backups() {
           <p key={warning}>Warning: {warning}.</p>
         ))}
         {isPaused && <p>Resume them, unless the original site still runs.</p>}
-        {lacksCopy && <p>{NO_COPY}</p>}
-        {needsSheet && <p>Print the recovery sheet. Without it, nobody can open these backups.</p>}
+        {lacksRoom && <p>The last daily backup was skipped, since this machine’s disk has too little room for it.</p>}
+        {asksForCopy && <p>{NO_COPY}</p>}
+        {needsSheet && <p>Print the recovery sheet. You need it to restore these backups.</p>}
         {suggestsSnapshots && <p>On a site this large, snapshots are much faster and smaller than files.</p>}
         {isOperator && view && (
           <div class="actions">
             {isPaused && button('Resume backups', change({ resume: true }), true)}
             {view.hasDamage && button('Acknowledge lost backups', change({ ack: true }))}
-            {button(backups ? 'Change backups' : 'Set up backups', () => show('schedule'), !backups)}
+            {button(isSetUp ? 'Change backups' : 'Set up backups', () => show('schedule'), !isSetUp)}
             {suggestsSnapshots && button('Use snapshots', change({ kind: 'snapshots' }))}
-            {remote && button('Recovery sheet', () => show('sheet'), needsSheet)}
+            {button('Recovery sheet', () => show('sheet'), needsSheet)}
             {button('Download a backup', () => show('download'))}
             {button('Bring back readings', () => show('readings'))}
             {overview?.devices.total === 0 && button('Restore a backup', () => show('restore'))}

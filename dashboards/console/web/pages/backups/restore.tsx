@@ -1,5 +1,10 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { type FoundBackup, RECOVERY, type RestoreState } from '../../../../../core/operations/recovery.ts';
+import {
+  type FoundBackup,
+  RECOVERY,
+  type RestoredLogins,
+  type RestoreState,
+} from '../../../../../core/operations/recovery.ts';
 import { gateway } from '../../api.ts';
 import { Dialog, ErrorMessage, Field, Form, SelectField, TextField } from '../../components/index.ts';
 import { count, dateAndTime } from '../../format.ts';
@@ -18,8 +23,11 @@ const PURPOSES = [
   ['real', 'The real site: the original is off'],
   ['trial', 'A trial copy, only to look at'],
 ] as const;
+const LISTED_MAX = 50;
+const LOST_KEY = 'I have lost the key. Restore only the readings.';
+const UNENCRYPTED = 'Restore it without encryption.';
 const EFFECTS: Record<string, string> = {
-  real: 'Its passwords and automations apply again, even those that you removed since. Later automations are gone, so check that their switches are off.',
+  real: 'Its automations apply again, even those that you removed since. Later automations are gone, so check that their switches are off.',
   trial: 'It takes no readings, switches nothing and notifies nobody. It cannot become the real site later.',
 };
 
@@ -39,6 +47,7 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
     folder: '',
     remotePassword: '',
     recoveryKey: '',
+    keyFile: '',
     password: '',
     purpose: '',
     at: '0',
@@ -48,6 +57,10 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
   const [[revokeSites, setRevokeSites], [closed]] = [useState<string[]>([]), useState(() => new AbortController())];
   const [unsent, action, { signal }] = [useRef<File>(undefined), useAction(), closed];
   const { backup, isConfirmed } = state;
+  const [waived, setWaived] = useState<string[]>([]);
+  const [keyFile, withoutKey] = [values.keyFile.trim() || undefined, waived.includes(LOST_KEY)];
+  // A key that was missing changes what is known of the backup, so that is shown first.
+  const isReady = backup && (!backup.needsKey || withoutKey);
 
   const follow = async (first: RestoreState): Promise<RestoreState> => {
     let now = first;
@@ -62,15 +75,27 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
   };
   const send = async ({ source, snapshot }: { source?: string | undefined; snapshot?: number } = {}, more = {}) =>
     follow(
-      await gateway(RECOVERY.restore, { body: { source, snapshot, password, remotePassword, recoveryKey, ...more } }),
+      await gateway(RECOVERY.restore, {
+        body: {
+          source,
+          snapshot,
+          password,
+          remotePassword,
+          recoveryKey: withoutKey ? '' : recoveryKey,
+          keyFile,
+          ...more,
+        },
+      }),
     );
   const submit = async () => {
     const confirm = {
       revokeSites: revokeSites.filter((name) => backup?.hubSites?.includes(name)),
       disconnectHub: false,
       trial: values.purpose === 'trial',
+      withoutKey,
+      unencrypted: waived.includes(UNENCRYPTED),
     };
-    if (found.length > 0) return send(found[Number(values.at)], backup && { confirm });
+    if (found.length > 0) return send(found[Number(values.at)], isReady ? { confirm } : {});
     if (kind === 'file' && unsent.current) await upload(unsent.current, password, signal, setState);
     unsent.current = undefined;
     const { found: all = [], problem } = await send({
@@ -98,6 +123,22 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
   const pick = ({ currentTarget }: { currentTarget: HTMLInputElement }): void => {
     unsent.current = currentTarget.files?.[0];
   };
+  const keyField = (required: boolean) => (
+    <TextField
+      label="Recovery key"
+      required={required}
+      hint="From your newest recovery sheet."
+      {...bind('recoveryKey')}
+    />
+  );
+  const keyFileField = (required: boolean) => (
+    <TextField
+      label="Key file"
+      required={required}
+      hint="Only for an encrypted site: where its key is on this machine."
+      {...bind('keyFile')}
+    />
+  );
   const sourceFields = (
     <>
       {select('Restore from', 'kind', SOURCES)}
@@ -107,12 +148,8 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
       {kind === 'file' && (
         <Field label="File">{(control) => <input {...control} type="file" required onChange={pick} />}</Field>
       )}
-      <TextField
-        label="Recovery key"
-        required={kind === 'remote'}
-        hint={kind !== 'remote' && 'Only for a file that was downloaded from the console.'}
-        {...bind('recoveryKey')}
-      />
+      {keyField(kind === 'remote')}
+      {kind !== 'remote' && keyFileField(false)}
       <OperatorPassword {...bind('password')} />
     </>
   );
@@ -127,8 +164,17 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
           {values.at === '' && <p>These backups may be of different sites or installations. Choose yours.</p>}
           {found.length > 1 && <div onChange={() => setState({})}>{select('Backup', 'at', choices)}</div>}
           {backup && <Contents {...backup} />}
-          {backup && select('Restore it as', 'purpose', PURPOSES)}
+          {backup?.needsKey && keyField(!withoutKey)}
+          {backup?.needsKeyFile && keyFileField(!waived.includes(UNENCRYPTED))}
+          <Checklist
+            label="Without a key"
+            all={[backup?.needsKey && LOST_KEY, backup?.needsKeyFile && UNENCRYPTED].flatMap((each) => each || [])}
+            checked={waived}
+            onChange={setWaived}
+          />
+          {isReady && select('Restore it as', 'purpose', PURPOSES)}
           {backup && values.purpose && <p>{EFFECTS[values.purpose]}</p>}
+          {values.purpose === 'real' && backup?.logins && <Logins {...backup.logins} />}
           <Checklist
             label="Connected sites that were revoked or replaced since"
             all={(values.purpose === 'real' && backup?.hubSites) || []}
@@ -151,11 +197,22 @@ export function RestoreDialog({ onClose }: { onClose: () => void }) {
             {isRestoring ? 'Close' : 'Cancel'}
           </button>
           <button type="submit" class="primary" disabled={action.isBusy}>
-            {backup || isRestoring ? 'Restore' : 'Continue'}
+            {isReady || isRestoring ? 'Restore' : 'Continue'}
           </button>
         </div>
       </Form>
     </Dialog>
+  );
+}
+
+function Logins({ knownUntil, users, devices, others }: RestoredLogins) {
+  const names = [...users, ...others, ...devices];
+  return (
+    <p>
+      What you revoked until {dateAndTime(Date.parse(knownUntil))} stays revoked. If you removed or changed one of these
+      after that, do so again: {names.slice(0, LISTED_MAX).join(', ')}
+      {names.length > LISTED_MAX && ` and ${count(names.length - LISTED_MAX)} more`}.
+    </p>
   );
 }
 
@@ -164,7 +221,7 @@ function Contents({
   createdAt,
   retentionDays,
   externalStore,
-  wasEncrypted,
+  needsKeyFile,
   missing = [],
   newerFolders,
 }: NonNullable<RestoreState['backup']>) {
@@ -173,12 +230,7 @@ function Contents({
       <b>{`The site ${site}, as of ${dateAndTime(Date.parse(createdAt))}`}</b>
       {retentionDays && <p>It deletes readings that are older than {retentionDays} days.</p>}
       {externalStore && <p>Its readings are in {externalStore}, not in the backup.</p>}
-      {wasEncrypted && (
-        <p class="fault">
-          Its data folder was encrypted, and the restored one will not be. To keep it encrypted, use{' '}
-          <code>lattice restore --encryption-key-file</code> instead.
-        </p>
-      )}
+      {needsKeyFile && <p>Its data was encrypted. To keep it so, name a key file on another disk.</p>}
       {newerFolders && (
         <p class="fault">
           Newer backups may be in the folder {newerFolders.join(' or ')}. Unless they are another site’s, this recovery

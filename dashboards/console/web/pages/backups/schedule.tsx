@@ -12,10 +12,12 @@ const PLACES = [
   ['s3', 'S3 storage'],
   ['sftp', 'An SFTP server'],
   ['webdav', 'A WebDAV server, such as Nextcloud'],
+  ['none', 'Nowhere else: do not ask again'],
 ] as const;
 const LOGIN = { user: 'User', password: 'Password' };
 const LABELS = {
   drive: {},
+  none: {},
   s3: {
     endpoint: 'Endpoint',
     bucket: 'Bucket',
@@ -38,13 +40,18 @@ const EXAMPLES: Record<string, string> = {
 export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: () => void }) {
   const { schedule = 'daily', keep = 7, folder = '' } = view.backups ?? {};
   const [type, setType] = useState<keyof typeof LABELS>(view.remote?.type ?? 'drive');
-  const { edits, bind } = useFields({ schedule, keep: String(keep), folder: view.remote ? '' : folder });
+  const { edits, bind } = useFields({
+    schedule,
+    keep: String(keep),
+    folder: view.remote || view.isAutomatic ? '' : folder,
+  });
   const fields = Object.entries<string>(LABELS[type]);
   const server = useFields(Object.fromEntries(fields.map(([key]) => [key, String(Object(view.remote)[key] ?? '')])));
   // The destination is sent only if the user edited it, because the gateway that receives a destination takes over making the backups.
-  const isNewRemote = type !== 'drive' && (type !== view.remote?.type || Object.keys(server.edits).length > 0);
+  const isNewRemote = fields.length > 0 && (type !== view.remote?.type || Object.keys(server.edits).length > 0);
   const [[password, setPassword], [sheet, setSheet]] = [useState(''), useState<RecoverySheet>()];
-  if (sheet) return <SheetDialog loaded={sheet} onClose={onClose} />;
+  const [asksForSheet, setAsksForSheet] = useState(false);
+  if (sheet || asksForSheet) return <SheetDialog {...(sheet && { loaded: sheet })} onClose={onClose} />;
   const save = async () => {
     const given = fields.map(([key]) => {
       const text = server.values[key];
@@ -59,15 +66,22 @@ export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: 
       folder: type === 'drive' ? (edits.folder ?? (view.remote && '')) : undefined,
       remote: isNewRemote ? ({ type, ...Object.fromEntries(given) } as RemoteLogin) : undefined,
       password: isNewRemote ? password : undefined,
+      declineCopy: type === 'none' || undefined,
     };
-    await gateway(BACKUPS.set, { body });
+    const { needsSheet } = await gateway(BACKUPS.set, { body });
     if (isNewRemote) setSheet(await gateway(BACKUPS.sheet, { body: { password } }));
+    else if (needsSheet && body.folder) setAsksForSheet(true);
     else onClose();
     return 'stay open';
   };
   return (
     <FormDialog title="Scheduled backups" submitLabel="Save" onSubmit={save} onClose={onClose}>
-      <SelectField label="Back up to" value={type} options={PLACES} onChange={setType} />
+      <SelectField
+        label="Back up to"
+        value={type}
+        options={PLACES.filter(([each]) => each !== 'none' || view.asksForCopy)}
+        onChange={setType}
+      />
       {type === 'drive' && <DriveFields hint="Without one, backups stay on this machine’s disk." {...bind('folder')} />}
       {fields.map(([key, label]) => (
         <TextField

@@ -52,7 +52,11 @@ export function SheetDialog(props: Closing & { loaded?: RecoverySheet }) {
         <>
           <p>Keep this in another building, and keep it private: it opens all data of the Lattice site {site}.</p>
           <Facts
-            items={Object.entries({ Address: address, 'Server password': password, 'Recovery key': recoveryKey })}
+            items={Object.entries({
+              Address: address,
+              'Server password': password,
+              'Recovery key': recoveryKey,
+            }).filter(([, value]) => value)}
           />
           <ol>
             {steps.map((step) => (

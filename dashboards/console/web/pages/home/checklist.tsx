@@ -16,6 +16,7 @@ import { ContactDialog } from '../alerts/contact-dialog.tsx';
 import { HeartbeatDialog } from '../alerts/heartbeat.tsx';
 import { RuleDialog } from '../alerts/rule-form.tsx';
 import { ScheduleDialog } from '../backups/schedule.tsx';
+import { SheetDialog } from '../backups/sheet.tsx';
 import { AddDeviceDialog } from '../devices/add.tsx';
 
 const REFRESH_MS = 3_000;
@@ -53,7 +54,7 @@ export function SetupChecklist({ site }: { site: string }) {
     device: ['Done at its first reading.', 'Connect device'],
     alarm: data.done.device ? ['Be told when a limit is passed.', 'Set alarm'] : ['This needs a device.'],
     heartbeat: ['Without one, a power cut tells nobody.', 'Set heartbeat'],
-    backup: ['Done when the first one is on a USB drive or a server.', 'Choose where'],
+    backup: ['Done when the first one is on a USB drive or a server, and you have its recovery sheet.', 'Choose where'],
     recoveryCode: hasOwnPassword(session?.username)
       ? ['In case you forget your password.', 'Get code']
       : ['This needs your own login.'],
@@ -64,7 +65,13 @@ export function SetupChecklist({ site }: { site: string }) {
     device: () => <AddDeviceDialog site={site} onClose={onClose} />,
     alarm: () => <RuleDialog onSaved={alerts.reload} onClose={onClose} />,
     heartbeat: () => <HeartbeatDialog onSaved={reload} onClose={onClose} />,
-    backup: () => backups.data && <ScheduleDialog view={backups.data} onClose={onClose} />,
+    backup: () =>
+      backups.data &&
+      (backups.data.needsSheet && !backups.data.asksForCopy ? (
+        <SheetDialog onClose={onClose} />
+      ) : (
+        <ScheduleDialog view={backups.data} onClose={onClose} />
+      )),
     recoveryCode: () => <RecoveryCodeDialog onClose={onClose} />,
   };
   const all = Object.keys(steps) as ChecklistStep[];
