@@ -17,3 +17,9 @@ export function positiveDurationOf(text: string): number {
   if (ms === 0) throw new InvalidArgumentError('Expected a duration longer than 0.');
   return ms;
 }
+
+export function parseGrace(text: string): number {
+  const ms = durationMs(text);
+  if (ms <= durationMs('365d')) return ms;
+  throw new InvalidArgumentError('It must be a duration from 0 to 365d, such as 12h.');
+}

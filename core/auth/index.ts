@@ -48,7 +48,7 @@ export {
   NO_GRANTS,
 } from './grants.ts';
 export { issuedPassword, issueOf } from './issued-passwords.ts';
-export { type Authority, type Issuer, issuerOf, issuerSchema, isVoid, tokenIdOf } from './issuer.ts';
+export { type Authority, hasIssuerLeft, type Issuer, issuerOf, issuerSchema, isVoid, tokenIdOf } from './issuer.ts';
 export { isLinkTokenValid, issueLinkToken, LOGIN_LINK_LIMIT } from './login-link.ts';
 export { LoginThrottle } from './login-throttle.ts';
 export { parseMosquittoHash } from './mosquitto-hash.ts';

@@ -30,11 +30,12 @@ export interface Authority {
 /** The login link has no account, and stands for the user `operator`. */
 const accountOf = (user: string): string => (user === LOGIN_LINK_USER ? 'operator' : user);
 
+const demotionsIn = (revocations: string[] = []): string[] => revocations.filter((id) => id.includes(' access '));
+
 /** Changes for good with a new password, a lower role or a removal, but not when a single sign-on or a merge rewrites the record. */
 function loginIdOf(account: string, { users, records }: AccountDirectory): string {
-  const { revocations = [], removedMs } = records.get(account) ?? {};
-  const demotions = revocations.filter((id) => id.includes(' access '));
-  return tokenIdOf(JSON.stringify([users.get(account)?.passwordHash, demotions, removedMs]));
+  const { revocations, removedMs } = records.get(account) ?? {};
+  return tokenIdOf(JSON.stringify([users.get(account)?.passwordHash, demotionsIn(revocations), removedMs]));
 }
 
 export function issuerOf(by: string, { keys, directory }: Authority): Issuer & { by: string; byMs: number } {
@@ -60,6 +61,14 @@ export function isVoid(
   const isOperator = by === LOGIN_LINK_USER || directory.users.get(by)?.role === 'operator';
   const account = accountOf(by);
   return !isOperator || (directory.updatedMs(account) > byMs && loginIdOf(account, directory) !== loginId);
+}
+
+/** Whether the issuer of something in lasting use has been removed or demoted since. A new password does not count. */
+export function hasIssuerLeft(by: string, issuedMs: number, { directory }: Authority): boolean {
+  const record = directory.records.get(by);
+  if (record === undefined) return !directory.isComplete;
+  const endsMs = [record.removedMs ?? 0, ...demotionsIn(record.revocations).map((id) => Number.parseInt(id, 10))];
+  return record.isRemoved || record.role !== 'operator' || Math.max(...endsMs) > issuedMs;
 }
 
 /** The public name of a token, from the hash under which it is stored. */

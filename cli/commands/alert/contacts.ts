@@ -54,11 +54,9 @@ function printSaved({ json }: Options, contact: AlertContact, address: ContactAd
 
 export async function listContacts(options: Options): Promise<number> {
   const { contacts = [] } = await callSite(options, ALERTS.view);
-  const rows = contacts.map(({ name, label, rules, hasLeft, removedUser }) => [
+  const rows = contacts.map(({ name, label, rules, hasLeft }) => [
     name,
-    hasLeft
-      ? 'none: user removed'
-      : label + (removedUser ? ` (still notified, though ${removedUser} was removed)` : ''),
+    hasLeft ? 'none: user removed' : label,
     rules.join(', '),
   ]);
   const text = rows.length === 0 ? 'There are no contacts.' : table(['CONTACT', 'DESTINATION', 'RULES'], rows);

@@ -1,6 +1,6 @@
-import { InvalidArgumentError, Option } from 'commander';
+import { Option } from 'commander';
 import { meshOptions } from '../../../core/command/options.ts';
-import { durationMs } from '../../arguments/duration.ts';
+import { durationMs, parseGrace } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addKeyCommands(program: Command): void {
@@ -12,7 +12,7 @@ export function addKeyCommands(program: Command): void {
     );
   meshOptions(key.command('rotate'))
     .description('replace the site key; all parts restart, and shims move to a new password')
-    .addOption(graceOption())
+    .addOption(graceOption().default(durationMs('7d'), '7d'))
     .details(`
 During the grace period, whoever has the old key can log in as any device and fetch its new password. After a leak or a
 theft, use \`lattice key reset\` instead.
@@ -29,6 +29,7 @@ Examples:
     .details(`
 Run it on a node, after removing any stolen node and any user who should lose access. It replaces the site key and the
 passwords of operator and reader in one step, and voids the login link, console sessions, open tokens and links.
+Without --grace it asks how long old device passwords may keep working, so a script must give that option.
 It ends with what stays exposed, and is safe to repeat. See docs/revoke-access.md.
 
 Exit code 1 if a node that was online has not applied the change in time.
@@ -73,13 +74,5 @@ function graceOption(): Option {
   return new Option(
     '--grace <duration>',
     'how long old device passwords keep working, such as 12h or 30d; 0 for not at all',
-  )
-    .default(durationMs('7d'), '7d')
-    .argParser(parseGrace);
-}
-
-function parseGrace(text: string): number {
-  const ms = durationMs(text);
-  if (ms <= durationMs('365d')) return ms;
-  throw new InvalidArgumentError('It must be a duration from 0 to 365d, such as 12h.');
+  ).argParser(parseGrace);
 }

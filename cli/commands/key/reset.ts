@@ -2,11 +2,13 @@ import { resolve } from 'node:path';
 import { generatePassword, hashPassword, keyIdOf } from '../../../core/auth/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { duration, oneLine, printResult } from '../../../core/command/output.ts';
+import { TerminalPrompter } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import * as mesh from '../../../core/local-mesh/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { adminAccount } from '../../../gateway/admin/accounts.ts';
 import { hasUntrackedGrants } from '../../../migrations/accounts.ts';
+import { parseGrace } from '../../arguments/duration.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { confirm, type EditOptions } from '../../clients/edits.ts';
@@ -24,16 +26,11 @@ const RETRY_MS = 500;
 const RETRIES_MAX = 40;
 
 /** Exit code 1 if a node that was online has not applied the new secrets in time. */
-export async function resetKeys({
-  data,
-  json,
-  yes,
-  dryRun,
-  grace: graceMs,
-}: EditOptions & { grace: number }): Promise<number> {
+export async function resetKeys({ data, json, yes, dryRun, grace }: EditOptions & { grace?: number }): Promise<number> {
   const dataDir = resolve(data);
   const old = mesh.readSecrets(dataDir);
   if (old === undefined) throw new LatticeError('USAGE', `${dataDir} has no site key. Run this command on a node.`);
+  const graceMs = grace ?? (dryRun ? 0 : await askGrace(yes));
   // Logs in with the site key, because an intruder may have changed the password of `operator`.
   const endpoints = { ...mesh.loadEndpoints(dataDir), ...adminAccount(old.siteKey) };
   const survey = () => AccountAdmin.use(data, (admin) => exposuresOf(admin, endpoints, graceMs > 0));
@@ -77,6 +74,26 @@ export async function resetKeys({
     ].join('\n'),
   );
   return isLate ? EXIT.failed : EXIT.ok;
+}
+
+/** No answer suits every site: a grace period helps whoever has the old key, and without one every device goes offline. */
+async function askGrace(yes: boolean): Promise<number> {
+  const choices =
+    '0 shuts out whoever has the old key, and takes every device offline until it has a new password. A duration such as 1h lets Pis ' +
+    'and library devices renew theirs, but until then the old key logs in as any device.';
+  if (yes || !io().stdin.isTTY)
+    throw new LatticeError('USAGE', 'Say how long old device passwords keep working, with --grace.', {
+      remedy: choices,
+    });
+  io().stderr.write(`${choices}\n`);
+  const prompter = new TerminalPrompter();
+  try {
+    return parseGrace((await prompter.ask('How long may old device passwords keep working? ')).trim());
+  } catch (cause) {
+    throw new LatticeError('USAGE', `Nothing was changed. ${messageOf(cause)}`, { cause });
+  } finally {
+    prompter.close();
+  }
 }
 
 const onlineHolders = async (endpoints: mesh.Endpoints) =>

@@ -153,7 +153,8 @@ export function userRemove(
         await admin.write(username, { role: user.role, passwordHash: undefined, isRemoved: true });
         await updateSavedPasswords(resolve(options.data), username, { isRemoved: true });
       });
-      const advice = user.role === 'operator' ? `\n${OPERATOR_ADVICE}` : '';
+      const advice =
+        user.role === 'operator' ? ` Their board links and contacts have stopped working.\n${OPERATOR_ADVICE}` : '';
       return { json: { username, isRemoved: true }, text: `Removed the user ${username}.${advice}` };
     },
     { names: [username] },

@@ -91,7 +91,7 @@ export const alertContactSchema = z.object({
   isDefault: z.boolean().optional().describe("Offered for new rules: the caller's, the site's, or the first."),
   staff: z.string().optional().describe('The user whose scope limits the contact.'),
   hasLeft: z.boolean().optional().describe('That user was removed, so the contact gets nothing.'),
-  removedUser: z.string().optional().describe('The removed operator whose own contact this is. It still gets alerts.'),
+  removedUser: z.string().optional().describe('The removed operator whose own contact this was.'),
 });
 export type AlertContact = z.infer<typeof alertContactSchema>;
 

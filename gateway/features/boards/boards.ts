@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { type Authority, issuerOf, isVoid, keyIdOf, tokenIdOf } from '../../../core/auth/index.ts';
+import { type Authority, hasIssuerLeft, issuerOf, isVoid, keyIdOf, tokenIdOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
@@ -142,7 +142,8 @@ export class Boards {
     const secret = randomBytes(24).toString('base64url');
     const hash = createHash('sha256').update(secret).digest('hex');
     const issuer = issuerOf(actor['by'] ?? '', this.#options.authority);
-    const link = { hash, name, ...issuer, createdAtMs: Math.round(this.#options.clock.wallMs()) };
+    const createdAtMs = Math.max(Math.round(this.#options.clock.wallMs()), issuer.byMs);
+    const link = { hash, name, ...issuer, createdAtMs };
     const next = (board: Stored): Stored => ({ ...board, links: [...this.#linksOf(board), link] });
     await this.#change(id, BOARDS.link.audit, { name, hash, ...actor }, next);
     return { secret };
@@ -160,7 +161,7 @@ export class Boards {
     );
   }
 
-  /** Notes a link's first use. From then on it outlasts its issuer, so that a departure does not blank a wall tablet. */
+  /** Notes a link's first use. From then on it outlasts its issuer's password, so that a new one does not blank a wall tablet. */
   async open(id: string, hash: string, authority: Authority): Promise<void> {
     await this.#changeLinks(id, (link) =>
       link.hash === hash && works(link, authority) ? { ...link, byMs: undefined, loginId: undefined } : link,
@@ -253,6 +254,7 @@ export class Boards {
 
 function works(link: Link, authority: Authority): boolean {
   if (link.byMs !== undefined) return !isVoid(link, link.createdAtMs, authority);
+  if (hasIssuerLeft(link.by, link.createdAtMs, authority)) return false;
   return link.keyId === undefined || link.keyId === keyIdOf(authority.keys.siteKey);
 }
 

@@ -1,7 +1,7 @@
 export * from './channels/index.ts';
 export { CONTACT_SERVICES, CONTACTS } from './collection.ts';
 export type { Caller } from './contacts/contacts.ts';
-export { accountOf, type People } from './contacts/people.ts';
+export { accountOf, hasLeft, type People } from './contacts/people.ts';
 export type { Sender } from './delivery/relay.ts';
 export { generalNotice, NOTICE, problemEvent } from './notices.ts';
 export { type Host, Notifications } from './notifications.ts';

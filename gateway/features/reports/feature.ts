@@ -103,7 +103,10 @@ function start(site: Site): Running {
 function addressOf(site: Site, contact: string) {
   const destination = site.features.get(notifications)?.service?.contacts.destinationOf(contact);
   if (destination?.channel === 'email') return destination;
-  throw new LatticeError('USAGE', `There is no contact named ${contact} with an e-mail address.`);
+  throw new LatticeError(
+    'USAGE',
+    `There is no contact named ${contact} with an e-mail address, or its user was removed.`,
+  );
 }
 
 async function send(site: Site, { id, contact, subject, nextMonth: month }: ReportMail): Promise<string | undefined> {

@@ -8,6 +8,7 @@ import {
   DeliveryError,
   decryptDestinations,
   generalNotice,
+  hasLeft,
   sendTo,
 } from '../../notifications/index.ts';
 import type { Notification } from '../core/index.ts';
@@ -18,7 +19,7 @@ const RETRY_MS = 60_000;
 
 interface Options {
   keys: SiteKeyRing;
-  /** Returns the user accounts. Called only for a contact that belongs to a staff user, to check what that user may see. */
+  /** Returns the user accounts. Called only for a contact that belongs to a user, to check what that user may see. */
   accounts: () => AccountDirectory;
   clock: Clock;
   log: Logger;
@@ -37,7 +38,7 @@ export async function notifySaved(
       if (!key.startsWith(ruleKey('')) && !key.startsWith(contactKey(''))) return [];
       const record = JSON.parse(value);
       const staff = record.isLimited && accountOf(record, { accounts });
-      if (record.isLimited && !staff) return [];
+      if ((record.isLimited && !staff) || (record.user && hasLeft(record, { accounts }))) return [];
       const sent = staff?.scope ? generalNotice(notification, 'firing') : notification;
       return record.secret
         ? decryptDestinations(record.secret, keys).map((destination) => ({ destination, sent }))

@@ -99,9 +99,10 @@ export class ContactSetup {
       if (known && (!replace || (isStaff && !contacts.isOf(known, caller)))) conflict(`The contact ${name} exists.`);
       if (!known && mirror.contacts.size >= CONTACTS_MAX) conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
       const kept = owner || (known && hasLeft(known, people)) ? undefined : known;
-      const user = owner ?? kept?.user;
+      // A contact that is named after a user ends with that user.
+      const user = owner ?? kept?.user ?? people?.accounts().users.get(name)?.username;
       const stored = this.#stored(request, services, isStaff || !!request.user || !!kept?.isLimited);
-      const userRemovedMs = owner ? removalOf(owner, people) : kept?.userRemovedMs;
+      const userRemovedMs = kept?.user ? kept.userRemovedMs : removalOf(user ?? '', people);
       const next = { name, ...stored, user, userRemovedMs };
       draft.act = { act: ALERTS.addContact.audit, details: { name, label: stored.label, ...(user && { user }), by } };
       draft.set(name, next);

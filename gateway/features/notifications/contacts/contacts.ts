@@ -64,13 +64,14 @@ export class Contacts {
   }
 
   /**
-   * A contact's destination for notices about the whole site. Undefined for an unknown contact, and for a staff contact whose user no
-   * longer exists or may see only part of the site (has a `scope`).
+   * A contact's destination for notices about the whole site. Undefined for an unknown contact, for a removed user's, and for a staff
+   * contact whose user may see only part of the site (has a `scope`).
    */
   destinationOf(name: string): AlertDestination | undefined {
     const contact = this.#mirror.contacts.get(name);
     const account = contact && accountOf(contact, this.#site.people);
-    if (!contact || (contact.isLimited && (!account || account.scope))) return undefined;
+    if (!contact || hasLeft(contact, this.#site.people)) return undefined;
+    if (contact.isLimited && (!account || account.scope)) return undefined;
     return decryptDestinations(contact.secret, this.#site.keys)[0];
   }
 
@@ -88,7 +89,7 @@ export class Contacts {
 
   findings() {
     return [...this.#mirror.contacts.values()]
-      .filter((each) => each.isLimited && hasLeft(each, this.#site.people))
+      .filter((each) => hasLeft(each, this.#site.people))
       .filter(({ name }) => name === this.#site.siteContact?.() || this.#rulesOf(name).length > 0)
       .map(({ name }) => findingOf('ALERT_CONTACT_UNKNOWN', { aspect: 'contact-user', contact: name }));
   }
@@ -121,11 +122,36 @@ export class Contacts {
     return all.map((contact) => ({ name: contact.name, scope: accountOf(contact, people)?.scope }));
   }
 
+  /** Decides who gets an event, so that it reaches someone even if the users that it was meant for are gone. */
+  routed(event: NewEvent): NewEvent {
+    return this.#withStandIn(this.#byScopes(event));
+  }
+
+  /**
+   * Replaces removed users' contacts by the site's contact, or else by another operator's or a shared one, unless a remaining target gets
+   * everything. With no such contact they stay, so that the delivery fails and is reported.
+   */
+  #withStandIn(event: NewEvent): NewEvent {
+    const { people, siteContact } = this.#site;
+    const contactOf = (target: Target) => this.#mirror.contacts.get(target.match(/^contact\/(.*)/)?.[1] ?? '');
+    const kept = event.targets.filter((target) => !hasLeft(contactOf(target) ?? {}, people));
+    if (kept.length === event.targets.length) return event;
+    const seesAll = (each?: ContactRecord): boolean => !!each && !hasLeft(each, people) && !isScoped(each, people);
+    if (kept.some((target) => target.startsWith('to/') || seesAll(contactOf(target))))
+      return { ...event, targets: kept };
+    const all = [...this.#mirror.contacts.values()].filter(seesAll).sort((a, b) => (a.name < b.name ? -1 : 1));
+    const standIn =
+      all.find(({ name }) => name === siteContact?.()) ??
+      all.find((each) => accountOf(each, people)?.role === 'operator') ??
+      all.find(({ isLimited }) => !isLimited);
+    return standIn ? { ...event, targets: [...kept, contactTarget(standIn.name)] } : event;
+  }
+
   /**
    * Replaces an event's target `scopes` by the contacts whose scope may cover one of its devices. If a device may have no recipient at all,
    * the site's contact is notified, and later of its recovery. Without one, a delivery to a scoped contact is refused, which `status` reports.
    */
-  routed(event: NewEvent): NewEvent {
+  #byScopes(event: NewEvent): NewEvent {
     const { targets, notification: sent, unnamed = [] } = event;
     if (!targets.includes('scopes')) return event;
     const [{ source, siteContact }, all, devices] = [this.#site, this.scoped(), [...sent.devices, ...unnamed]];
@@ -180,7 +206,7 @@ export class Contacts {
   viewOf(contact: ContactRecord): AlertContact {
     const { name, label, service, user, isLimited } = contact;
     const isGone = hasLeft(contact, this.#site.people);
-    const limits = isLimited ? { staff: user, hasLeft: isGone } : isGone && { removedUser: user };
+    const limits = isLimited ? { staff: user, hasLeft: isGone } : isGone && { removedUser: user, hasLeft: true };
     return { name, label, service, rules: this.#rulesOf(name, isScoped(contact, this.#site.people)), ...limits };
   }
 

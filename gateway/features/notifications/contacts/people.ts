@@ -11,7 +11,7 @@ export interface People {
 /** When this username was last removed. The time distinguishes a user from an earlier one of the same name. */
 export const removalOf = (user: string, people?: People) => people?.accounts().records.get(user)?.removedMs;
 
-export function hasLeft({ user = '', userRemovedMs }: ContactRecord, people?: People): boolean {
+export function hasLeft({ user = '', userRemovedMs }: Partial<ContactRecord>, people?: People): boolean {
   const record = people?.accounts().records.get(user);
   return record !== undefined && (record.isRemoved || removalOf(user, people) !== userRemovedMs);
 }

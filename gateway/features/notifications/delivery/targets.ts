@@ -47,8 +47,8 @@ export class Targets {
   /** What a target may see. Rejects with a DeliveryError. */
   async viewOf(target: Target): Promise<View> {
     const [{ source, people }, contact] = [this.#options, this.#contactOf(target)];
+    if (contact && hasLeft(contact, people)) throw new DeliveryError('its user was removed', true);
     if (!contact?.isLimited) return source.viewOf();
-    if (hasLeft(contact, people)) throw new DeliveryError('its user was removed', true);
     const account = accountOf(contact, people);
     if (account === undefined) throw new DeliveryError('its user is not known here yet');
     return source.viewOf(account);

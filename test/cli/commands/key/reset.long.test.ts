@@ -207,7 +207,7 @@ it('leaves only the credentials that it names as exposed, and its remedies end t
   const all = { ...reusable, ...(await oneUse('visitor')) };
 
   expect(await first.cli('user remove anna --yes')).toContain('lattice key reset');
-  const { exposed, pending } = await hurried(first.json('key reset --yes'));
+  const { exposed, pending } = await hurried(first.json('key reset --yes --grace 7d'));
   expect(pending).toEqual([]);
   expect(named(exposed)).toHaveLength(9);
   expect((await working(all)).sort()).toEqual(named(exposed));
@@ -225,7 +225,7 @@ it('leaves only the credentials that it names as exposed, and its remedies end t
 
 it('shows what will stop working, and changes nothing without a confirmation', async () => {
   const before = secretsOf(first);
-  expect(await first.cli('key reset --dry-run')).toMatch(
+  expect(await first.cli('key reset --dry-run --grace 7d')).toMatch(
     /stop working:.*Grafana.*in 7 d.*stay exposed:.*node-1, node-2.*CA/s,
   );
   const { code, stderr } = await lattice('key', 'reset', '--grace', '0', '--data', first.dataDir);
@@ -236,16 +236,29 @@ it('shows what will stop working, and changes nothing without a confirmation', a
   expect(secretsOf(first)).toEqual(before);
 });
 
+it('has no default grace period', async () => {
+  const before = secretsOf(first);
+  for (const args of [['--yes'], []]) {
+    const result = await lattice('key', 'reset', ...args, '--data', first.dataDir);
+    expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining('with --grace') });
+  }
+  expect(secretsOf(first)).toEqual(before);
+});
+
 it('can be repeated at once after a crash', async () => {
-  const crashed = interruptedAt('after', join(first.dataDir, 'secrets.json'), () => first.cli('key reset --yes'));
+  const crashed = interruptedAt('after', join(first.dataDir, 'secrets.json'), () =>
+    first.cli('key reset --yes --grace 7d'),
+  );
   await expect(crashed).rejects.toThrow('power failure');
-  expect(await hurried(first.json('key reset --yes'))).toMatchObject({ pending: [] });
+  expect(await hurried(first.json('key reset --yes --grace 7d'))).toMatchObject({ pending: [] });
 });
 
 it('gives old credentials no new secret while the nodes restart, and finishes after a crash', async () => {
   const old = secretsOf(first);
   const session = await logIn(first, { username: 'operator', password: old.operator.password });
-  const crashed = interruptedAt('after', join(first.dataDir, 'secrets.json'), () => first.cli('key reset --yes'));
+  const crashed = interruptedAt('after', join(first.dataDir, 'secrets.json'), () =>
+    first.cli('key reset --yes --grace 7d'),
+  );
   await expect(crashed).rejects.toThrow('power failure');
   const [backups, tokens] = [[] as string[], [] as string[]];
   const ask = async (account: Login, at: Listeners): Promise<unknown> => {
@@ -306,7 +319,9 @@ it('names a user who was added under the name of the removed `reader`', async ()
 it('works without a quorum, and defers its audit entry', async () => {
   const old = secretsOf(first);
   await hurried(first.interrupt());
-  const { code, stdout, stderr } = await hurried(lattice('key', 'reset', '--yes', '--data', second.dataDir));
+  const { code, stdout, stderr } = await hurried(
+    lattice('key', 'reset', '--yes', '--grace', '7d', '--data', second.dataDir),
+  );
   expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('(key.reset) is deferred') });
   expect(stdout).toMatch(/Not applied yet on node-1.*Still exposed.*offline node[^\n]*\n +node-1/s);
   expect(Object.values(await listeners[1].password(old.operator))).not.toContain(true);

@@ -17,7 +17,7 @@ it('keeps the grants of built-in users from release 0.6.0, unless that release i
   await updateBuiltInUser(node.dataDir, 'reader', { updatedMs });
 
   let result: unknown;
-  void Promise.allSettled([node.cli('key reset --yes')]).then(([settled]) => (result = settled));
+  void Promise.allSettled([node.cli('key reset --yes --grace 7d')]).then(([settled]) => (result = settled));
   await eventually(() => expect(result).toBeDefined(), 180_000, 100);
   expect(result).toMatchObject({ status: 'fulfilled' });
   const [operator, reader] = [await node.cli('user acl operator'), await node.cli('user acl reader')];

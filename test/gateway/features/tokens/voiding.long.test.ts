@@ -7,7 +7,7 @@ import { addOperator, admits, atNode, direct, installs, issueAll, opens } from '
 
 const ALL = ['join', 'install', 'invitation', 'link', 'hub'];
 
-it("voids a removed user's unused tokens and no others, also for a new user of that name and after a restart", async () => {
+it("voids a removed user's tokens and opened links and no others, also for a new user of that name and after a restart", async () => {
   const { node } = await startSite();
   const [ada, bob] = [await addOperator(node, 'ada'), await addOperator(node, 'bob')];
   const [unused, opened, others] = [
@@ -17,12 +17,18 @@ it("voids a removed user's unused tokens and no others, also for a new user of t
   ];
   expect(await opens(node, opened.secret)).toBe(true);
   await node.cli('user remove ada --yes');
+  await eventually(async () => expect(await opens(node, opened.secret)).toBe(false));
   await addOperator(node, 'ada');
   await node.interrupt();
   await node.up();
   expect(await unused.working()).toEqual([]);
-  expect(await opened.working()).toEqual(['link']);
+  expect(await opened.working()).toEqual([]);
   expect(await others.working()).toEqual(ALL);
+  await node.cli('user passwd bob');
+  await eventually(async () => expect(await others.working()).toEqual(['link']));
+  await node.cli('user set bob --role staff');
+  await node.cli('user set bob --role operator');
+  await eventually(async () => expect(await opens(node, others.secret)).toBe(false));
 });
 
 it('voids every token at a rotation of the site key, even with a grace period, and in a restored site', async () => {

@@ -63,7 +63,7 @@ export function Users() {
     const isFixed = isSso || role === 'client' || username === 'operator' || username === 'reader';
     const reset = async () => showPassword(username, await gateway(USERS.reset, { params }));
     const effect = 'This logs the user out everywhere, and disconnects programs that use the password.';
-    const advice = role === 'operator' ? ` ${OPERATOR_ADVICE}` : '';
+    const advice = ` Their board links and contacts stop working.${role === 'operator' ? ` ${OPERATOR_ADVICE}` : ''}`;
     return [
       !isFixed && form('Edit', ({ role, scope }) => gateway(USERS.set, { params, body: { role, scope } }), user),
       !isSso && confirm('Reset password', effect, reset),

@@ -13,7 +13,7 @@ import { useRuleLabel } from './wording.ts';
 type Dialog = 'Your phone' | 'New contact' | 'Services' | 'Change' | 'Remove';
 
 function noteOf({ staff, hasLeft, removedUser }: AlertContact): string {
-  if (removedUser) return ` (still notified, though ${removedUser} was removed)`;
+  if (removedUser) return ` (gets nothing: ${removedUser} was removed)`;
   return staff ? ` (${hasLeft ? `gets nothing: ${staff} was removed` : `only alerts that ${staff} may see`})` : '';
 }
 

@@ -212,13 +212,21 @@ it("sets up a shop's manager, a rule for all managers and the silence of a shop"
   await cli('alert remove cases');
 });
 
-it("marks a removed operator's phone", async () => {
+it("notifies another contact in place of a removed operator's phone", async () => {
   await cli(`user add abe --role operator --password ${PASSWORD}`);
   await soon(async () => expect((await api('/alerts', undefined, 'abe')).status).toBe(200));
-  await ownTopic('abe');
+  const topic = await ownTopic('abe');
+  await cli('alert add wet --contact abe --when', 'damp > 5');
+  await cli('site set --notify owner');
   await cli('user remove abe --yes');
-  const abe = expect.objectContaining({ name: 'abe', removedUser: 'abe' });
+  const abe = expect.objectContaining({ name: 'abe', removedUser: 'abe', hasLeft: true });
   await soon(async () => expect(await site.node.json('alert contact list')).toContainEqual(abe));
+  await publish({ damp: 9 }, 'cellar');
+  await soon(() => expect(JSON.stringify(mock.requests)).toContain('cellar'));
+  expect(bodiesAt(topic).join()).not.toContain('cellar');
+  await expect(cli('status')).rejects.toThrow('The contact abe gets no alerts');
+  await cli('alert remove wet');
+  await cli('site set --notify default');
 });
 
 it('sends staff only their own alerts, and nothing once they are removed', async () => {
@@ -236,7 +244,7 @@ it('sends staff only their own alerts, and nothing once they are removed', async
   await addStaff('ben', 'z-*');
   await cli('alert add loud --contact ben --when', 'noise > 5');
   await publish({ noise: 9 }, 'z-later');
-  await soon(async () => expect((await api('/alerts')).body.deliveries.lastError.reason).toBe('its user was removed'));
+  await soon(() => expect(JSON.stringify(mock.requests)).toContain('z-later'));
   expect(bodiesAt(topic).join()).not.toContain('z-later');
   await expect(cli('status')).rejects.toThrow('The contact ben gets no alerts');
 });
