@@ -12,6 +12,8 @@ export type EditEvent =
   | { kind: 'moveSeen'; move: Move }
   /** A merge: first on the gateway that begins it, then on the leader, which retries it until it succeeds and only then emits `move`. */
   | { kind: 'replace'; move: Move; replacement: Replacement }
+  /** On the leader, after `move`: the last chance to command a replaced device, whose login is about to be revoked. */
+  | { kind: 'retire'; ownName: string }
   /** A device was removed. Emitted on the gateway that ingests the device, and not retried. */
   | { kind: 'remove'; site: string; device: string }
   /** A third-party device that this gateway ingested was evicted, removed or renamed, so features can drop its in-memory state. */

@@ -42,6 +42,8 @@ export interface Move extends Common {
   firstMs: number;
   /** The devices, by their own names, whose messages get another name from `atMs` on. */
   names: [own: string, name: string][];
+  /** The replaced sensor's login, which is revoked once the rules have moved. */
+  revokes?: string;
   by: string;
 }
 

@@ -23,6 +23,8 @@ export interface SiteEditsOptions {
   nowMs: () => number;
   liveDevices: () => string[];
   inputOf: (device: string) => string | undefined;
+  /** Whether the device can log in without an account record, as a flashed Pi does. */
+  isFlashed: (device: string) => boolean;
   /** By metric. */
   unitsOf: (device: string) => Record<string, string>;
   locationOf: (device: string) => Promise<string | undefined>;
@@ -166,7 +168,7 @@ export class SiteEdits {
     { to: successor, keep, interleave, dryRun }: MergeRequest,
     who: Requester,
   ): Promise<MoveResponse> {
-    const { names, calibrationsOf, nowMs } = this.#options;
+    const { names, calibrationsOf, isFlashed, nowMs } = this.#options;
     if (old === successor) throw new LatticeError('USAGE', 'Give two different devices.');
     const [from, to] = keep === 'new' ? [old, successor] : [successor, old];
     const resumed = this.#unfinished(from, to);
@@ -199,8 +201,16 @@ export class SiteEdits {
       notes.push(`The calibration of ${old} does not apply to ${successor}: ${dropped.join('; ')}.`);
     const retired = keep === 'old' ? this.#retiredName(old, devices) : old;
     const own = names.ownName(old);
-    const revoke = who.roleOf(own) === 'device' ? ` To revoke its login: lattice device remove ${retired}` : '';
-    notes.push(`If the replaced sensor reports again, it appears as ${retired}.${revoke}`);
+    const hasLogin = who.roleOf(own) === 'device' || (who.roleOf(own) === undefined && isFlashed(old));
+    const isBehind = (device: string): boolean => names.ownName(device).startsWith(`${own}.`);
+    const sharer = who.hubs.includes(own) ? this.#options.liveDevices().find(isBehind) : undefined;
+    if (hasLogin && sharer === undefined) {
+      Object.assign(move, { revokes: own });
+      notes.push("The replaced sensor's login is revoked.");
+    } else {
+      const kept = hasLogin ? ` Its login stays, because ${sharer} reports through it.` : '';
+      notes.push(`If the replaced sensor reports again, it appears as ${retired}.${kept}`);
+    }
     if (keep === 'new')
       return this.#start({ ...move, names: [], untilMs: Math.floor(nowMs()) + 1 }, dryRun, notes, who);
     const renamed = [...this.#naming(successor, old), ...this.#naming(old, retired)];

@@ -10,6 +10,7 @@ import type { Action } from './core/rule.ts';
 const CONTROL_TOPIC = /^(\$|(lattice|mesh|homeassistant)(\/|$))|\/bridge\/(request|config)(\/|$)/;
 const FORMS = 'publish TOPIC PAYLOAD, call DEVICE METHOD [JSON], shadow DEVICE JSON or webhook URL';
 const WORDS = /^(\S+)\s+(?:"([^"]+)"|(\S+))\s*(.*)$/s;
+const HIDDEN = '(hidden)';
 
 export function refuse(problem: string | Part[]): never {
   throw new LatticeError('AUTOMATION_INVALID', problem);
@@ -26,6 +27,7 @@ export function parseAction(text: string, keys: SiteKeyRing): Action {
   const objectIn = (json: string): Record<string, unknown> =>
     tryParseJson(json, z.record(z.string(), z.unknown())) ??
     refuse(`Expected a JSON object after "${kind} ${subject}".`);
+  if (rest.endsWith(HIDDEN)) refuse(`Write out what ${HIDDEN} stands for, or list the automation as an operator.`);
   if (kind === 'publish') {
     checkTopic(subject);
     return { kind, topic: subject, payload: rest };
@@ -56,7 +58,14 @@ export function writtenAction(action: Action, keys: SiteKeyRing): string {
   return destination?.channel === 'webhook' ? `webhook ${destination.url}` : actionText(action);
 }
 
-/** Safe to show to read-only users. */
+/** For the audit log, and for users other than operators: payloads, arguments and settings may hold secrets. */
+export function withoutPayloads<View extends Record<'onEnter' | 'onLeave', string[]>>(view: View): View {
+  const hide = (text: string): string =>
+    text.replace(/^(publish (?:"[^"]+"|\S+)|call \S+ \S+|shadow \S+) .+$/s, `$1 ${HIDDEN}`);
+  return { ...view, onEnter: view.onEnter.map(hide), onLeave: view.onLeave.map(hide) };
+}
+
+/** For operators. It leaves out a webhook's URL. */
 export function actionText(action: Action): string {
   switch (action.kind) {
     case 'publish':

@@ -158,6 +158,7 @@ async function start(site: Site): Promise<Running> {
     hasRules: () => engine.isInUse,
     async onEdit(event) {
       if (event.kind === 'replace') await service.endManualOn(event.replacement.ownName, event.move.by);
+      if (event.kind === 'retire') await service.released(event.ownName);
     },
     findings: () => service.problems(),
     async stop() {

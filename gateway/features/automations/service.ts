@@ -16,7 +16,7 @@ import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { clarifiedWhen, hysteresisWarnings, isHeldState, readsField, selectorOf } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
-import { actionText, checkTopic, parseAction, refuse, writtenAction } from './actions.ts';
+import { actionText, checkTopic, parseAction, refuse, withoutPayloads, writtenAction } from './actions.ts';
 import { checkRule, checkSensors, checkTimer, conflictOf, timeFlags } from './checks.ts';
 import { type Directory, inputName, inputsFrom, thresholdOf } from './core/condition.ts';
 import { isLeftOn } from './core/controller.ts';
@@ -189,7 +189,7 @@ export class AutomationService {
     const { warnings, warningFacts, createdBy, isUnconfirmed, offAfterMs, ...settings } = rest;
     await book.change(
       rule.name,
-      { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...settings, by })) },
+      { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...withoutPayloads(settings), by })) },
       (rules) => {
         const others = rules.filter((each) => each.name !== rule.name);
         const old = rules.find((each) => each.name === rule.name);
@@ -344,6 +344,18 @@ export class AutomationService {
     for (const override of [...engine.table.overrides.values()])
       if (override.target.ownName === ownName && override.isOn && override.untilMs > engine.nowMs())
         await engine.override({ ...override, serial: override.serial + 1, isOn: undefined, by });
+  }
+
+  /** Waits a moment for a replaced device's switches to be released, and to confirm their last command. */
+  released(ownName: string): Promise<void> {
+    const { engine } = this.#options;
+    return this.#until(() =>
+      engine.table.outputs.values().every(({ target, mode, isOn }) => {
+        if (target?.ownName !== ownName) return true;
+        const reported = engine.table.inputs.reportOf(target, engine.nowMs()).isOn;
+        return mode !== 'rule' && !(mode === 'override' && isOn) && (isOn === undefined || reported === isOn);
+      }),
+    );
   }
 
   /** Whether the switch has an override or an automation. */

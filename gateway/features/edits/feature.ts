@@ -1,9 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { FastifyInstance } from 'fastify';
+import { type AccountEditor, removeDevice } from '../../../core/accounts/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
-import { deviceKey, type MetricChange, meshTopic, shardOf } from '../../../core/protocol/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { deviceKey, type MetricChange, meshTopic, SIMULATOR, shardOf } from '../../../core/protocol/index.ts';
 import { OnDemandTimer, type Timer } from '../../../core/time/index.ts';
+import { editDevices } from '../../admin/index.ts';
+import { adminAccess } from '../../api/index.ts';
 import type { FleetState } from '../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import {
@@ -79,6 +83,10 @@ class Edits implements Running {
       },
       nowMs: () => site.clock.wallMs(),
       inputOf: (device) => site.devices.entry(device)?.input,
+      isFlashed(device) {
+        const { meta, input } = site.devices.entry(device) ?? {};
+        return meta !== undefined && meta.manufacturer !== SIMULATOR && input === undefined;
+      },
       unitsOf: (device) => ({
         ...Object.fromEntries(this.#settingsOf(device).flatMap(([metric, { unit }]) => (unit ? [[metric, unit]] : []))),
         ...site.devices.entry(device)?.units,
@@ -145,6 +153,7 @@ class Edits implements Running {
         if (replacement !== undefined) await features.emit({ kind: 'replace', move, replacement });
         fleet.edits.forgetReplacement(move.id);
         await features.emit({ kind: 'move', move });
+        if (move.revokes !== undefined) await this.#revoke(move.revokes, move);
       },
       onStaleRollups: async (timesMs) => {
         const { recovered, checkpoints } = this.#site.readings;
@@ -155,6 +164,19 @@ class Edits implements Running {
       clock: deps.clock,
     });
     this.#leading = { runner, ended: new AbortController(), dueMs: 0 };
+  }
+
+  /** Removes a replaced sensor's account. A repeat, as by the next leader, spares a login that was issued after the merge. */
+  async #revoke(device: string, { atMs, by }: Move): Promise<void> {
+    const { config, clock, features, requestAudit } = this.#site;
+    await features.emit({ kind: 'retire', ownName: device });
+    const revoke = async (editor: AccountEditor): Promise<void> => {
+      const { removedIssue = 0, isRemoved } = editor.directory.records.get(device) ?? {};
+      if (isRemoved || removedIssue * 1_000 > atMs) return;
+      await requestAudit.record({ act: DEVICES.remove.audit, details: { site: config.site, device, by } });
+      await removeDevice(editor, device);
+    };
+    await editDevices(adminAccess(config).accountSite(), clock, revoke, { names: [device] });
   }
 
   async #step(): Promise<void> {

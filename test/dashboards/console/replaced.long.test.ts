@@ -38,7 +38,6 @@ it.each(sweep([1], [1, 3]))('shows only the successor of a replaced sensor, with
   await expectShown({ tank2: 2, well: 4 });
   expect(await eventually(() => viewer.cli('status'))).not.toMatch(/tank|well/);
 
-  await node.cli('device remove well-replaced --yes');
   await client.endAsync();
   await viewer.interrupt();
   await viewer.up();

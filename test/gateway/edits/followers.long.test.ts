@@ -109,11 +109,13 @@ it('lists no replaced sensor that has only a login or a last will', async () => 
   for (const name of ['old', 'new']) await send(`${name}/state`, { humidity: 50 });
   await got('/devices/home/new').toHaveProperty('metrics');
   await api('/devices/home/old/merge', { to: 'new', keep: 'old', interleave: true });
+  await eventually(async () => expect(await node.cli('audit list')).toMatch(/device\.remove.*"old"/));
+  await eventually(async () => expect(await node.cli('data edits')).not.toContain('running'));
   await send('old/availability', 'offline');
   await got('/devices/home/old-replaced').toHaveProperty('availability');
   const { stdout, stderr } = await lattice('device', 'list', '--data', node.dataDir);
   expect(stdout + JSON.stringify(await api('/devices'))).not.toContain('replaced');
-  expect(stderr).toContain('device remove old-replaced');
+  expect(stderr).not.toContain('can still log in');
 });
 
 it('gives a replaced sensor and its successor each its own calibration during a merge', async () => {

@@ -18,6 +18,7 @@ async function site(timesMs: Record<string, number[]>, units: Record<string, Rec
     nowMs: () => START_MS + HOUR_MS,
     liveDevices: () => [],
     inputOf: (device) => (device.startsWith('z.') ? 'zigbee2mqtt' : undefined),
+    isFlashed: () => false,
     unitsOf: (device) => units[device] ?? {},
     locationOf: async () => undefined,
     calibrationsOf: () => [],
@@ -34,10 +35,10 @@ test('takes the report that zigbee2mqtt repeats after a rename for no overlap', 
   for (const other of ['z.other', 'wifi']) await expect(merge('z.old', other)).rejects.toThrow('Both devices have');
 });
 
-test('offers to revoke a login only if the replaced sensor has one', async () => {
+test('revokes a login only if the replaced sensor has one', async () => {
   const merge = await site({ 'z.old': [0], old: [0], new: [1_000] });
-  expect((await merge('old', 'new')).notes.join()).toContain('lattice device remove old-replaced');
-  expect((await merge('z.old', 'new')).notes.join()).not.toContain('device remove');
+  expect((await merge('old', 'new')).notes.join()).toContain('login is revoked');
+  expect((await merge('z.old', 'new')).notes.join()).not.toContain('revoked');
 });
 
 test('refuses to join a metric in two units, and says how to convert it', async () => {
