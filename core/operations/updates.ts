@@ -28,14 +28,18 @@ export const ARTIFACTS = {
   ),
   release: operation(
     'GET /artifacts/releases/:name/:version',
-    'Get a signed release. `version` is a number or `newest`.',
+    'Get a signed release, as an operator or one of its targets. `version` is a number or `newest`.',
     { ...ofRelease, access: 'device', response: releaseSchema },
   ),
-  chunk: operation('GET /artifacts/chunks/:chunk', 'Download a chunk by its hash.', {
-    ...ofChunk,
-    access: 'device',
-    responseType: 'application/octet-stream',
-  }),
+  chunk: operation(
+    'GET /artifacts/chunks/:chunk',
+    'Download a chunk by its hash, as an operator or a target of its release.',
+    {
+      ...ofChunk,
+      access: 'device',
+      responseType: 'application/octet-stream',
+    },
+  ),
   lacking: operation('POST /artifacts/lacking', 'Find the chunks that need uploading.', {
     ...withHashes,
     body: z.strictObject({ chunks: releaseSchema.shape.chunks }),

@@ -1,7 +1,7 @@
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { ARTIFACT_VERSION_MAX } from '../../../core/device/artifacts/index.ts';
-import { APP_TRACK, updateReportSchema } from '../../../core/device/updates/index.ts';
+import { APP_TRACK, FIRMWARE_TRACK, parseWanted, updateReportSchema } from '../../../core/device/updates/index.ts';
 import { keepBytesFor } from '../../../core/files/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
 import { ARTIFACTS } from '../../../core/operations/updates.ts';
@@ -83,6 +83,11 @@ async function start({
   });
   const desired = () => [...shadows.records.keys(site)].map((key) => shadows.records.agreed(key)?.settings ?? {});
   const makeRoom = (): Promise<void> => prunePrograms(artifacts, rollouts, desired);
+  const wantedBy = (device: string) =>
+    [FIRMWARE_TRACK, APP_TRACK].flatMap(({ wanted }) => {
+      const release = parseWanted(shadows.get(site, device)?.state.desired?.[wanted] ?? null);
+      return typeof release === 'object' ? release : [];
+    });
   const reportedVersion = (): number =>
     [...shadows.records.keys(site)].reduce((highest, key) => {
       const report = updateReportSchema.safeParse(shadows.records.reported(key).state[APP_TRACK.report]).data;
@@ -103,7 +108,7 @@ async function start({
   };
   return {
     routes(app) {
-      void app.register(artifactRoutes(artifacts, rollouts, config, makeRoom));
+      void app.register(artifactRoutes(artifacts, rollouts, config, makeRoom, wantedBy));
       rolloutRoutes(router(app), rollouts);
       router(app)(ARTIFACTS.reported, async () => ({ version: reportedVersion() }));
       app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));

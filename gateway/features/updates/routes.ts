@@ -1,27 +1,40 @@
-import type { FastifyPluginAsync } from 'fastify';
-import type { SiteKeyRing } from '../../../core/auth/index.ts';
+import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
+import { parseBasicAuth, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { CHUNK_BYTES, checkedManifest } from '../../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ARTIFACTS, isApp, ROLLOUTS } from '../../../core/operations/updates.ts';
 import { releaseFor } from '../../admin/index.ts';
-import { type Route, router } from '../../api/router.ts';
+import { type Route, requireOperator, router } from '../../api/router.ts';
 import type { Artifact, Artifacts } from '../../devices/artifacts/index.ts';
 import type { Rollouts } from '../../devices/rollouts/index.ts';
 
 /**
  * The artifact routes, as a plugin so that only they accept a binary body. `keys` re-sign releases after a key rotation.
- * `makeRoom` runs before a program is published.
+ * `makeRoom` runs before a program is published. `wantedBy` gives the releases that a device is told to install.
  */
 export function artifactRoutes(
   artifacts: Artifacts,
   rollouts?: Rollouts,
   keys?: SiteKeyRing,
   makeRoom?: () => Promise<void>,
+  wantedBy: (device: string) => { name: string; version: number }[] = () => [],
 ): FastifyPluginAsync {
   const found = async ({ name, version }: { name: string; version: number | 'newest' }): Promise<Artifact> => {
     const artifact = await artifacts.get(name, version === 'newest' ? undefined : version);
     if (artifact !== undefined) return artifact;
     throw new LatticeError('ARTIFACT_UNKNOWN', `Artifact ${name} version ${version} not found.`);
+  };
+  /** A release may hold secrets, so only operators and its targets get it. A device has no `identity`; its password has been checked. */
+  const assertMayDownload = async (
+    request: FastifyRequest,
+    isAsked: (artifact: Artifact) => boolean,
+  ): Promise<void> => {
+    if (request.identity !== undefined) return requireOperator(request);
+    for (const { name, version } of wantedBy(parseBasicAuth(request.headers.authorization)?.username ?? '')) {
+      const artifact = await artifacts.get(name, version);
+      if (artifact !== undefined && isAsked(artifact)) return;
+    }
+    throw new LatticeError('ARTIFACT_UNKNOWN', 'No such release is rolled out to this device.');
   };
   return async (scope) => {
     const route = router(scope);
@@ -34,11 +47,16 @@ export function artifactRoutes(
         atMs,
       })),
     );
-    route(ARTIFACTS.release, async ({ params }, { headers }) => {
-      const { release } = await found(params);
-      return keys === undefined ? release : releaseFor(keys, release, headers.authorization);
+    route(ARTIFACTS.release, async ({ params }, request) => {
+      const asked = await artifacts.get(params.name, params.version === 'newest' ? undefined : params.version);
+      const isAsked = ({ manifest }: Artifact) =>
+        manifest.name === params.name && manifest.version === asked?.manifest.version;
+      await assertMayDownload(request, isAsked);
+      const { release } = asked ?? (await found(params));
+      return keys === undefined ? release : releaseFor(keys, release, request.headers.authorization);
     });
-    route(ARTIFACTS.chunk, async ({ params: { chunk } }) => {
+    route(ARTIFACTS.chunk, async ({ params: { chunk } }, request) => {
+      await assertMayDownload(request, ({ release }) => release.chunks.includes(chunk));
       const bytes = await artifacts.read(chunk);
       if (bytes !== undefined) return bytes;
       throw new LatticeError('ARTIFACT_UNKNOWN', `No gateway has the chunk ${chunk}.`);
