@@ -13,7 +13,11 @@ export function withGrants(command: Command): Command {
   return command
     .option('--publish <filter>', 'allow publishing to these topics (repeatable)', collect)
     .option('--subscribe <filter>', 'allow subscribing to these topics (repeatable)', collect)
-    .option('--deny <filter>', 'forbid both, whatever else allows them (repeatable)', collect);
+    .option(
+      '--deny <filter>',
+      'forbid both, whatever else allows them; not for readers or staff (repeatable)',
+      collect,
+    );
 }
 
 export function withScope(command: Command): Command {

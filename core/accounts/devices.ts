@@ -16,7 +16,13 @@ export interface IssueOptions<C extends Certificate> {
 }
 
 /** New credentials replace a device's certificate. */
-const ISSUED = { role: 'device', isRemoved: false, certificate: undefined, certificateExpiry: undefined } as const;
+const ISSUED = {
+  role: 'device',
+  isRemoved: false,
+  certificate: undefined,
+  certificateExpiry: undefined,
+  isUnsaved: undefined,
+} as const;
 
 /** Returns an issue number (a credential's creation time, in Unix seconds) above all of the device's earlier ones. */
 function nextIssue({ directory: { records, lockOuts }, clock }: AccountEditor, device: string): number {
@@ -27,10 +33,10 @@ type NewDevice = Partial<AccountChange> & { acl: Grants; ownName?: string; kind?
 
 /**
  * The change that creates a device account. Its password's issue number (creation time in Unix seconds) is `atS`, or higher to escape
- * earlier revocations. Throws USAGE, ACCOUNT_EXISTS.
+ * earlier revocations. With `isUnsaved`, it completes an account that an import has begun. Throws USAGE, ACCOUNT_EXISTS.
  */
 export function additionOf(editor: AccountEditor, device: string, options: NewDevice, atS = nowS(editor.clock)) {
-  editor.assertAvailable(device);
+  if (!options.isUnsaved) editor.assertAvailable(device);
   // The two would share one history, and commands for this name would go to the renamed device's login.
   if ((options.ownName ?? device) !== device)
     throw new LatticeError('ACCOUNT_EXISTS', `${options.ownName} has been renamed to ${device}.`);

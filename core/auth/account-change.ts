@@ -23,5 +23,22 @@ export function changedRecord(
     throw new LatticeError('USAGE', `The built-in user ${name} keeps its role and sees all devices. Add another user.`);
   if (scope !== undefined && role !== 'staff' && role !== 'reader')
     throw new LatticeError('USAGE', `Only staff and readers can be limited to some devices, not the role ${role}.`);
+  assertDeniesHold(name, before, rest);
   return withRevocations(before, { ...rest, ...(scope && { scope: scopeSchema.parse(scope) }) });
+}
+
+/** Readers and staff also read over HTTP, where there are no topics, so a deny would only seem to hide a device from them. Throws USAGE. */
+export function assertDeniesHold(name: string, before: AccountRecord | undefined, after: AccountRecord): void {
+  if (after.isRemoved || (after.role !== 'reader' && after.role !== 'staff')) return;
+  // A demotion must never fail, so an operator's denies count as known.
+  const known = before?.role === 'client' ? [] : (before?.acl?.deny ?? []);
+  const added = after.acl?.deny.find((filter) => !filter.startsWith('$SYS/') && !known.includes(filter));
+  if (added === undefined) return;
+  throw new LatticeError(
+    'USAGE',
+    `A deny of ${added} would not hide its devices from ${name}, who can also read them over HTTP.`,
+    {
+      remedy: `Choose the devices that ${name} sees, with --device or --location. For MQTT alone, use --role client with --subscribe and --deny.`,
+    },
+  );
 }

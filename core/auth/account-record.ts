@@ -53,6 +53,8 @@ export const recordSchema = z
     isUnprefixed: z.boolean().optional(),
     /** Whether the account shares Bluetooth sensors with other such accounts. It outlasts a removal, so that those keep their names. */
     isReceiver: z.boolean().optional(),
+    /** Set until the import that created the device has saved its login. A repeated import then returns that login again. */
+    isUnsaved: z.boolean().optional(),
     /** Whether the account was imported from Mosquitto. */
     isImported: z.boolean().optional(),
     /** A removed account keeps its record, because derived and configured passwords would otherwise be valid again. */

@@ -27,7 +27,7 @@ export async function previewFile(file: DeviceFile, send: SendBatch, progress: P
 }
 
 /**
- * Applies the rows that the preview found to differ. Each login is saved before its account exists, so an interruption loses none.
+ * Applies the rows that the preview found to differ. Each login is saved before its row counts as done, so an interruption loses none.
  * `save` is called once for every `savedAtOnce` rows.
  */
 export async function applyFile(

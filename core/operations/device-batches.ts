@@ -64,7 +64,12 @@ export const DEVICE_BATCHES = {
     body: z.strictObject({
       rows: z.array(deviceRowSchema).max(BATCH_ROWS_MAX),
       dryRun: z.boolean().default(false).describe('Only return the differences.'),
-      loginsOnly: z.boolean().default(false).describe('Only return the new logins, so that they can be saved first.'),
+      loginsOnly: z
+        .boolean()
+        .default(false)
+        .describe(
+          'Only create the new logins, so that they can be saved first. Until a request without it, they are returned again.',
+        ),
       issue: z.int().positive().optional().describe('From an earlier response, to get the same logins.'),
     }),
     response: objectOf<{ outcomes: RowOutcome[]; logins: DeviceLogin[]; issue: number }>(),

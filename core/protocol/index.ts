@@ -52,6 +52,7 @@ export {
   secretText,
   whereQuerySchema,
   whereSchema,
+  withoutSecrets,
 } from './devices/device-labels.ts';
 export { deviceKey, deviceName } from './devices/device-names.ts';
 export { issuesWithRanges, physicalRange, rolesOf } from './devices/field-kinds.ts';

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
-import type { Authenticator } from '../../core/auth/index.ts';
+import { type Authenticator, assertDeniesHold } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import * as mesh from '../../core/local-mesh/index.ts';
 import { SITE } from '../../core/operations/site.ts';
@@ -64,6 +64,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
   route(ADMIN.sign, ({ body }) => keys.signRelease(body));
   route(ADMIN.accounts, ({ query }) => admin.listAccounts(accountSite(), (query.names ?? query.groups) && query));
   route(ADMIN.writeAccount, ({ body }, { socket }) => {
+    assertDeniesHold(body.name, authenticator.directory.records.get(body.name), body.record);
     // Exempts this connection from being closed on a password change, since users may be changing their own password.
     authenticator.openLogins.release(socket);
     return admin.changeAccount(accountSite(), body.name, body.record);

@@ -88,7 +88,8 @@ beforeAll(async () => {
     const { password } = await laptop.json(`device add ${name} ${kind ? `--kind ${kind} ` : ''}${data}`);
     logins[name] = { username: name, password };
   }
-  await laptop.output(`user add rita --role reader --password a-long-password --deny mesh/v1/home/safe/# ${data}`);
+  await laptop.output(`user add rita --role operator --password a-long-password --deny mesh/v1/home/safe/# ${data}`);
+  await laptop.output(`user set rita --role reader ${data}`);
   const { port } = new URL(mesh.endpoints.gateways[0]!.http);
   await laptop.output(`login https://127.0.0.1:${port} --name home --username rita --password a-long-password`);
 });

@@ -87,8 +87,8 @@ it('regains the login of `operator` from the data folder alone', async () => {
 });
 
 it("keeps a built-in user's ACL over a new password and a restart", async () => {
-  await first.cli('user acl reader --deny tele/safe/#');
+  await first.cli('user acl reader --deny $SYS/broker/#');
   await first.cli('user passwd reader');
   await restart(first);
-  expect(await first.cli('user acl reader')).toContain('tele/safe/#');
+  expect(await first.cli('user acl reader')).toContain('$SYS/broker/#');
 });

@@ -73,6 +73,9 @@ const exact = (filter: string): Entry => new Entry(filter);
 const NO_ENTRIES: readonly Entry[] = [];
 const NO_RULES: AccessList = { allow: NO_ENTRIES, deny: NO_ENTRIES };
 const EVERYTHING = new Entry('#', isReserved);
+/** Calls are for operators: their arguments and results may hold secrets. */
+const CALL_TOPIC = new RegExp(`^${MESH_PREFIX}[^/]*/[^/]*/(cmd|reply)$`);
+const READER_READS = new Entry('#', (topic) => isReserved(topic) || CALL_TOPIC.test(topic));
 const DEVICE_READS = [HOME_ASSISTANT_STATUS_TOPIC, BROKERS_TOPIC, KEY_OFFER_TOPIC].map(exact);
 /**
  * Devices may not publish to the gateways' Home Assistant topics. The rest of `homeassistant/#` is not denied, because hubs
@@ -157,7 +160,7 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
       return { publish: [], subscribe: [...accountFilters(site), BROKERS_TOPIC].map(exact) };
     case 'staff':
     case 'reader':
-      return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [EVERYTHING, exact(SYSTEM)] };
+      return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [READER_READS, exact(SYSTEM)] };
     case 'operator': {
       const publish = isAdmin(identity) ? [EVERYTHING, accounts] : [EVERYTHING];
       const keyUse = isAdmin(identity) ? [exact(keyUseFilter(site))] : [];

@@ -21,6 +21,7 @@ import { parseShardFilter } from '../../persistence/state/index.ts';
 import { isOfflineFilter } from '../../topic-filters/index.ts';
 import { type AccessList, type Acl, buildAcl, isAdmin, isReserved, MESH_FILTERS } from './acl.ts';
 import { separatedTopic } from './bridged-topics.ts';
+import { DeniedDevices } from './denied-devices.ts';
 import { ScopedTopics } from './scoped-topics.ts';
 
 const OWN_DISCOVERY_TOPIC = /^homeassistant\/\w+\/lattice_[\w-]+\/(\w+\/)?config$/;
@@ -37,7 +38,7 @@ export interface AccessPolicy {
 }
 
 /** An ACL, with the topics of the devices that the user is limited to, if any. A topic must be allowed by both. */
-type ScopedAcl = Acl & { scope?: ScopedTopics };
+type ScopedAcl = Acl & { scope?: ScopedTopics; denied?: DeniedDevices };
 
 /** One client's permissions, kept current as its account changes. */
 export class Permissions {
@@ -117,8 +118,8 @@ export class Permissions {
 
   /** Whether a message may be delivered, whichever subscription matched it. Without `payload`: whether some on the topic may. */
   mayRead(topic: string, payload?: Buffer | string): boolean {
-    const { subscribe, scope } = this.#acl();
-    if (scope?.covers(topic, payload) === false) return false;
+    const { subscribe, scope, denied } = this.#acl();
+    if (scope?.covers(topic, payload) === false || denied?.hides(topic, payload)) return false;
     const isAllowed = isStreamTopic(topic) ? allowsStream(subscribe, topic, payload) : allows(subscribe, topic);
     return isAllowed && (this.#viewer?.mayRead(topic, payload) ?? true);
   }
@@ -157,7 +158,8 @@ export class Permissions {
   #mayShare(filter: string): boolean {
     const inner = parseShareFilter(filter)?.filter;
     if (inner === undefined || isReserved(inner) || isOfflineFilter(filter)) return false;
-    const { share, subscribe } = this.#acl();
+    const { share, subscribe, denied } = this.#acl();
+    if (denied?.hidesSomeOf(inner)) return false;
     const isDenied = (each: string): boolean => subscribe.deny.some((entry) => filtersOverlap(entry.filter, each));
     const isCovered = (each: string): boolean =>
       share.some((entry) => filterCovers(entry.filter, each) && entry.matches(each));
@@ -183,6 +185,8 @@ export class Permissions {
     const acl: ScopedAcl = buildAcl({ site, rules, identity, clientId: this.#clientId, grants });
     const scope = this.#scope();
     if (scope !== undefined) acl.scope = scope;
+    const denies = acl.subscribe.deny.map(({ filter }) => filter);
+    if (denies.length > 0) acl.denied = new DeniedDevices(this.#policy, identity.username, denies);
     const last = Permissions.#lastBuilt;
     if (last !== undefined && last.#builds <= UNCACHED_BUILDS) last.#built = undefined;
     Permissions.#lastBuilt = this;

@@ -1,4 +1,5 @@
-import { filtersOverlap, type ScopeView } from '../../../core/auth/index.ts';
+import { admitsScope, filtersOverlap, type ScopeView } from '../../../core/auth/index.ts';
+import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import {
   BROKERS_TOPIC,
   entityDeviceFinder,
@@ -12,9 +13,14 @@ import {
 } from '../../../core/protocol/index.ts';
 
 const OPEN = [BROKERS_TOPIC, HOME_ASSISTANT_STATUS_TOPIC];
-/** The topic kinds whose messages concern one device only. Other kinds belong to brokers and gateways, and may mention any device. */
+/**
+ * The topic kinds whose messages concern one device only, and which the HTTP API shows such a user too. Shadows follow its rule. Other
+ * kinds belong to brokers and gateways, and may mention any device.
+ */
 const KINDS = TOPIC_KINDS.filter((kind) =>
-  /^(state|backfill|decoded|availability|meta|gap|alert|removed|shadow\/.+)$/.test(kind),
+  kind.startsWith('shadow/')
+    ? admitsScope(SHADOWS.get.scope)
+    : /^(state|backfill|decoded|availability|meta|gap|alert|removed)$/.test(kind),
 );
 const finders = new WeakMap<ScopeView, (topic: string) => string | undefined>();
 
@@ -51,7 +57,7 @@ export class ScopedTopics {
       return 'this topic includes a formula that reads another';
     const ofDevices = KINDS.map((kind) => `${MESH_ROOT}/${this.#site}/+/${kind}`);
     const filtered = [...OPEN, ...ofDevices, streamTopic(this.#site), 'homeassistant/#'];
-    return filtered.some((each) => filtersOverlap(each, filter)) ? undefined : 'this topic may be about any device';
+    return filtered.some((each) => filtersOverlap(each, filter)) ? undefined : 'this topic is not among theirs';
   }
 
   /** The present name of the topic's device, and whether its messages include the results of formulas. */

@@ -28,7 +28,7 @@ Arguments are a JSON object. Built-in methods, where supported:
   reboot                           reboot the machine
 
 A call is retried every second and executed at most once. If the response is lost, retry with the --id from the
-error message; results survive a device restart. Only operators can call, but readers can see responses.
+error message; results survive a device restart. Only operators can call, or see calls.
 
 Exit codes: 1 method failed, 2 invalid method or arguments, 3 device unknown, offline or timed out.
 

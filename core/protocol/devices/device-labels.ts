@@ -37,6 +37,9 @@ export function looksLikeSecret(name: string): boolean {
 /** The attributes that a change may not set, since every user can read attributes. It may remove them. */
 export const secretAttributes = (attributes: Record<string, string> = {}): string[] =>
   Object.keys(attributes).filter((key) => attributes[key] !== '' && looksLikeSecret(key));
+/** For users other than operators: a site may have stored such attributes before they were refused. */
+export const withoutSecrets = (attributes: Record<string, string>): Record<string, string> =>
+  Object.fromEntries(Object.entries(attributes).filter(([key]) => !looksLikeSecret(key)));
 export const secretText = (name: string): string => `"${name}" looks like a secret, and every user can read attributes`;
 
 const term = lineOfText(200).refine((text) => !termFault(text), { error: ({ input }) => termFault(String(input)) });

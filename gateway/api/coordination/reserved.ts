@@ -1,5 +1,7 @@
+import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { KeyRange, Transaction } from '../../cluster/coordination/index.ts';
+import { AUDIT_LOG_PREFIX } from '../../cluster/audit-log/index.ts';
+import type { KeyRange, KeyValue, Transaction } from '../../cluster/coordination/index.ts';
 
 /** Internal keys: the audit log, disks, jobs, desired configuration and transactions. */
 const RESERVED_PREFIX = 'lattice/';
@@ -14,6 +16,16 @@ export function checkNotReserved({ success, failure }: Transaction): void {
     if (!touchesReserved(range)) continue;
     throw new LatticeError('KEY_RESERVED', `Keys with the prefix ${RESERVED_PREFIX} are reserved.`);
   }
+}
+
+/**
+ * Returns what the caller may see of an entry. Readers and staff get no values of internal keys but the audit log's, since each feature's
+ * own routes decide what they may see of its records. The key stays, so that paging works.
+ */
+export function visibleTo(identity: Identity | undefined): (entry: KeyValue) => KeyValue {
+  const isLimited = identity?.role === 'reader' || identity?.role === 'staff';
+  const isInternal = (key: string): boolean => key.startsWith(RESERVED_PREFIX) && !key.startsWith(AUDIT_LOG_PREFIX);
+  return (entry) => (isLimited && isInternal(entry.key) ? { ...entry, value: '' } : entry);
 }
 
 function touchesReserved(range: KeyRange): boolean {

@@ -9,7 +9,7 @@ import { sendError } from '../errors.ts';
 import { requireOperator, router } from '../router.ts';
 import { COORDINATION } from './operations.ts';
 import { callOptions, changeOptions, rangeOf } from './requests.ts';
-import { checkNotReserved } from './reserved.ts';
+import { checkNotReserved, visibleTo } from './reserved.ts';
 import { ndjson, watchLines } from './streams.ts';
 
 /** Limit on concurrent watches. Further clients are refused and have to use another gateway. */
@@ -50,9 +50,13 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
       const history = coordinator.status({ timeoutMs: 1_000 }).catch(() => undefined);
       return { ...seen(await agreement.status()), compactedRevision: (await history)?.compactedRevision };
     });
-    route(SITE.range, ({ query: { key, prefix, from, to, ...options } }, { headers }) =>
-      coordinator.range(rangeOf({ key, prefix, from, to }), { ...callOptions(headers), ...options }),
-    );
+    route(SITE.range, async ({ query: { key, prefix, from, to, ...options } }, { headers, identity }) => {
+      const found = await coordinator.range(rangeOf({ key, prefix, from, to }), {
+        ...callOptions(headers),
+        ...options,
+      });
+      return { ...found, keyValues: found.keyValues.map(visibleTo(identity)) };
+    });
     route(COORDINATION.transaction, async ({ body }, request) => {
       checkNotReserved(body);
       return coordinator.transaction(body, await optionsOf(request));
@@ -69,8 +73,8 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     route(COORDINATION.compact, async ({ body }, request) =>
       coordinator.compact(body.revision, await optionsOf(request)),
     );
-    route(COORDINATION.watch, ({ query, user }, _request, reply) => {
-      const wanted = { ...query, range: rangeOf(query) };
+    route(COORDINATION.watch, ({ query, user }, { identity }, reply) => {
+      const wanted = { ...query, range: rangeOf(query), visible: visibleTo(identity) };
       if (!watches.takeUntilClosed(reply.raw, user)) {
         const what = `This gateway has reached its limit of ${WATCHES_MAX} watches.`;
         throw new LatticeError('COORDINATION_UNAVAILABLE', what);

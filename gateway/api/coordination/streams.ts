@@ -2,8 +2,14 @@ import { Readable } from 'node:stream';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { HEARTBEAT_MS, type WatchLine } from '../../cluster/coordination/drivers/http/index.ts';
-import type { Coordinator, KeyRange } from '../../cluster/coordination/index.ts';
+import type { Coordinator, KeyRange, KeyValue } from '../../cluster/coordination/index.ts';
 import { describeError } from '../errors.ts';
+
+interface Wanted {
+  range: KeyRange;
+  fromRevision?: number;
+  visible?: (entry: KeyValue) => KeyValue;
+}
 
 /** Values as NDJSON, pulled only as fast as the client reads. */
 export function ndjson(values: AsyncIterable<unknown>): Readable {
@@ -20,7 +26,7 @@ async function* lines(values: AsyncIterable<unknown>): AsyncGenerator<string> {
  */
 export async function* watchLines(
   coordinator: Coordinator,
-  { range, fromRevision }: { range: KeyRange; fromRevision?: number },
+  { range, fromRevision, visible = (entry) => entry }: Wanted,
   clock: Clock,
   signal: AbortSignal,
 ): AsyncGenerator<WatchLine> {
@@ -45,7 +51,12 @@ export async function* watchLines(
         continue;
       }
       if (taken.done) return;
-      yield { type: 'batch', ...taken.value };
+      const events = taken.value.events.map((event) => ({
+        ...event,
+        ...(event.type === 'put' && { keyValue: visible(event.keyValue) }),
+        ...(event.previous && { previous: visible(event.previous) }),
+      }));
+      yield { type: 'batch', ...taken.value, events };
       next = batches.next();
       next.catch(() => {});
     }

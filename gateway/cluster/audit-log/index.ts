@@ -9,7 +9,7 @@ export { type AuditAuthor, checkedAct } from './chain.ts';
 export { checkedAppend } from './check-append.ts';
 export { enrolAuthor, enrolInBackground, ROOT_AUTHOR, replaceAuditRoot, selfEnrolling, siteRootKey } from './enrol.ts';
 export { type Act, type AuditEntry, actSchema } from './entry.ts';
-export { authorKey, HEAD_KEY } from './keys.ts';
+export { AUDIT_LOG_PREFIX, authorKey, HEAD_KEY } from './keys.ts';
 export { lossesOf, lossMark, markRollback } from './losses.ts';
 export { verifyAuditLogBytes, verifyAuditLogFile } from './ndjson.ts';
 export { auditLogLines, entryAt, verifyAuditLogOf } from './read.ts';

@@ -1,5 +1,5 @@
 /** Prefix of all audit log keys in the site's KV store. */
-const AUDIT_LOG_PREFIX = 'lattice/ledger/';
+export const AUDIT_LOG_PREFIX = 'lattice/ledger/';
 /** Sequence and hash of the newest entry; every append is conditional on it. */
 export const HEAD_KEY = `${AUDIT_LOG_PREFIX}head`;
 export const ENTRIES_PREFIX = `${AUDIT_LOG_PREFIX}entries/`;

@@ -8,6 +8,7 @@ import { adminAccess } from '../../api/admin-access.ts';
 import { router } from '../../api/router.ts';
 import { openSource } from '../../history/index.ts';
 import { type Site, TypedLimits } from '../../wiring/index.ts';
+import { withoutPayloads } from './actions.ts';
 import type { AutomationService } from './index.ts';
 import { scopedView } from './views.ts';
 import { automationWriteBack } from './write-back.ts';
@@ -26,9 +27,10 @@ export function automationRoutes(
   };
   const stored = async (body: Output<typeof AUTOMATIONS.add, 'body'>, user: string) =>
     (await TypedLimits.of(parts, { ...body, user })).rule(body, (await service().stored(body.name))?.view);
-  route(AUTOMATIONS.view, ({ user }) => {
+  route(AUTOMATIONS.view, ({ user }, { identity }) => {
     const view = service().view();
-    return { ...view, automations: view.automations.map((each) => TypedLimits.shown(parts, each, user)) };
+    const shown = view.automations.map((each) => TypedLimits.shown(parts, each, user));
+    return { ...view, automations: identity?.role === 'operator' ? shown : shown.map(withoutPayloads) };
   });
   route(AUTOMATIONS.history, ({ query }) => service().history(query));
   route(

@@ -6,7 +6,13 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICE_BATCHES, type DeviceLogin, type RowKind } from '../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { type DeviceLabel, type DeviceSettings, secretAttributes, secretText } from '../../../core/protocol/index.ts';
+import {
+  type DeviceLabel,
+  type DeviceSettings,
+  secretAttributes,
+  secretText,
+  withoutSecrets,
+} from '../../../core/protocol/index.ts';
 import { chunksOf } from '../../../core/structures/index.ts';
 import {
   brokerAddresses,
@@ -64,7 +70,7 @@ export function batchRoutes(
     };
   };
 
-  route(DEVICE_BATCHES.rows, async ({ query: { device, ...filter }, sees }) => {
+  route(DEVICE_BATCHES.rows, async ({ query: { device, ...filter }, sees }, { identity }) => {
     const isSeen = (name: string): boolean => sees?.(name) !== false;
     const names = device === undefined ? await filterDevices(parts, filter, sees) : [device].filter(isSeen);
     const rows = (await settingsOf(names)).map(({ label, location, attributes } = {}, at) => {
@@ -74,7 +80,7 @@ export function batchRoutes(
         kind: kindOfAccount(own, authenticator.directory.records.get(own)),
         label,
         location,
-        attributes,
+        attributes: attributes && identity?.role !== 'operator' ? withoutSecrets(attributes) : attributes,
       };
     });
     return { rows };
@@ -130,8 +136,11 @@ export function batchRoutes(
         audited(act, some, async () =>
           editor?.writeAll(some.map(({ name, change }): [string, AccountChange] => [name, change])),
         );
-      if (loginsOnly) await audited('device.password', added, async () => {});
-      else {
+      if (loginsOnly) {
+        // A password works as soon as it is known, so its account must be listed by then.
+        const unsaved = added.map((each) => ({ ...each, change: { ...each.change, isUnsaved: true } }));
+        await write('device.password', unsaved);
+      } else {
         // Labels come first, so that rules and scopes cover a device from its first reading.
         const labels = rows.flatMap(({ device, kind: _, ...change }, at) =>
           plans[at]?.settings ? { device, change, location: plans[at].settings.location } : [],

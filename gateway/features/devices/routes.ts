@@ -14,8 +14,7 @@ import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import type { DeviceLabels } from '../../../core/protocol/index.ts';
-import { SIMULATOR } from '../../../core/protocol/index.ts';
+import { type DeviceLabels, SIMULATOR, withoutSecrets } from '../../../core/protocol/index.ts';
 import {
   callThroughBroker,
   changeLabel,
@@ -183,7 +182,7 @@ export function deviceRoutes(
     const log = required(auditLogOf(api), 'agreement');
     return { site, device, ...(await changeLabel(log, device, body, act, writesOfMove)) };
   });
-  route(DEVICES.labels, async ({ query, sees }) => {
+  route(DEVICES.labels, async ({ query, sees }, { identity }) => {
     const log = auditLogOf(api);
     const select = (revision: number): string[] | undefined => {
       if (query.device !== undefined) return [query.device];
@@ -194,6 +193,7 @@ export function deviceRoutes(
     const labels: DeviceLabels = log
       ? await readLabels(log, query.revision, query.attributes, select)
       : { revision: 0, labels: [] };
+    if (identity?.role !== 'operator') for (const each of labels.attributes ?? []) each[1] = withoutSecrets(each[1]);
     // Lists the sensors that were replaced by a merge at `atMs`. Omits a name whose login was set later, as a new sensor is using it.
     const replaced = [...names.replaced].filter(([device, atMs]) => {
       const login = authenticator.directory.records.get(names.ownName(device));

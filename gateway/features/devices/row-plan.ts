@@ -37,8 +37,9 @@ export function planRow(sources: Sources, { device, kind, ...change }: BatchRow,
   if (directory.users.has(device)) refuse(`There is a user named ${device}.`);
   const own = devices.ownName(device);
   const record = directory.records.get(own);
-  const hasLogin = record?.isRemoved === false && devices.nameOf(own) === device;
-  const exists = hasLogin || devices.entry(device) !== undefined;
+  const isUnsaved = record?.isRemoved === false && record.isUnsaved === true && own === device;
+  const hasLogin = !isUnsaved && record?.isRemoved === false && devices.nameOf(own) === device;
+  const exists = hasLogin || (!isUnsaved && devices.entry(device) !== undefined);
   const successor = exists ? undefined : fleet.names.successorOf(device);
   if (successor !== undefined) refuse(`${device} is now named ${successor}. Use that name.`);
 
@@ -71,8 +72,8 @@ export function planRow(sources: Sources, { device, kind, ...change }: BatchRow,
     };
     outcome.action = 'update';
   } else {
-    const options = { acl, ownName: own, kind: to, httpKind: isHttpKind(to) ? to : undefined };
-    plan.account = { name: own, change: additionOf(editor, device, options, issue) };
+    const options = { acl, ownName: own, kind: to, httpKind: isHttpKind(to) ? to : undefined, isUnsaved };
+    plan.account = { name: own, change: additionOf(editor, device, options, isUnsaved ? record.issue : issue) };
     Object.assign(outcome, { action: 'add', hasNewLogin: true });
     if (record?.isRemoved) outcome.note = 'removed earlier; gets its history back';
   }

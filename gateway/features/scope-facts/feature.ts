@@ -24,7 +24,10 @@ const FAILURES_MAX = 5;
 export const scopeFacts: Feature = { name: 'scope-facts', start };
 
 function start({ config, clock, authenticator: { directory }, cluster, devices, scopes, state }: Site): Running {
-  const scoped = new Set([...directory.users.values()].flatMap(({ username, scope }) => (scope ? username : [])));
+  // A deny must follow a device's renames too.
+  const needsFacts = (name: string): boolean =>
+    directory.users.has(name) && !!(directory.users.get(name)?.scope ?? directory.records.get(name)?.acl?.deny.length);
+  const scoped = new Set(directory.users.keys().filter(needsFacts));
   const recorded = (): unknown => directory.records.get(FACTS_ACCOUNT)?.['facts'];
   let isLeader = cluster.agreement === undefined;
   let written: ScopeFacts | undefined;
@@ -68,7 +71,7 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
   const retry: OnDemandTimer = new OnDemandTimer(clock, RETRY_MS, () => timer.arm());
   const update = (): void => void ((scoped.size > 0 || recorded()) && timer.arm());
   directory.onChange((name) => {
-    if (directory.users.get(name)?.scope) scoped.add(name);
+    if (needsFacts(name)) scoped.add(name);
     else if (!scoped.delete(name) && name !== FACTS_ACCOUNT) return;
     timer.arm();
   });

@@ -318,7 +318,6 @@ describe('topics', () => {
   };
 
   it("shows only what the user's ACL allows, and which topics are stored", async () => {
-    await mesh.json('user', 'acl', 'bob', '--deny', 'hidden/#');
     const client = await connect(mesh.endpoints);
     const publishAll = async (retain: boolean, last: string): Promise<void> => {
       for (const topic of ['private/a', 'hidden/a', 'tele/lamp/LWT', last])

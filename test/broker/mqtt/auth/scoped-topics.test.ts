@@ -20,12 +20,7 @@ const kinds = (list: string): string[] => list.split(' ').map((kind) => `mesh/v1
  */
 const RULES = {
   open: ['$SYS/lattice/brokers', 'homeassistant/status'],
-  device: [
-    ...kinds('state backfill availability meta gap removed shadow/update/delta shadow/update/documents'),
-    ...['get', 'update', 'set'].flatMap((verb) =>
-      kinds(`shadow/${verb} shadow/${verb}/accepted shadow/${verb}/rejected`),
-    ),
-  ],
+  device: kinds('state backfill availability meta gap removed'),
   computed: [
     ...kinds('decoded alert'),
     '$readings/{site}/{device}',
@@ -35,7 +30,10 @@ const RULES = {
     'homeassistant/lattice/{id}/availability',
   ],
   refuse: [
-    ...kinds('cmd reply health linkgap access deadletter time now sync'),
+    ...kinds('cmd reply health linkgap access deadletter time now sync shadow/update/delta shadow/update/documents'),
+    ...['get', 'update', 'set'].flatMap((verb) =>
+      kinds(`shadow/${verb} shadow/${verb}/accepted shadow/${verb}/rejected`),
+    ),
     ...['switches', 'key', 'broker', 'links/{peer}', 'streams/{to}', 'bridges/{id}'].map(
       (end) => `$SYS/lattice/${end}`,
     ),

@@ -27,7 +27,7 @@ it.each<[Role, Partial<Grants>, string, boolean]>([
   ['client', { subscribe: ['mesh/v1/home/b/#'] }, 'nyy', false],
   ['client', { subscribe: ['mesh/v1/#'] }, 'yyy', true],
   ['client', { subscribe: ['#'] }, 'yyy', true],
-  ['client', { subscribe: ['#'], deny: ['tele/b/#'] }, 'yyn', false],
+  ['client', { subscribe: ['#'], deny: ['tele/b/#'] }, 'ynn', false],
   ['client', { subscribe: ['$readings/home/b'] }, 'nyy', false],
   ['client', { subscribe: ['$readings/#'], deny: ['mesh/v1/home/b/state'] }, 'ynn', false],
 ])('a %s with %j reads %s of the stream, and may share it: %s', (role, grants, reads, mayShare) => {

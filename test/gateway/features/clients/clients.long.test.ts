@@ -66,7 +66,9 @@ it('lists at most 100 clients, and finds the others', async () => {
 
 it('shows a reader only the devices that it may read, and a user with a scope nothing', async () => {
   for (const name of ['porch', 'safe']) await connect(first, await add(`device add ${name}`));
-  const reader = await add('user add guest --deny mesh/v1/+/safe/#');
+  // A deny stays through a demotion.
+  const reader = await add('user add guest --role operator --deny mesh/v1/+/safe/#');
+  await first.cli('user set guest --role reader');
   expect(await list('', reader)).toMatchObject({ total: 1, clients: [{ account: 'porch' }] });
   expect(await list('', await add('user add blind --deny $SYS/#'))).toMatchObject({ total: 0, clients: [] });
   expect(await list('', await add('user add grower --device porch'))).toMatchObject({ code: 'OUT_OF_SCOPE' });

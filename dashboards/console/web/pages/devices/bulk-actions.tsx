@@ -8,6 +8,7 @@ import { Dialog, ErrorMessage, FormDialog, UsedBy } from '../../components/index
 import { LocationField } from '../../components/locations.tsx';
 import { count } from '../../format.ts';
 import { useAction } from '../../hooks.ts';
+import { FieldError } from '../../input.ts';
 import { AttributesField, attributesIn } from './attributes.tsx';
 import { SavedLogins, saveLogins } from './logins.tsx';
 
@@ -51,8 +52,12 @@ function SetDialog({ devices, where, onClose }: Chosen) {
   const [[location, setLocation], [text, setText]] = [useState<string>(), useState('')];
   const save = async (): Promise<void> => {
     const change = { kind: 'none' as const, location, attributes: attributesIn(text) };
-    for (const some of chunksOf(devices, BATCH_ROWS_MAX))
-      await gateway(DEVICE_BATCHES.apply, { body: { rows: some.map((device) => ({ device, ...change })) } });
+    let note: string | undefined;
+    for (const some of chunksOf(devices, BATCH_ROWS_MAX)) {
+      const rows = some.map((device) => ({ device, ...change }));
+      note = (await gateway(DEVICE_BATCHES.apply, { body: { rows } })).outcomes[0]?.note;
+    }
+    if (note?.includes('left out')) throw new FieldError('Attributes', `The rest is saved, but this was ${note}.`);
   };
   return (
     <FormDialog title={`Change ${howMany(devices)}?`} submitLabel="Save" onSubmit={save} onClose={onClose}>

@@ -216,16 +216,16 @@ it("notifies another contact in place of a removed operator's phone", async () =
   await cli(`user add abe --role operator --password ${PASSWORD}`);
   await soon(async () => expect((await api('/alerts', undefined, 'abe')).status).toBe(200));
   const topic = await ownTopic('abe');
-  await cli('alert add wet --contact abe --when', 'damp > 5');
+  await cli('alert add leak --contact abe --when', 'drip > 5');
   await cli('site set --notify owner');
   await cli('user remove abe --yes');
   const abe = expect.objectContaining({ name: 'abe', removedUser: 'abe', hasLeft: true });
   await soon(async () => expect(await site.node.json('alert contact list')).toContainEqual(abe));
-  await publish({ damp: 9 }, 'cellar');
-  await soon(() => expect(JSON.stringify(mock.requests)).toContain('cellar'));
-  expect(bodiesAt(topic).join()).not.toContain('cellar');
+  await publish({ drip: 9 }, 'crypt');
+  await soon(() => expect(JSON.stringify(mock.requests)).toContain('crypt'));
+  expect(bodiesAt(topic).join()).not.toContain('crypt');
   await expect(cli('status')).rejects.toThrow('The contact abe gets no alerts');
-  await cli('alert remove wet');
+  await cli('alert remove leak');
   await cli('site set --notify default');
 });
 
