@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import type { FastifyBaseLogger } from 'fastify';
 import { followAccounts } from '../core/accounts/index.ts';
-import { Authenticator } from '../core/auth/index.ts';
+import { Authenticator, type Identity } from '../core/auth/index.ts';
 import { useEncryption } from '../core/encryption/index.ts';
 import { messageOf } from '../core/errors/index.ts';
 import { hostOf } from '../core/net/index.ts';
@@ -62,6 +62,14 @@ export async function startStore(
   const localHosts = config.admin.localOnly ? (config.group?.members ?? []).map(({ url }) => hostOf(url)) : undefined;
   const appDeps = {
     localHosts,
+    async auditDeletion({ username, role }: Identity, request: string, database: string): Promise<void> {
+      if (role !== 'operator') return;
+      const what = { request: request.slice(0, 1_000), database: database.slice(0, 100) };
+      await accounts.audit({
+        act: 'store.delete',
+        details: { ...what, by: username, performedMs: Math.round(clock.wallMs()) },
+      });
+    },
     engine,
     days,
     authenticator,

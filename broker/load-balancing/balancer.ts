@@ -33,6 +33,7 @@ export interface BalancerOptions {
   sessionsLeft: () => Promise<SessionsLeft>;
   /** Whether the broker was draining when it last stopped. */
   wasDraining: boolean;
+  audit: (act: 'broker.drain' | 'broker.undrain', username: string) => void;
   /** Persists the drain state; resolves once it is on disk. */
   remember: (isDraining: boolean) => Promise<void>;
 }
@@ -118,6 +119,7 @@ export class Balancer {
   async #execute({ username }: Identity, method: 'drain' | 'undrain'): Promise<void> {
     const hasChanged = method === 'drain' ? this.#drain.begin() : this.#drain.undo();
     if (!hasChanged) return;
+    this.#options.audit(`broker.${method}`, username);
     const text = method === 'drain' ? 'broker draining; rejecting new clients' : 'broker accepting clients again';
     this.#options.log.warn({ code: 'BROKER_DRAINING', isDraining: this.isDraining, username }, text);
     this.publishHealth();

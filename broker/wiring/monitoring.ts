@@ -45,6 +45,7 @@ export function createMonitoring(context: BrokerContext, options: MonitoringOpti
     publishSystem,
     publish: (topic, payload) => ingress.publishOwn(topic, payload),
     ...drain,
+    audit: (act, username) => ingress.audit(act, username),
     remember: (isDraining) => context.drainMark.set(isDraining),
   });
   const metrics =

@@ -9,7 +9,8 @@ import {
   type FailoverConnection,
 } from '../net/mqtt/index.ts';
 import { meshTopic, parseMeshTopic } from '../protocol/index.ts';
-import type { Clock } from '../time/index.ts';
+import { type Clock, waitAtMost } from '../time/index.ts';
+import { type AuditNotice, auditNoticeMessage } from './audit-notices.ts';
 import { AccountCacheWriter, cachesOfMesh } from './cache.ts';
 import { type CachedMessages, readAccountCache } from './cache-files.ts';
 import { type AccountScope, accountFilters, applyAccountMessage } from './messages.ts';
@@ -17,6 +18,9 @@ import { readRetained } from './retained.ts';
 
 const RETRY_MS = 500;
 const KEEPALIVE_S = 5;
+const NOTICE_WAIT_MS = 2_000;
+/** Beyond so many notices that no broker has taken, further ones are only logged. */
+const NOTICES_MAX = 1_000;
 
 export interface FollowerOptions extends AccountScope, BrokerConnectorOptions {
   /** Holds the cache, which keeps revocations in force after a restart while no broker is reachable. */
@@ -49,6 +53,15 @@ export function followAccounts(options: FollowerOptions) {
   let connection: FailoverConnection | undefined;
   let isStopped = false;
   let synced: MqttClient | undefined;
+  const notices = new Map<string, Buffer>();
+  const send = async (topic: string, payload: Buffer): Promise<void> => {
+    // A failed one is sent again on the next connection.
+    const isSent = await synced?.publishAsync(topic, payload, { qos: 1, retain: true }).then(
+      () => true,
+      () => false,
+    );
+    if (isSent) notices.delete(topic);
+  };
 
   const apply = (topic: string, payload: Buffer): void => {
     if (isStopped || messages.get(topic)?.equals(payload) || !applyAccountMessage(options, topic, payload)) return;
@@ -73,6 +86,7 @@ export function followAccounts(options: FollowerOptions) {
     client.once('connect', () => {
       readRetained(client, accountFilters(site)).then(() => {
         synced = client;
+        for (const notice of notices) void send(...notice);
         for (const topic of lifted) apply(topic, Buffer.alloc(0));
         if (directory.isComplete || isStopped) return;
         directory.isComplete = true;
@@ -83,6 +97,14 @@ export function followAccounts(options: FollowerOptions) {
 
   return {
     isBehind: () => !synced?.connected,
+    /** Waits only briefly for a broker, since a deletion may be needed to free a full disk. */
+    async audit(notice: AuditNotice): Promise<void> {
+      log?.warn(notice, 'a user changed stored data');
+      if (connection === undefined || notices.size >= NOTICES_MAX) return;
+      const { topic, payload } = auditNoticeMessage(site, notice);
+      notices.set(topic, payload);
+      if (synced?.connected) await waitAtMost(clock, NOTICE_WAIT_MS, send(topic, payload));
+    },
     start() {
       if (directory.isComplete && cache === own) writer?.repair();
       else if (directory.isComplete) writer?.save();

@@ -1,3 +1,4 @@
+export { type AuditNotice, auditNoticeMessage, auditNoticeSchema, auditNoticeTopic } from './audit-notices.ts';
 export { AccountCacheWriter, cachesOfMesh, markAccountsPending } from './cache.ts';
 export { ACCOUNTS_FILE, type CachedMessages, readAccountCache } from './cache-files.ts';
 export { certificateExpiryMs, EXPIRY_WARNING_MS } from './certificates.ts';

@@ -71,6 +71,7 @@ export {
   type ScopeRule,
   type Sees,
   sameAccess,
+  scopeFactsSchema,
   scopeSchema,
   scopeText,
   seesSite,

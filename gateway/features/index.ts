@@ -1,6 +1,7 @@
 import type { Feature } from '../wiring/index.ts';
 import { addresses } from './addresses/feature.ts';
 import { alerts } from './alerts/feature.ts';
+import { auditNotices } from './audit-notices/feature.ts';
 import { automations } from './automations/feature.ts';
 import { boards } from './boards/feature.ts';
 import { bridgedNames } from './bridged-names/feature.ts';
@@ -49,6 +50,7 @@ export const FEATURES: readonly Feature[] = [
   metrics,
   devices,
   pi,
+  auditNotices,
   enrolment,
   eviction,
   bridgedNames,

@@ -1,4 +1,6 @@
+import { type AuditNotice, auditNoticeSchema, auditNoticeTopic } from '../../core/accounts/index.ts';
 import { loginPassword } from '../../core/auth/index.ts';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import {
@@ -29,7 +31,11 @@ export class BrokerSession {
   readonly client: MeshClient;
   readonly feed: FeedClient;
   readonly topics: GatewayTopics;
+  /** The audit notices that no gateway has cleared yet, by topic. */
+  readonly notices = new Map<string, AuditNotice>();
+  onNotice = (): void => {};
   readonly #site: Site;
+  readonly #noticePrefix: string;
   readonly #timeTopic: string;
 
   constructor(site: Site) {
@@ -37,6 +43,7 @@ export class BrokerSession {
     const publish = (topic: string, payload: string | Uint8Array): Promise<void> =>
       this.client.publish(topic, payload, { qos: 0, retain: false });
     this.#site = site;
+    this.#noticePrefix = auditNoticeTopic(config.site, '');
     this.#timeTopic = meshTopic(config.site, config.id, 'time');
     this.topics = new GatewayTopics({ isUp: () => this.client.isUp, publish });
     this.feed = new FeedClient(
@@ -57,7 +64,7 @@ export class BrokerSession {
         site.readings.feed.restart();
       },
       onClosed: () => this.feed.disconnected(),
-      filters: [HOME_ASSISTANT_STATUS_TOPIC, this.#timeTopic, ...site.fleet.topics],
+      filters: [HOME_ASSISTANT_STATUS_TOPIC, this.#timeTopic, `${this.#noticePrefix}+`, ...site.fleet.topics],
       take: (topic, payload) => this.#take(topic, payload),
     });
   }
@@ -85,11 +92,19 @@ export class BrokerSession {
     const { fleet, readings } = this.#site;
     if (topic === FEED_RESPONSE_TOPIC) this.feed.deliver(payload);
     else if (topic === this.#timeTopic) this.topics.deliver(topic, payload);
+    else if (topic.startsWith(this.#noticePrefix)) this.#takeNotice(topic, payload);
     else if (topic !== HOME_ASSISTANT_STATUS_TOPIC)
       return fleet.take(topic, payload) ?? this.#takeOfShard(topic, payload);
     else if (Buffer.from(payload).toString('utf8') === 'online') readings.live.discovery.announceAll();
     else readings.live.discovery.retainStates();
     return undefined;
+  }
+
+  #takeNotice(topic: string, payload: Uint8Array): void {
+    const notice = tryParseJson(Buffer.from(payload), auditNoticeSchema);
+    if (notice === undefined) this.notices.delete(topic);
+    else this.notices.set(topic, notice);
+    this.onNotice();
   }
 
   #takeOfShard(topic: string, payload: Uint8Array): Promise<void> | undefined {

@@ -1,5 +1,5 @@
 import type { FastifyBaseLogger } from 'fastify';
-import type { Authenticator } from '../../core/auth/index.ts';
+import type { Authenticator, Identity } from '../../core/auth/index.ts';
 import type { WriteDeferral } from '../../core/store-client/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { StoreLimits } from '../config.ts';
@@ -12,6 +12,8 @@ export interface StoreAppDeps {
   engine: Engine;
   dataDir: string;
   authenticator: Authenticator;
+  /** Reports a deletion to the site's audit log, unless a part of the site asked for it. */
+  auditDeletion?: (identity: Identity, request: string, database: string) => Promise<void>;
   limits: StoreLimits;
   running: RunningQueries;
   clock: Clock;

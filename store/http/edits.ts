@@ -8,14 +8,20 @@ import { sendError } from './errors.ts';
 import { parametersOf } from './parameters.ts';
 
 /** POST /store/erase and /store/move: one step of a deletion, or of a rename or merge, on this store's own data. */
-export function editRoutes(app: FastifyInstance, { engine, authenticator, shared }: StoreAppDeps): void {
-  const route = <T>(path: string, schema: z.ZodType<T>, step: (asked: T) => Promise<object>) =>
+export function editRoutes(app: FastifyInstance, { engine, authenticator, shared, auditDeletion }: StoreAppDeps): void {
+  const route = <T extends { database: string }>(
+    path: string,
+    schema: z.ZodType<T>,
+    step: (asked: T) => Promise<object>,
+  ) =>
     app.post(path, async (request, reply) => {
       const identity = await authenticate(authenticator, request, reply, parametersOf(request));
       if (identity === undefined) return reply;
       if (!mayDo(identity, 'write')) return sendError(reply, 403, `"${identity.username}" may not write`);
       const asked = tryParseJson(String(request.body), schema);
-      return asked === undefined ? sendError(reply, 400, `invalid ${path.split('/').at(-1)} request`) : step(asked);
+      if (asked === undefined) return sendError(reply, 400, `invalid ${path.split('/').at(-1)} request`);
+      await auditDeletion?.(identity, `${path} ${request.body}`, asked.database);
+      return step(asked);
     });
   route(ERASE_PATH, eraseRequestSchema, async (asked) => ({
     nextMs: asked.device === undefined ? undefined : await engine.erase(asked),

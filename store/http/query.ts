@@ -16,6 +16,8 @@ import { Turns } from './turns.ts';
 const REQUEST_BYTES = 32 * 1024;
 /** influxd's DefaultChunkSize. */
 const CHUNK_ROWS = 10_000;
+/** The statements that can delete, expire or overwrite readings, unless they only read. */
+const DELETING = /^(drop|delete|alterPolicy|createPolicy|select)/;
 const FORM_BYTES_MAX = 1024 * 1024;
 const FORMS_BYTES_MAX = 16 * FORM_BYTES_MAX;
 
@@ -48,6 +50,8 @@ export function queryRoutes(app: FastifyInstance, deps: StoreAppDeps): void {
       if (!mayDo(identity, 'write') && !statements.every(isReadOnly)) {
         return sendError(reply, 403, `"${identity.username}" has read-only access`);
       }
+      if (statements.some((each) => DELETING.test(each.type) && !isReadOnly(each)))
+        await deps.auditDeletion?.(identity, text, database ?? '');
       const asked = {
         database,
         scope: identity.scope,

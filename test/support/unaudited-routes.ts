@@ -64,17 +64,13 @@ export const UNAUDITED: Record<string, string[]> = {
   "maintain a store's files, and keep its readings": [
     'POST /store/check',
     'POST /store/compact',
+    'POST /store/damage/accept',
     'POST /store/damage/hours',
+    'POST /store/rollups',
     'POST /store/snapshot',
     'POST /store/snapshot/saved',
     'POST /store/space',
     'POST /store/watch',
   ],
-  "change readings as a database's own API does, since a store has no audit log": [
-    'POST /query',
-    'POST /store/damage/accept',
-    'POST /store/erase',
-    'POST /store/move',
-    'POST /store/rollups',
-  ],
+  'leave a notice, from which a gateway writes the entry': ['POST /query', 'POST /store/erase', 'POST /store/move'],
 };

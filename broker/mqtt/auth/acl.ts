@@ -1,4 +1,4 @@
-import { accountFilters, keyUseFilter } from '../../../core/accounts/index.ts';
+import { accountFilters, auditNoticeTopic, keyUseFilter } from '../../../core/accounts/index.ts';
 import { ADMIN_USERNAME, accountTopic, type Grants, type Identity } from '../../../core/auth/index.ts';
 import {
   ALERT_TOPIC_PREFIX,
@@ -141,6 +141,7 @@ export function isAdmin({ username, role }: Identity): boolean {
 function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
   const { identity, site, rules } = sources;
   const accounts = exact(accountTopic(site, '+'));
+  const notices = auditNoticeTopic(site, '+');
   switch (identity.role) {
     case 'device': {
       const own = expand(`${MESH_PREFIX}${site}/%u/#`, sources, false);
@@ -151,13 +152,13 @@ function roleDefaults(sources: AclSources): Record<Access, Entry[]> {
     }
     case 'gateway':
       return {
-        publish: [...MESH_FILTERS, `${ALERT_TOPIC_PREFIX}${site}/+`, `${STREAM_ROOT}/+/+`].map(exact),
-        subscribe: [...MESH_FILTERS, BROKERS_TOPIC, FEED_RESPONSE_TOPIC].map(exact),
+        publish: [...MESH_FILTERS, `${ALERT_TOPIC_PREFIX}${site}/+`, `${STREAM_ROOT}/+/+`, notices].map(exact),
+        subscribe: [...MESH_FILTERS, BROKERS_TOPIC, FEED_RESPONSE_TOPIC, notices].map(exact),
       };
     case 'console':
       return { publish: [], subscribe: [EVERYTHING, exact(SYSTEM), accounts] };
     case 'store':
-      return { publish: [], subscribe: [...accountFilters(site), BROKERS_TOPIC].map(exact) };
+      return { publish: [exact(notices)], subscribe: [...accountFilters(site), BROKERS_TOPIC].map(exact) };
     case 'staff':
     case 'reader':
       return { publish: [exact(HOME_ASSISTANT_STATUS_TOPIC)], subscribe: [READER_READS, exact(SYSTEM)] };

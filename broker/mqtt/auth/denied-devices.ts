@@ -38,7 +38,6 @@ export class DeniedDevices {
   readonly #own: string[];
   readonly #foreign: string[];
   readonly #cache = new Map<string, boolean>();
-  #entities: { find: ReturnType<typeof entityDeviceFinder>; ownNames: Map<string, string> } | undefined;
 
   constructor(policy: Policy, username: string, denies: readonly string[]) {
     [this.#policy, this.#username] = [policy, username];
@@ -48,7 +47,7 @@ export class DeniedDevices {
 
   /** Whether a message carries values of a hidden device. */
   hides(topic: string, payload?: Buffer | string): boolean {
-    const { site } = this.#policy;
+    const { site, directory } = this.#policy;
     const mesh = parseMeshTopic(topic);
     if (mesh !== undefined) return mesh.site === site && KINDS.includes(mesh.kind) && this.#isHidden(mesh.device);
     if (isStreamTopic(topic)) {
@@ -56,8 +55,10 @@ export class DeniedDevices {
       return of === site && this.#isHidden(device);
     }
     if (!topic.startsWith('homeassistant/')) return false;
-    this.#entities ??= this.#readEntities();
-    const { find, ownNames } = this.#entities;
+    const record = directory.records.get(FACTS_ACCOUNT);
+    const { find, ownNames } = entities.getOrInsertComputed(record ?? directory, () =>
+      readEntities(site, record ?? {}),
+    );
     const device = find(topic);
     return device !== undefined && (this.#isHidden(device) || this.#isHidden(ownNames.get(device) ?? device));
   }
@@ -103,11 +104,13 @@ export class DeniedDevices {
       filter.replaceAll('%u', account).replace(/[^/]*%c[^/]*/g, '+'),
     );
   }
+}
 
-  #readEntities() {
-    const { site, directory } = this.#policy;
-    const renamed = scopeFactsSchema.safeParse(directory.records.get(FACTS_ACCOUNT)?.['facts']).data?.renamed ?? [];
-    const ownNames = new Map(renamed.map(([own, present]) => [present, own]));
-    return { find: entityDeviceFinder(site, [...ownNames.keys()]), ownNames };
-  }
+const entities = new WeakMap<object, ReturnType<typeof readEntities>>();
+
+/** Home Assistant's topics have a device's present name, and a deny has the one in its own topics. */
+function readEntities(site: string, record: Record<string, unknown>) {
+  const renamed = scopeFactsSchema.safeParse(record['facts']).data?.renamed ?? [];
+  const ownNames = new Map(renamed.map(([own, present]) => [present, own]));
+  return { find: entityDeviceFinder(site, [...ownNames.keys()]), ownNames };
 }

@@ -226,6 +226,8 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   #mayPublish(topic: string): boolean {
     const { permissions, sender } = this.connection;
     if (permissions === undefined || sender === undefined || topic === this.#fastPath.commandTopic) return false;
+    // A lock-out needs an audit notice, which the general path writes.
+    if (topic.endsWith('/access')) return false;
     return permissions.mayPublish(topic) && permissions.topicFor(topic) === topic;
   }
 }

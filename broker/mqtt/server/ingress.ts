@@ -1,4 +1,5 @@
 import type { Logger } from 'pino';
+import { type AuditNotice, auditNoticeMessage, issuedSinceIn } from '../../../core/accounts/index.ts';
 import type { Identity } from '../../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
@@ -196,8 +197,25 @@ export class Ingress {
     }
   }
 
+  /** Leaves a notice for the audit log of what a user has done at this broker. */
+  audit(act: AuditNotice['act'], by: string, details: Record<string, string | number> = {}): void {
+    const { site, clock, brokerId: broker } = this.#options;
+    const notice = { act, details: { ...details, broker, by, via: 'mqtt', performedMs: Math.round(clock.wallMs()) } };
+    const { topic, payload } = auditNoticeMessage(site, notice);
+    this.publishOwn(topic, payload, { qos: 1, retain: true });
+  }
+
+  #auditAccess({ identity }: Connection, { topic, payload }: IncomingPacket): void {
+    const { site, device = '', kind } = parseMeshTopic(topic) ?? {};
+    if (site !== this.#options.site || kind !== 'access') return;
+    const [by, issuedSince] = [identity?.username ?? '', issuedSinceIn(Buffer.from(payload))];
+    if (issuedSince === undefined) this.audit('device.let-in', by, { site, device });
+    else this.audit('device.lock-out', by, { site, device, issuedSince });
+  }
+
   #admit(connection: Connection, packet: IncomingPacket, isWill: boolean, done: Done): void {
     packet.topic = connection.permissions?.topicFor(packet.topic) ?? packet.topic;
+    if (packet.topic.endsWith('/access')) this.#auditAccess(connection, packet);
     if (packet.qos === 0 && !packet.retain && !this.#mustFollow(connection, packet)) {
       this.#takeVolatile(connection, packet, done);
       return;

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { type Audit, addDevice, rotateDevice } from '../../../core/accounts/index.ts';
+import { type Audit, type AuditNotice, addDevice, rotateDevice } from '../../../core/accounts/index.ts';
 import { issuedPassword, mergeGrants } from '../../../core/auth/index.ts';
 import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
@@ -30,6 +30,12 @@ export const pi: Feature = { name: 'pi', start };
 
 const tokensOf = ({ collections, clock, config }: Site) =>
   installTokens(collections.of(INSTALL_TOKENS), clock, config.siteKey);
+
+/** A lock-out's notice outlives its undo, so it voids an earlier line even if no gateway had a quorum, or ran, between the two. */
+export async function voidInstallLine(site: Site, { act, details }: AuditNotice): Promise<void> {
+  if (act === 'device.lock-out')
+    await tokensOf(site).voidBefore(String(details['device']), Number(details['issuedSince']), details.performedMs);
+}
 
 function start(site: Site): Running {
   const [{ directory }, stopped] = [site.authenticator, new AbortController()];
@@ -71,6 +77,8 @@ function routes(app: FastifyInstance, parts: Site): void {
     if (request.protocol !== 'https') throw new LatticeError('USAGE', 'The line must use https://.');
     if (!inFlight.take(request.ip, 1)) throw new LatticeError('QUOTA_EXCEEDED', 'The site is busy.');
     try {
+      for (const notice of parts.broker.notices.values())
+        if (notice.details['device'] === login) await voidInstallLine(parts, notice);
       return await tokens().find(login, token, admin.authenticator.directory);
     } finally {
       inFlight.add(request.ip, -1);

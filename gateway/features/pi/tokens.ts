@@ -87,10 +87,12 @@ export function installTokens(records: Collection<Token>, clock: Clock, siteKey:
           }),
       }));
     },
-    /** Voids a line from before the given lock-out, which would otherwise work again once that is lifted. */
-    voidBefore: (login: string, lockOut: number) =>
+    /** Voids a line from before the given lock-out, which would otherwise work again once that is lifted. It began at `atMs`. */
+    voidBefore: (login: string, lockOut: number, atMs = Number.POSITIVE_INFINITY) =>
       records.change(login, undefined, (known) =>
-        !known || known.revocations.endsWith(`,${lockOut}`) ? known : { ...known, revocations: 'locked out' },
+        !known || known.revocations.endsWith(`,${lockOut}`) || known.expiresMs - VALID_MS > atMs
+          ? known
+          : { ...known, revocations: 'locked out' },
       ),
     /** Also true for a used or an expired line, until that is deleted. */
     has: async (login: string): Promise<boolean> => (await records.get(login)) !== undefined,

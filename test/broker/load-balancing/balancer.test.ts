@@ -21,6 +21,7 @@ it('publishes address changes immediately and throttles weight changes', async (
     drainableClients: () => [],
     moveSessions: () => {},
     sessionsLeft: async () => ({}),
+    audit: () => {},
     wasDraining: false,
     remember: async () => {},
     publishHealth: () => brokerHealth('b1', [], fields),

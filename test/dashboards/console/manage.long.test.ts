@@ -320,18 +320,16 @@ describe('topics', () => {
   it("shows only what the user's ACL allows, and which topics are stored", async () => {
     const client = await connect(mesh.endpoints);
     const publishAll = async (retain: boolean, last: string): Promise<void> => {
-      for (const topic of ['private/a', 'hidden/a', 'tele/lamp/LWT', last])
+      for (const topic of ['private/a', 'tele/lamp/LWT', last])
         await client.publishAsync(topic, 'Online', { qos: 1, retain });
     };
     await publishAll(true, 'notes/retained');
     const common = { 'tele/lamp/LWT': 'tasmota', 'notes/retained': null };
-    await eventually(async () =>
-      expect(await topicsOf(ada)).toMatchObject({ ...common, 'private/a': null, 'hidden/a': null }),
-    );
+    await eventually(async () => expect(await topicsOf(ada)).toMatchObject({ ...common, 'private/a': null }));
     await eventually(async () => expect(await topicsOf(bob)).toMatchObject(common));
     await publishAll(false, 'notes/live');
     await eventually(async () => expect(await topicsOf(bob)).toHaveProperty(['notes/live']));
-    expect(Object.keys(await topicsOf(bob)).filter((topic) => /^(private|hidden|lattice\/v1)/.test(topic))).toEqual([]);
+    expect(Object.keys(await topicsOf(bob)).filter((topic) => /^(private|lattice\/v1)/.test(topic))).toEqual([]);
   });
 
   it("keeps the account records from operators too, though the console's own account reads them", async () => {

@@ -186,7 +186,7 @@ export const OTHERS: Record<string, Topic> = {
 
 const INTRO = `Topics have the form \`${MESH_ROOT}/{site}/{device}/{kind}\`. A site or device name is 1 to 64 letters, digits, dots, dashes
 and underscores; brokers and gateways use their id as \`{device}\`. Any topic is limited to ${TOPIC_BYTES_MAX} bytes.
-A device may subscribe to its own topics, and operators and readers to those of all devices; readers get no `cmd` or `reply`. See [Devices](../devices.md) for examples.`;
+A device may subscribe to its own topics, and operators and readers to those of all devices; readers get no calls. See [Devices](../devices.md) for examples.`;
 
 /** Builds the MQTT reference page. Its ACL columns are computed with the broker's own permission checks. */
 export function mqttPage(kinds: readonly TopicKind[] = TOPIC_KINDS): string {

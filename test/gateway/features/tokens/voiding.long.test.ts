@@ -1,9 +1,10 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { connectToBroker } from '../../../../cli/clients/mqtt.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, TestNode } from '../../../support/in-process/index.ts';
 import { firstOf } from '../../../support/tier.ts';
-import { addOperator, admits, atNode, direct, installs, issueAll, opens } from './support.ts';
+import { addOperator, admits, atNode, auditEntries, direct, installs, issueAll, opens } from './support.ts';
 
 const ALL = ['join', 'install', 'invitation', 'link', 'hub'];
 
@@ -65,6 +66,21 @@ it('does not revive an install line when a lock-out is lifted', async () => {
   expect(await installs(node, line)).toBe(false);
   await node.cli('device lock-out shed');
   expect(await installs(node, await lineFor())).toBe(true);
+});
+
+it('voids an install line though no quorum existed between a lock-out and its undo, and the gateway restarted', async () => {
+  const { node, nodes } = await startSite({ nodes: 2 });
+  const { line } = (await direct(node, node.endpoints, 'POST /devices/home/shed/install-line', {})).body;
+  const other = nodes[1]!;
+  await node.interrupt();
+  const client = await connectToBroker(other.endpoints, other.endpoints.brokers.find(({ id }) => id === 'broker-2')!);
+  for (const payload of ['{"issuedSince":4000000000}', ''])
+    await client.publishAsync('mesh/v1/home/shed/access', payload, { qos: 1, retain: true });
+  await client.endAsync();
+  await other.interrupt();
+  await Promise.all([node.launch(), other.launch()]);
+  await eventually(async () => expect((await auditEntries(node)).at(-1)).toMatchObject({ act: 'device.let-in' }));
+  expect(await installs(node, line)).toBe(false);
 });
 
 it.each(firstOf(['user remove ada --yes', 'key rotate']))(
