@@ -206,7 +206,7 @@ export class SiteEdits {
     const sharer = who.hubs.includes(own) ? this.#options.liveDevices().find(isBehind) : undefined;
     if (hasLogin && sharer === undefined) {
       Object.assign(move, { revokes: own });
-      notes.push("The replaced sensor's login is revoked.");
+      notes.push(`The login of the replaced sensor ${old} is revoked.`);
     } else {
       const kept = hasLogin ? ` Its login stays, because ${sharer} reports through it.` : '';
       notes.push(`If the replaced sensor reports again, it appears as ${retired}.${kept}`);

@@ -227,7 +227,7 @@ it('lists every login of an interrupted import, and returns the same one when it
 it.each(['old', 'new'])("revokes a replaced sensor's login, where the %s name is kept", async (keep) => {
   const [old, successor] = [await node.json(`device add worn-${keep}`), await node.json(`device add fresh-${keep}`)];
   const printed = await node.cli(`device merge worn-${keep} fresh-${keep} --keep ${keep} --yes`);
-  expect(printed).toContain('login is revoked');
+  expect(printed).toContain(`worn-${keep} is revoked`);
   expect([await mayLogIn(old), await mayLogIn(successor)]).toEqual([false, true]);
 });
 

@@ -85,6 +85,13 @@ describe('key rotation under `up`', () => {
     await mesh.json('device remove lost --yes');
     writeFileSync(join(laptop.folder, 'app'), 'a program');
     await mesh.json(`artifact put app ${join(laptop.folder, 'app')}`);
+    const gateway = mesh.endpoints.gateways[0]!.http;
+    const body = { state: { desired: { release: ['app@1', gateway] } } };
+    await gatewayRequest(`${gateway}/devices/${mesh.endpoints.site}/plain/shadow`, {
+      account: mesh.endpoints,
+      method: 'POST',
+      body,
+    });
     await shim('online');
     oldKey = siteKeyOf(mesh);
 

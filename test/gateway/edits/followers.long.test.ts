@@ -6,6 +6,7 @@ import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { queryStore } from '../../../cli/clients/store-query.ts';
 import { fullStatus } from '../../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
+import { eventually } from '../../support/eventually.ts';
 import { TestSite } from '../../support/in-process/index.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';
 import { testNameChanges } from './name-changes.ts';

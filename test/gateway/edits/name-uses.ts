@@ -193,7 +193,7 @@ export const USES: Use[] = [
   { run: 'POST /data/delete {"device":["$name"],"value":$level,"dryRun":true}', shows: '"devices":\\["$name"' },
   { run: 'device rename $name $tag --dry-run', shows: 'its topics as $own\\.' },
   { run: `POST ${DEVICE}/rename {"to":"$tag","dryRun":true}`, shows: 'its topics as $own\\.' },
-  { run: 'device merge $name spare --interleave --dry-run', shows: 'appears as $name\\.' },
+  { run: 'device merge $name spare --interleave --dry-run', shows: '(appears as $name|sensor $name is revoked)\\.' },
   { run: `POST ${DEVICE}/merge {"to":"spare","interleave":true,"dryRun":true}`, shows: 'appears as $name\\.' },
 
   anyName('flash $card --name $name --reprovision', '"node":"$own"', native),

@@ -37,7 +37,7 @@ test('takes the report that zigbee2mqtt repeats after a rename for no overlap', 
 
 test('revokes a login only if the replaced sensor has one', async () => {
   const merge = await site({ 'z.old': [0], old: [0], new: [1_000] });
-  expect((await merge('old', 'new')).notes.join()).toContain('login is revoked');
+  expect((await merge('old', 'new')).notes.join()).toContain('old is revoked');
   expect((await merge('z.old', 'new')).notes.join()).not.toContain('revoked');
 });
 

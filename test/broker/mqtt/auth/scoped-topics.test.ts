@@ -34,7 +34,7 @@ const RULES = {
     ...['get', 'update', 'set'].flatMap((verb) =>
       kinds(`shadow/${verb} shadow/${verb}/accepted shadow/${verb}/rejected`),
     ),
-    ...['switches', 'key', 'broker', 'links/{peer}', 'streams/{to}', 'bridges/{id}'].map(
+    ...['switches', 'receivers', 'key', 'broker', 'links/{peer}', 'streams/{to}', 'bridges/{id}'].map(
       (end) => `$SYS/lattice/${end}`,
     ),
     ...['broker/#', 'broker/connection/{client}/state', '{id}/new/clients', '{id}/disconnect/clients'].map(
