@@ -17,6 +17,8 @@ interface Received {
 interface Queued extends Received {
   /** The message's position in this broker's journal; undefined if it is from another broker's. */
   position?: number | undefined;
+  /** It has waited for an unreachable broker, however briefly, so later messages may have overtaken it. */
+  hasWaited?: boolean | undefined;
 }
 
 /** Corrects past receive times for later changes of this broker's wall clock. ClockEras implements it. */
@@ -42,7 +44,7 @@ export const TRANSIT_MS_MAX = 120_000;
 const SITE_RECEIVED = new ReceiveTimeProperty('lattice-queued', 15_000);
 
 export function receiveTimeWriter(wallMs: () => number, history: () => ClockHistory | undefined): WithReceiveTime {
-  return ({ properties, receivedMs, position: ownPosition, timeKind }, via) => {
+  return ({ properties, receivedMs, position: ownPosition, timeKind, hasWaited }, via) => {
     if (receivedMs === undefined && via !== 'bridge') return properties;
     const nowMs = wallMs();
     let [hereMs, sentMs]: [number, number | undefined] = [nowMs, nowMs];
@@ -52,7 +54,7 @@ export function receiveTimeWriter(wallMs: () => number, history: () => ClockHist
       hereMs = confirmedMs ?? history()?.afterSteps(receivedMs, position) ?? receivedMs;
       if (confirmedMs !== undefined) sentMs = undefined;
     }
-    if (via === 'link' && isLive(hereMs, sentMs)) return properties;
+    if (via === 'link' && !hasWaited && isLive(hereMs, sentMs)) return properties;
     if (via !== 'bridge') return appended(properties, SITE_RECEIVED.encode(hereMs, sentMs));
     const firstMs = FIRST_RECEIVED.timeOf(properties && Buffer.from(properties.encoded, 'base64'), hereMs);
     // For a message that is forwarded promptly, send equal receive and send times, which mean "date it on arrival". The receiver still

@@ -63,6 +63,8 @@ export class BrokerFederationPort implements FederationPort {
   former: FederationPort['former'];
   commandsUntil = 0;
   rolledBackUntil = 0;
+  /** The journal's end when a broker last became reachable. */
+  relinkedAt = 0;
   unlinkedFrom: number;
   onPositionQuery: FederationPort['onPositionQuery'];
   readonly #renewIncarnation: () => Promise<string>;
@@ -126,9 +128,13 @@ export class BrokerFederationPort implements FederationPort {
   }
 
   messagesOf(record: Uint8Array, position?: number): FederatedMessage[] {
+    const isBacklog = position === undefined || position < this.relinkedAt;
     return messagesOf(record).map(({ stampMs, receivedMs, ...message }) => {
-      // Attach the receive time to a message that was delayed here, so that a bridge on the peer can pass that time on to another site.
-      const properties = this.#withReceiveTime({ properties: message.properties, receivedMs, position }, 'link');
+      // Attach the receive time to a message that was delayed here. The peer then knows whether it has been overtaken, and a bridge there
+      // can pass that time on to another site.
+      const hasWaited = isBacklog && message.qos > 0 && !message.retain && !message.topic.startsWith('$');
+      const queued = { properties: message.properties, receivedMs, position, hasWaited };
+      const properties = hasWaited || message.isFed ? this.#withReceiveTime(queued, 'link') : undefined;
       if (properties !== undefined) message.properties = properties;
       return stampMs === undefined ? message : { ...message, stamp: { ms: stampMs, broker: this.brokerId } };
     });

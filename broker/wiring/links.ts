@@ -2,6 +2,7 @@ import { listenError } from '../../core/process/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { createFederation, type LinkFederation } from '../federation/index.ts';
 import { LinkGaps } from '../monitoring/link-gaps.ts';
+import { StalledStreams } from '../monitoring/stalled-streams.ts';
 import { type Ingress, LinkPacer } from '../mqtt/server/index.ts';
 import { ShareRouter } from '../mqtt/shared-subscriptions/index.ts';
 import { renewIncarnation } from '../persistence/journal/index.ts';
@@ -69,6 +70,10 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
   const isLowWear = config.wear === 'low';
   const federation: LinkFederation = federate({ port, config: links, siteKey, clock, random, log, limits, isLowWear });
   federation.onReachableChanged(unlinked.clear);
+  federation.onReachableChanged((joined) => {
+    if (joined.length > 0) port.relinkedAt = store.log.nextPosition;
+  });
+  const stalls = new StalledStreams(clock);
   const witness = createRollbackWitness(context, port, federation, (peer, end) => {
     federation.dropRolledBack?.(peer, end);
     onRollback(peer, end);
@@ -86,7 +91,11 @@ export function createLinks(context: BrokerContext, hooks: ReplicationHooks & Pi
         throw links.listen === undefined ? error : listenError(error, links.listen.host, links.listen.port);
       });
     },
-    health: () => ({ links: federation.states(), streams: federation.streams(), replication: replication?.state() }),
+    health() {
+      const streams = federation.streams();
+      const problems = stalls.problems(streams, store.log.nextPosition);
+      return { links: federation.states(), streams, replication: replication?.state(), problems };
+    },
     tick() {
       gaps.flush();
       witness.tick?.();

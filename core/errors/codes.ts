@@ -329,6 +329,10 @@ export const ERROR_CODES = {
     what: 'The link to a peer broker is down; its messages are queued on disk.',
     remedy: 'Start the peer broker, or check the network.',
   },
+  LINK_STALLED: {
+    what: 'A reachable broker has accepted no messages from this one for a minute. They are queued on disk, so its subscribers get them late.',
+    remedy: "Check that broker's disk and log, and the network. If nothing is wrong there, restart it.",
+  },
   BRIDGE_DOWN: {
     what: 'A bridge is disconnected from the remote broker; outgoing messages are queued.',
     remedy: 'Check the remote broker, its address and the network; the bridge reconnects automatically.',

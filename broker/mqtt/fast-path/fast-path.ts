@@ -349,7 +349,10 @@ export class FastPath {
       const applied = store.state.apply(position, batch.record());
       if (batch.early.length > 0) this.#early.settle(batch.early, position, applied);
       messageRouter.applied(applied);
-    } else store.state.position = position;
+    } else {
+      store.state.position = position;
+      if (store.state.last.isNeeded) this.#noteLast(batch, position);
+    }
     for (let index = 0; index < batch.count; index++) {
       if (batch.early[index] !== undefined) continue;
       const { clean } = batch.routes[index] as Route;
@@ -365,6 +368,18 @@ export class FastPath {
     }
     counters.published += batch.count;
     this.#done(batch);
+  }
+
+  /** Remembers the messages that subscribers got, without applying the record. */
+  #noteLast(batch: PacketBatch, position: number): void {
+    for (let index = 0; index < batch.count; index++) {
+      const route = batch.routes[index] as Route;
+      if (route.clean.length === 0 || route === batch.routes[index + 1]) continue;
+      const { payload, properties } = batch.contentOf(index);
+      const [topic, receivedMs] = [route.topic, batch.stampMs];
+      const message = { position, topic, payload, properties, qos: 1, retain: false, receivedMs } as const;
+      this.#options.store.state.last.note(message, route.shard !== NO_SHARD);
+    }
   }
 
   #deliver(receiver: CleanReceiver, batch: PacketBatch, index: number, position: number): void {

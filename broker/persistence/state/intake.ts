@@ -1,9 +1,10 @@
 import { TRANSIT_MS_MAX, takeReceiveTime } from '../../properties/index.ts';
 import { isIngestedMeshTopic } from '../../topic-filters/index.ts';
 import { type Applied, isApplied } from './applied.ts';
-import type { BatchRecord } from './batch.ts';
+import { BATCH_MESSAGES_MAX, type BatchRecord } from './batch.ts';
 import type { Distribution } from './distribution.ts';
 import { fingerprintOf } from './fingerprint.ts';
+import type { LastMessage, LastMessages } from './last-messages.ts';
 import { type Message, type MessageMarks, ownBytes } from './message.ts';
 import { type BrokerRecord, type LinkOrigin, type PublishRecord, receivedMsOf } from './records.ts';
 import type { RetainedStore } from './retained-store.ts';
@@ -24,6 +25,7 @@ export interface IntakeOptions {
   wills: Wills;
   accepted: Map<string, AcceptedPosition>;
   distribution: Distribution;
+  last: LastMessages;
 }
 
 /** Applies message records: local publishes, link batches and retained messages from anti-entropy. */
@@ -66,7 +68,10 @@ export class Intake {
       if (session !== undefined && !isApplied(position, session))
         session.incoming.set(messageId, fingerprintOf(position, record));
     }
-    if (!isOutdated) this.#options.distribution.route(message, applied, record.receipt !== undefined);
+    if (!isOutdated) {
+      this.#options.distribution.route(message, applied, record.receipt !== undefined);
+      this.#options.last.note(message, record.receipt !== undefined);
+    }
     this.#options.distribution.share(message, record.shares, applied);
   }
 
@@ -84,6 +89,7 @@ export class Intake {
     const origin = link?.peer.replace(/~$/, '');
     const source = link === undefined ? undefined : `${origin}/${link.incarnation}`;
     const plain: MessageMarks | undefined = origin === undefined ? undefined : { origin };
+    const repeats = new Map<string, LastMessage>();
     for (const [index, { topic, payload, qos, stampMs, stampBroker, ...rest }] of messages.entries()) {
       const arrivedMs = rest.receivedMs ?? (closedMs || undefined);
       const taken = link && rest.properties && takeReceiveTime(rest.properties, arrivedMs);
@@ -104,8 +110,27 @@ export class Intake {
       const place = { position, index, source, sequence, receivedMs, timeKind: taken?.timeKind };
       const message: Message = { ...place, topic, payload, qos, retain: false, isView: true, marks, properties };
       // Route a superseded retained message only to shared subscriptions: ordinary subscribers already have it or a newer one.
-      if (isLatest && isForShareOnly !== true) this.#options.distribution.route(message, applied, rest.isFed === true);
+      if (isLatest && isForShareOnly !== true) {
+        this.#options.distribution.route(message, applied, rest.isFed === true);
+        const hasWaited = properties !== rest.properties;
+        const newer = hasWaited ? this.#options.last.newerThan(message) : undefined;
+        if (newer === undefined) {
+          this.#options.last.note(message, rest.isFed === true);
+          repeats.delete(topic);
+        } else if (newer.qos === 1) repeats.set(topic, newer);
+      }
       this.#options.distribution.share(message, shares, applied);
+    }
+    if (repeats.size > 0) this.#repeat(repeats.values(), position, messages.length, applied);
+  }
+
+  /** Routes these messages again, as if they were the batch's entries from `from` on. */
+  #repeat(repeats: IteratorObject<LastMessage>, position: number, from: number, applied: Applied): void {
+    let index = from;
+    for (const { isFed, marks: { retained, ...marks } = {}, ...last } of repeats.take(BATCH_MESSAGES_MAX - from)) {
+      const payload = Buffer.from(last.payload, 'latin1');
+      const message = { ...last, position, index: index++, payload, retain: false };
+      this.#options.distribution.route({ ...message, marks: { ...marks, isRepeatedReading: isFed } }, applied, isFed);
     }
   }
 

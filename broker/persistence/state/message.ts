@@ -54,6 +54,8 @@ export interface MessageMarks {
   path?: readonly string[];
   /** The origin broker, if it arrived over a link. */
   origin?: string;
+  /** It repeats a reading for subscribers' sake. A bridge does not get it, since the other site would store it twice. */
+  isRepeatedReading?: boolean;
 }
 
 /** Identifies a delivery in acknowledgements; stable across journal replays. */

@@ -1,7 +1,7 @@
 import type { MessageProperties } from '../../properties/index.ts';
 import type { ShareTarget } from './batch.ts';
 import type { Qos } from './message.ts';
-import { decodeRecord } from './records.ts';
+import { decodeRecord, receivedMsOf } from './records.ts';
 
 export interface LocalMessage {
   topic: string;
@@ -15,7 +15,7 @@ export interface LocalMessage {
   shares?: ShareTarget[];
   isForShareOnly?: true;
   isFed?: true;
-  /** When the broker received the message. Set only if gateways fetch the message from the journal (`isFed`). */
+  /** When the broker received the message. */
   receivedMs?: number | undefined;
 }
 
@@ -26,7 +26,10 @@ export function messagesOf(bytes: Uint8Array): readonly LocalMessage[] {
   const record = decodeRecord(bytes);
   if (record.kind !== 'publish' && record.kind !== 'batch') return NONE;
   if (record.link !== undefined) return NONE;
-  if (record.kind === 'batch') return record.messages;
+  if (record.kind === 'batch') {
+    for (const message of record.messages) message.receivedMs ??= record.stampMs || undefined;
+    return record.messages;
+  }
   const { topic, payload, qos, retain, stampMs, shares } = record;
   return [
     {
@@ -37,7 +40,8 @@ export function messagesOf(bytes: Uint8Array): readonly LocalMessage[] {
       ...(retain ? { stampMs } : {}),
       ...(shares === undefined ? {} : { shares }),
       ...(record.properties && { properties: record.properties }),
-      ...(record.receipt && { isFed: true, receivedMs: record.receipt.receivedMs }),
+      ...(record.receipt && { isFed: true }),
+      receivedMs: Math.floor(receivedMsOf(record)),
     },
   ];
 }

@@ -95,6 +95,8 @@ export class Session {
   /** The QoS granted for a message that matches; undefined when it would be an unwanted echo. */
   grantedQos({ marks, publisher }: Message, topic: string, qos: Qos): Qos | undefined {
     if (marks?.via === this.clientId) return undefined;
+    if (marks?.isRepeatedReading && (this.permissions?.isBridge || this.clientId.startsWith(BRIDGE_SESSION_PREFIX)))
+      return undefined;
     return publisher === this.clientId ? this.subscriptions.echoQos(topic, qos) : qos;
   }
 

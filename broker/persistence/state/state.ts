@@ -4,6 +4,7 @@ import { type Applied, isApplied, nothingApplied } from './applied.ts';
 import { Distribution } from './distribution.ts';
 import { FeedState } from './feed-state.ts';
 import { type AcceptedPosition, Intake } from './intake.ts';
+import { LastMessages } from './last-messages.ts';
 import { lesserQos, sequenceOf } from './message.ts';
 import type { QueueLimits } from './outbound-queue.ts';
 import type { BrokerRecord, Sequences, StoredSubscription } from './records.ts';
@@ -42,6 +43,7 @@ export class BrokerState {
   /** The store updates the feed's offsets directly, because most messages bypass `apply`. */
   readonly feed = new FeedState();
   readonly accepted = new Map<string, AcceptedPosition>();
+  readonly last = new LastMessages(() => this.accepted.size > 0);
   /** The last applied journal position; -1 at first. */
   position = -1;
   /** Looks up the ACL that applies to a stored session until its client connects. */
@@ -54,7 +56,14 @@ export class BrokerState {
     this.retained = new RetainedStore(bounds);
     const { sessions, index, retained, wills, accepted } = this;
     this.#distribution = new Distribution({ brokerId, sessions, index });
-    this.#intake = new Intake({ sessions, retained, wills, accepted, distribution: this.#distribution });
+    this.#intake = new Intake({
+      sessions,
+      retained,
+      wills,
+      accepted,
+      distribution: this.#distribution,
+      last: this.last,
+    });
   }
 
   apply(position: number, record: BrokerRecord): Applied {

@@ -54,6 +54,10 @@ const BY_CODE: Record<string, Wording> = {
     `${count} messages wait for a gateway, the oldest for ${age}${device ? `; the busiest device is ${device}` : ''}.`,
     'Their alerts are delayed.',
   ],
+  LINK_STALLED: ({ to, age }) => [
+    `Messages have not reached ${to} for ${age}, although it is online.`,
+    'Commands to its devices are delayed.',
+  ],
   READINGS_MISSING: 'Some readings that devices sent have not arrived.',
   READINGS_LOST: 'Some readings were lost.',
   READINGS_REJECTED: ({ count, device = count ? 'Further devices' : 'A device', cause }) =>

@@ -140,6 +140,38 @@ describe('two real brokers', () => {
     expect(arrivals).toEqual([...arrived].sort((x, y) => x - y));
   });
 
+  it.each([
+    { topic: 'cmnd/pump/POWER', clean: true },
+    { topic: 'cmnd/pump/POWER', clean: false },
+    { topic: 'mesh/v1/home/pump/state', clean: true },
+  ])('leave each subscriber with the newest value after a partition: %o', async ({ topic, clean }) => {
+    const [partsA, partsB] = await linkParts();
+    const b = await startBroker(partsB);
+    const proxy = await FaultProxy.open(b.broker.addresses.linkPort as number);
+    cleanup(() => proxy.close());
+    const a = await startBroker({ ...partsA, links: { peers: [{ id: 'b', host: '127.0.0.1', port: proxy.port }] } });
+    await eventually(() => expect([a.broker.reachable(), b.broker.reachable()]).toEqual([['b'], ['a']]));
+    const [atA, atB] = await Promise.all([a, b].map(({ port }, at) => connect(port, { clientId: `c${at}`, clean })));
+    const publish = (client: TestClient, payload: string) => client.mqtt.publishAsync(topic, payload, { qos: 1 });
+    for (const { mqtt } of [atA, atB]) await mqtt.subscribeAsync(topic, { qos: 1 });
+    for (const [count, client] of [atA, atB].entries()) {
+      await publish(client, 'linked');
+      await eventually(() => expect([atA, atB].map((each) => each.payloads().length)).toEqual([count + 1, count + 1]));
+    }
+
+    proxy.cut();
+    await eventually(() => expect([...a.broker.reachable(), ...b.broker.reachable()]).toEqual([]));
+    await publish(atA, 'ON');
+    const sentMs = Date.now();
+    await eventually(() => expect(Date.now()).toBeGreaterThan(sentMs));
+    await publish(atB, 'OFF');
+    proxy.mend();
+    await eventually(() => expect(atB.payloads().slice(2)).toEqual(['OFF', 'ON', 'OFF']));
+    await eventually(() => expect(atA.payloads().slice(2)).toEqual(['ON', 'OFF']));
+    await publish(atB, 'end');
+    await eventually(() => expect(atA.payloads().slice(2)).toEqual(['ON', 'OFF', 'end']));
+  });
+
   it('serve a shard at one broker with what devices publish at the other, and replicate a retained deletion', async () => {
     const [partsA, partsB] = await linkParts();
     const b = await startBroker(partsB);
