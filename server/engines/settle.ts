@@ -23,7 +23,7 @@ import { systemClock } from '../../core/time/index.ts';
 import { chooseEtcd } from './etcd-choice.ts';
 import type { EngineOptions } from './options.ts';
 import { checkSeparated } from './separated.ts';
-import { chooseStore } from './store-choice.ts';
+import { chooseStore, parseStore } from './store-choice.ts';
 import { chooseZooKeeper } from './zookeeper-choice.ts';
 
 /**
@@ -38,11 +38,13 @@ export async function withEngineOptions(
 ): Promise<SettingsFile> {
   checkSeparated(dataDir, options);
   const { store, storeDriver, storeQueryUrl, storeDatabase, storeOrg } = options;
-  const engines: SavedEngines = { ...settings.engines };
+  const { storeOption: lastOption, ...engines }: SavedEngines = settings.engines ?? {};
   const isExternal = store !== undefined && store !== 'embedded';
   if (!isExternal && (storeDriver ?? storeQueryUrl ?? storeDatabase ?? storeOrg) !== undefined)
     throw new LatticeError('USAGE', 'The other --store-… options need --store URL.');
-  if (store !== undefined) {
+  const storeOption = isExternal ? parseStore(store).url : store;
+  // A service repeats its options at each start, which must not undo a switch that was made on another node.
+  if (store !== undefined && (storeOption !== lastOption || storeOption === optionOf(engines))) {
     checkUnset(settings, 'store', '--store');
     const target = isExternal ? await chooseStore({ ...options, store }, engines.store?.target, env) : undefined;
     const chosenMs = Math.max(Math.round(systemClock.wallMs()), (engines.store?.chosenMs ?? 0) + 1);
@@ -50,8 +52,10 @@ export async function withEngineOptions(
   }
   const { etcd: _etcd, zookeeper: _zookeeper, ...others } = engines;
   const chosen = await chooseCoordinator(dataDir, settings, options, { siteId, env });
-  return { ...settings, engines: { ...others, ...chosen } };
+  return { ...settings, engines: { ...others, ...(storeOption && { storeOption }), ...chosen } };
 }
+
+const optionOf = ({ store }: SavedEngines): string => store?.target?.url ?? 'embedded';
 
 /** The saved coordinator with `--etcd` and `--zookeeper` applied. `off` concerns only the engine that it names. */
 async function chooseCoordinator(
@@ -91,6 +95,10 @@ export async function adoptEngines(dataDir: string, settings: SettingsFile, keep
   const previous = lastEndpoints(dataDir);
   const now = store && storeEndpointOf(store);
   const notes: string[] = [];
+  if (engines.storeOption !== undefined && engines.storeOption !== optionOf(engines))
+    notes.push(
+      `--store ${engines.storeOption} is ignored, since another node has switched the site's store. To switch back, first start once without it.`,
+    );
   if (previous !== undefined && (previous.store.driver && previous.store.url) !== now?.url) {
     const next = previous.store.driver ? 'Earlier readings stay there.' : '`lattice store migrate` copies the history.';
     notes.push(

@@ -19,6 +19,13 @@ const CREDENTIALS = 'LATTICE_STORE_USERNAME and LATTICE_STORE_PASSWORD, or LATTI
 
 type Driver = NonNullable<EngineOptions['storeDriver']>;
 
+/** Splits `--store URL` into the address and its login. Throws USAGE. */
+export function parseStore(option: string): ReturnType<typeof parseEngineUrl> {
+  const { onlyCopy } = outputOf({ driver: driverAt(option) });
+  if (onlyCopy !== undefined) throw new LatticeError('USAGE', onlyCopy);
+  return parseEngineUrl('--store', option, 'http://localhost:8428, or `embedded`');
+}
+
 /**
  * Resolves `--store` to a store configuration, and tests a changed one with a write and a query. An unchanged one is not tested,
  * so that the site can start while its store is down. Throws USAGE, STORE_UNREACHABLE, STORE_AUTH, STORE_MISCONFIGURED.
@@ -28,9 +35,7 @@ export async function chooseStore(
   saved: StoreConfig | undefined,
   env: NodeJS.ProcessEnv,
 ): Promise<StoreConfig> {
-  const { onlyCopy } = outputOf({ driver: driverAt(options.store) });
-  if (onlyCopy !== undefined) throw new LatticeError('USAGE', onlyCopy);
-  const { url, login } = parseEngineUrl('--store', options.store, 'http://localhost:8428, or `embedded`');
+  const { url, login } = parseStore(options.store);
   const known = saved?.url === url ? saved : undefined;
   const token = env['LATTICE_STORE_TOKEN'];
   const given = { ...loginIn(env, 'LATTICE_STORE'), ...(token && { token }), ...login };

@@ -13,8 +13,10 @@ import {
   meshConfigs,
   planMesh,
   portsOf,
+  readEngines,
   type SettingsFile,
   saveEndpoints,
+  saveEngines,
   siteEngines,
 } from '../../../core/local-mesh/index.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
@@ -65,6 +67,20 @@ async function started(settings: SettingsFile) {
 }
 
 describe('--store', () => {
+  it('does not switch the site back after another node has switched it, unless it is given anew', async () => {
+    const options = { store: await influx2(), storeOrg: 'home' };
+    const start = async (given: EngineOptions) => {
+      const settings = await choose(given, TOKEN);
+      return { notes: await adoptEngines(dataDir, settings), url: siteEngines(settings).store?.url };
+    };
+    expect(await start(options)).toEqual({ notes: [], url: options.store });
+    await saveEngines(dataDir, { ...readEngines(dataDir), store: { chosenMs: Date.now() + 1_000 } });
+    const ignored = { notes: [expect.stringContaining('is ignored')], url: undefined };
+    expect([await start(options), await start(options)]).toEqual([ignored, ignored]);
+    expect(await start({})).toEqual({ notes: [], url: undefined });
+    expect(await start(options)).toEqual({ notes: [], url: options.store });
+  });
+
   it('detects InfluxDB 2 and 3', async () => {
     const options = { store: await influx2(), storeOrg: 'home', storeDatabase: 'sensors' };
     expect(await storeOf(options, TOKEN)).toMatchObject({
