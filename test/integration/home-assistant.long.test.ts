@@ -91,6 +91,18 @@ describeWithPeers('Home Assistant', ['/usr/lib/python3/dist-packages/jinja2'], (
     });
   });
 
+  it('learns that a device is online, although only its will is retained', async () => {
+    const [{ mqtt: device }, client] = [await join(mesh.endpoints), await join()];
+    await device.publishAsync('mesh/v1/home/shed/availability', 'offline', { qos: 1, retain: true });
+    await device.publishAsync('mesh/v1/home/shed/availability', 'online', { qos: 1 });
+    await device.publishAsync('mesh/v1/home/shed/state', '{"level":1}', { qos: 1 });
+    const retained = async (topic: string) => String((await readRetained(client.mqtt, [topic])).get(topic));
+    await eventually(async () => {
+      const { cmps } = JSON.parse(await retained('homeassistant/device/lattice_home_shed/config'));
+      expect(await retained(cmps.level.avty[0].t)).toBe('online');
+    });
+  });
+
   it("clears any discovery topic with the documented account, and Lattice's own as a reader", async () => {
     const added = await lattice('user', 'add', 'home-assistant', '--publish', '#', '--json', '--data', mesh.dataDir);
     const [documented, reader, operator] = [

@@ -280,7 +280,8 @@ describe('a new automation', () => {
     [
       'was old on arrival',
       async () => {
-        site.send('greenhouse', { temperature: 36 }, { ageMs: 3_600_000 });
+        await site.pass(61_000);
+        site.send('greenhouse', { temperature: 36 }, { ageMs: 45_000 });
         await site.pass(1_000);
         site.send('greenhouse', { humidity: 50 });
       },

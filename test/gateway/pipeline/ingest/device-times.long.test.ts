@@ -36,7 +36,12 @@ it('switches a heater by a sensor that sends millis(), and not by buffered histo
   const heater = await TasmotaPlug.attach(client, 'heater');
   const bootMs = Date.now() - 1_484_000_000;
   await send('arduino', { temperature: 10, timestamp: Date.now() - bootMs });
-  await eventually(() => site.node.cli('automation add heat --switch heater --device arduino --min-on 0s --min-off 0s --when', 'temperature < 18'));
+  await eventually(() =>
+    site.node.cli(
+      'automation add heat --switch heater --device arduino --min-on 0s --min-off 0s --when',
+      'temperature < 18',
+    ),
+  );
   for (const [temperature, state] of [
     [10, 'ON'],
     [25, 'OFF'],
@@ -65,6 +70,18 @@ it('keeps the live value when buffered history follows, and stores that at its t
   await eventually(async () =>
     expect(JSON.stringify(await site.node.json('device show logger'))).toContain('"metrics":{"level":0,"depth":3}'),
   );
+});
+
+it('corrects live views, which take readings from the topic, after buffered history', async () => {
+  const shown: unknown[] = [];
+  client.on(
+    'message',
+    (topic, payload) => topic.endsWith('/tank/decoded') && shown.push(JSON.parse(`${payload}`).values),
+  );
+  await client.subscribeAsync('mesh/v1/home/tank/decoded');
+  await send('tank', { level: 80 });
+  await send('tank', { level: 20, ts: Date.now() - 600_000 });
+  await eventually(() => expect(shown.at(-1)).toEqual({ level: 80 }));
 });
 
 it('stores a retry once, also after a restart, and other readings of that second in order', async () => {
