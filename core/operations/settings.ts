@@ -92,7 +92,11 @@ const changeSchema = z.strictObject({
   publicUrl: publicUrl.nullish(),
   trustedProxies: savedSettingsSchema.shape.trustedProxies.nullish(),
   allowedOrigins: savedSettingsSchema.shape.allowedOrigins.nullish().describe('The web pages that may read history.'),
-  notify: alertNameSchema.nullish().describe('The contact that hears of every problem of the site.'),
+  notify: alertNameSchema
+    .nullish()
+    .describe(
+      "The contact that hears of the site's problems, and of rules without recipients, or `nobody`. Default: the first contact.",
+    ),
   confirm: z.boolean().optional().describe('Required for a shorter retention, which deletes readings.'),
 });
 export type SettingsChange = z.output<typeof changeSchema>;

@@ -33,7 +33,7 @@ interface SettingOptions extends Options, DestinationOptions {
   contact?: string[];
   notifyScopes?: boolean;
   /** The interval between reminders; 0 turns them off. */
-  repeat?: number;
+  repeat?: number | 'default';
   ackExpires?: number;
   escalate?: AlertRuleRequest['escalations'];
 }
@@ -47,7 +47,15 @@ function policyOf({
   ackExpires: ackForMs,
   escalate: escalations,
 }: SettingOptions) {
-  return { label, severity, contacts, notifiesScopes, repeatMs: repeat === 0 ? null : repeat, ackForMs, escalations };
+  return {
+    label,
+    severity,
+    contacts,
+    notifiesScopes,
+    repeatMs: repeat === 'default' ? null : repeat,
+    ackForMs,
+    escalations,
+  };
 }
 
 export async function addRule(options: SettingOptions & { when: string; replace: boolean }): Promise<number> {
@@ -69,7 +77,7 @@ export async function addRule(options: SettingOptions & { when: string; replace:
     hysteresis: typeof hysteresis === 'number' ? hysteresis : undefined,
     replace,
     ...policyOf(options),
-    repeatMs: options.repeat || undefined,
+    repeatMs: options.repeat === 'default' ? undefined : options.repeat,
     destinations: destinationsOf(options),
   };
   const body = { ...request, hysteresis: hysteresis === 'default' ? undefined : hysteresis };
@@ -132,10 +140,9 @@ export async function acknowledge(options: RuleOptions & { comment?: string; for
 }
 
 export async function silenceRule(
-  options: RuleOptions & AlertSilenceRequest & { for: number; end?: true },
+  options: RuleOptions & AlertSilenceRequest & { for?: number; end?: true },
 ): Promise<number> {
-  const { between, days, device, location, where, reason, end } = options;
-  const forMs = between === undefined ? options.for : undefined;
+  const { for: forMs, between, days, device, location, where, reason, end } = options;
   const rule = await (end
     ? callSite(options, ALERTS.unsilence, { ...ofRule(options), query: { between, device, location, where } })
     : callSite(options, ALERTS.silence, {

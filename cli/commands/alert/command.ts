@@ -40,7 +40,7 @@ function ruleOptions(command: Command): Command {
     .option('--until <condition>', "recover only when this holds, as in 'temperature < 27'; in place of --hysteresis")
     .option(
       '--for <duration>',
-      'how long it must hold (default: 5m for silent, 10m for site silent, 30s for node down and store unreachable, 10s for automation fault, else 0)',
+      'how long it must hold (default: 5m for silent, or the longer silence limit of a named device; 10m for site silent, 30s for node down and store unreachable, 10s for automation fault, else 0)',
       durationOf,
     )
     .option(
@@ -62,10 +62,18 @@ function ruleOptions(command: Command): Command {
         ALERT_SEVERITIES,
       ),
     )
-    .option('--contact <name>', 'notify this contact (see `lattice alert contact`); repeatable', patterns)
+    .option(
+      '--contact <name>',
+      "notify this contact, or nobody; repeatable (default, without other recipients: the site's contact)",
+      patterns,
+    )
     .option('--notify-scopes', 'notify the own contact of each user whose scope covers the device')
     .option('--no-notify-scopes', 'do not notify them (default)')
-    .option('--repeat <duration>', 'remind this often until acknowledged', (text) => (text ? durationOf(text) : 0))
+    .option(
+      '--repeat <duration>',
+      'remind this often until acknowledged, or never (default: 4h if critical; less often for missing data)',
+      (text) => (text === 'default' ? text : expiryOf(text === 'off' ? '' : text)),
+    )
     .option('--ack-expires <duration>', 'when an acknowledgement expires, or never (default: 4h)', expiryOf)
     .option(
       '--escalate <after:contact>',
@@ -101,7 +109,7 @@ Conditions:
   'site alert'          a site has an alert of at least --severity; with --for, one that nobody there acknowledges
 
 A rule on devices also notifies when it has no data, as from a dead sensor.
-Firing and recovery each notify once, unless --repeat is given. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
+A critical alarm is repeated until it is acknowledged. Every rule also publishes to the MQTT topic lattice/alerts/SITE/NAME.
 
 Examples:
   $ lattice alert add freezer --when 'any temperature > -15' --for 5m --device 'freezer-*' --webhook https://ntfy.sh/my-topic
@@ -155,7 +163,7 @@ Examples:
     )
     .run(async (options, name) => (await load()).acknowledge({ ...options, name }));
   ruleCommand('silence', "pause a rule's notifications")
-    .addOption(new Option('--for <duration>', 'how long').argParser(durationOf).default(3_600_000, '1h'))
+    .option('--for <duration>', 'how long (default: 1h)', durationOf)
     .option('--device <pattern>', 'only these devices or nodes (default: all)')
     .option('--location <name>', 'only the devices that are in this location at the time')
     .addOption(whereOption())

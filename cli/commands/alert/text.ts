@@ -1,6 +1,7 @@
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import {
   audienceOf,
+  hasNoRecipient,
   recurrenceText,
   selectionText,
   targetText,
@@ -26,7 +27,7 @@ function silenceLines({ name, silences, recurringSilences = [], timeZone }: Aler
 }
 
 export function ruleText(verb: string, rule: AlertRule): string {
-  const { name, forMs, device, destinations, contacts = [], escalations = [], warnings } = rule;
+  const { name, forMs, device, warnings } = rule;
   const { when, until, hysteresis } = { ...rule, ...rule.shown };
   const terms = [
     `${when}${forMs > 0 ? ` for ${span(forMs)}` : ''}`,
@@ -39,9 +40,9 @@ export function ruleText(verb: string, rule: AlertRule): string {
     `It notifies: ${destinationsText(rule)}.`,
     ...silenceLines(rule),
     ...warnings.map((warning) => `Warning: ${warning}`),
-    destinations.length + contacts.length + escalations.length > 0 || rule.notifiesScopes
+    !hasNoRecipient(rule) || rule.siteContact
       ? `Try it with \`lattice alert test ${name}\`.`
-      : `To reach a person, run \`lattice alert edit ${name}\` with --webhook or --email.`,
+      : 'To reach a person, add a contact with `lattice alert contact add`.',
   ].join('\n');
 }
 

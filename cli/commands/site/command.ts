@@ -16,7 +16,10 @@ export function addSiteCommands(program: Command): void {
     .option('--time-zone <name>', 'zone of schedules, daily totals and local timestamps, such as Europe/Berlin')
     .option('--units <system>', 'metric or us, for notifications, reports, and users and boards without their own')
     .option('--retention <time>', 'how long raw readings are kept, such as 90d, 12w, 2y or forever')
-    .option('--notify <contact>', 'contact that hears of whatever fails `lattice status`, and of a filling disk')
+    .option(
+      '--notify <contact>',
+      'contact for whatever fails `lattice status`, and for rules without recipients; or nobody (default: the first contact)',
+    )
     .option('--public-url <url>', 'address at which people open the console')
     .option('--trusted-proxy <address...>', 'IP addresses or ranges of reverse proxies; replaces the list')
     .option('--allowed-origin <origin...>', 'web pages that may read history with a password; replaces the list')

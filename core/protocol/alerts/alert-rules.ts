@@ -88,7 +88,7 @@ export const alertContactSchema = z.object({
   rules: z.array(z.string()),
   service: z.enum(['ntfy', 'email', 'pushover']).optional(),
   isMine: z.boolean().optional(),
-  isDefault: z.boolean().optional().describe("Offered for new rules: the caller's, the site's, or the first."),
+  isDefault: z.boolean().optional().describe("The site's contact, which gets the alarms of rules without recipients."),
   staff: z.string().optional().describe('The user whose scope limits the contact.'),
   hasLeft: z.boolean().optional().describe('That user was removed, so the contact gets nothing.'),
   removedUser: z.string().optional().describe('The removed operator whose own contact this was.'),
@@ -110,11 +110,19 @@ const policy = {
   label: deviceLabelSchema.shape.label,
   /** Default: `warning` for `battery low` and `site alert`, otherwise `critical`. */
   severity: z.enum(ALERT_SEVERITIES).optional(),
-  contacts: z.array(alertNameSchema).max(8).optional(),
+  contacts: z
+    .array(alertNameSchema)
+    .max(8)
+    .optional()
+    .describe('A rule without any recipient notifies the site\'s contact, unless this is `["nobody"]`.'),
   /** Also notifies the own contact of each user whose scope covers the device. */
   notifiesScopes: z.boolean().optional(),
-  /** The time between reminders of an unacknowledged alert. */
-  repeatMs: waitMsSchema.optional(),
+  repeatMs: z
+    .int()
+    .max(30 * DAY_MS, 'must be at most 30 days')
+    .refine((ms) => ms === 0 || ms >= 10_000, 'must be at least 10 s')
+    .optional()
+    .describe('The time between reminders, or 0 for none. Default: 4 hours for a critical rule.'),
   /** How long an acknowledgement lasts. Default: 4 hours. */
   ackForMs: ackForMsSchema,
   /** Each step notifies its `contact` once an alert has been unacknowledged for `afterMs`. */
@@ -137,7 +145,7 @@ export const alertRuleRequestSchema = z.strictObject({
   /** The condition that ends an alert, in place of a hysteresis. */
   until: z.string().max(300).optional(),
   /**
-   * How long the condition must hold. Default: 5 min for `silent`, 10 min for `site silent`, 30 s for `node down` and `store unreachable`,
+   * How long the condition must hold. Default: 5 min for `silent` (or a named device's longer silence limit), 10 min for `site silent`, 30 s for `node down` and `store unreachable`,
    * 10 s for `automation fault`, otherwise 0.
    */
   forMs: z
@@ -274,6 +282,7 @@ export const alertRuleSchema = z.object({
   timeZone: z.string().optional(),
   ...policy,
   ackForMs: z.number(),
+  siteContact: z.string().optional().describe("The site's contact, if it gets the alarms for want of a recipient."),
   createdBy: z.string(),
   createdAtMs: z.number(),
   /** Why the rule cannot fire at present, such as a metric that no device reports. */
@@ -367,7 +376,8 @@ export const alertNotificationSchema = alertEventSchema.omit({ isSilenced: true,
   /** In a reminder or a delayed notification: the latest value. `value` is the one that fired the alert. */
   currentValue: z.number().optional(),
   /**
-   * The alert is `resolved` although it did not recover: the device was removed, marked as out of use, or is no longer covered by the rule.
+   * The alert is `resolved` although it did not recover: the device was removed, marked as out of use, or is no longer covered by the rule,
+   * or the rule was removed or no longer notifies this recipient.
    */
   isUnwatched: z.boolean().optional(),
   /** The name of a rule that a staff user has silenced. Set only in the notification that reports this to the site's default contact. */

@@ -65,20 +65,44 @@ export const SCOPES_TEXT = 'the people responsible for the device';
 
 /** Describes a rule's destinations, contacts, escalations and reminders, one phrase each. Omits MQTT, on which every rule publishes. */
 export function audienceOf(rule: AlertRule, span: (ms: number) => string): string[] {
-  const { destinations, contacts = [], escalations = [], repeatMs } = rule;
-  return [
+  const [{ destinations, contacts = [], escalations = [] }, repeatMs] = [rule, repeatMsOf(rule)];
+  const recipients = [
     ...destinations.map(({ label }) => label),
-    ...contacts,
+    ...(rule.siteContact ? [`${rule.siteContact} (the site's contact)`] : contacts),
     ...(rule.notifiesScopes ? [SCOPES_TEXT] : []),
     ...escalations.map(({ afterMs, contact }) => `${contact} after ${span(afterMs)}`),
-    ...(repeatMs === undefined ? [] : [`again every ${span(repeatMs)}`]),
   ];
+  const isHeard = rule.repeatMs !== undefined || recipients.some((each) => each !== NOBODY);
+  return repeatMs && isHeard ? [...recipients, `again every ${span(repeatMs)}`] : recipients;
 }
 
 /** How long an acknowledgement lasts on a new rule. */
 export const ACK_FOR_MS = 4 * 3_600_000;
 
+/** How long a silence lasts that has neither an end nor times of day. */
+export const SILENCE_FOR_MS = 3_600_000;
+export const HEARTBEAT_MS = { interval: 60_000, idle: 900_000 };
+
+/** The default duration of a `silent` rule, given the known silence limits of the devices that it names without a pattern. */
+export const silentForMs = (limitsMs: number[]): number => Math.ceil(Math.max(300_000, ...limitsMs) / 1_000) * 1_000;
+
+/** Alertmanager's `repeat_interval`. */
+const REPEAT_MS = 4 * 3_600_000;
+
+/** The time between the reminders of an unacknowledged alarm, or 0 if there are none. Only a critical rule has them by default. */
+export function repeatMsOf({ repeatMs, severity }: Pick<AlertRule, 'repeatMs' | 'severity'>): number {
+  return repeatMs ?? (severity === 'critical' ? REPEAT_MS : 0);
+}
+
 export type Audience = Pick<AlertRule, 'contacts' | 'escalations' | 'notifiesScopes'>;
+
+/** In place of a contact's name, for a rule or a site that is meant to notify no one. */
+export const NOBODY = 'nobody';
+
+/** Whether a rule leaves its alarms to the site's contact. */
+export function hasNoRecipient(rule: Audience & Pick<AlertRule, 'destinations'>): boolean {
+  return rule.destinations.length + contactsOf(rule).length === 0 && !rule.notifiesScopes;
+}
 
 /** A rule's direct contacts, plus the escalation contacts whose delay is at most `escalatedMs` (by default, all of them). */
 export function contactsOf(

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { HEARTBEAT_MS } from './alert-selection.ts';
 
 const spanSchema = z
   .int()
@@ -9,8 +10,10 @@ export const heartbeatRequestSchema = z.strictObject({
   url: z
     .url({ protocol: /^https?$/, hostname: /./, error: 'must be a URL such as https://hc-ping.com/UUID' })
     .max(2_000),
-  intervalMs: spanSchema.default(60_000),
-  idleMs: spanSchema.default(900_000).describe('The calls stop when no reading has been stored for this long.'),
+  intervalMs: spanSchema.default(HEARTBEAT_MS.interval),
+  idleMs: spanSchema
+    .default(HEARTBEAT_MS.idle)
+    .describe('The calls stop when no reading has been stored for this long.'),
 });
 export type HeartbeatRequest = z.output<typeof heartbeatRequestSchema>;
 

@@ -91,7 +91,7 @@ const BY_CODE: Record<string, Wording> = {
   ],
 
   ALERT_NO_DATA: ({ label, state, from, others, alert }) => [
-    `The alert rule ${label} ${state === 'flapping' ? 'has gaps in the data' : state === 'unset' ? 'lacks an attribute' : 'has no data'}${from ? ` ${state === 'unset' ? 'of' : 'from'} ${from}${others ? ` and ${others} more` : ''}` : ''}.`,
+    `The alert rule ${label} ${state === 'flapping' ? 'has gaps in the data' : state === 'unset' ? 'lacks an attribute' : state === 'unread' ? 'does not read a value' : 'has no data'}${from ? ` ${state === 'unset' || state === 'unread' ? 'of' : 'from'} ${from}${others ? ` and ${others} more` : ''}` : ''}.`,
     `${alert}.`,
   ],
   ALERT_UNDELIVERED: ({ recipient, cause }) => `Notifications do not reach ${recipient}${cause ? `: ${cause}` : ''}.`,

@@ -85,7 +85,8 @@ export class DowntimeWatch {
       timeZone,
     });
     if (typeof downtime === 'string') return downtime === 'none';
-    const events = downtimeEvents(downtime, { site, rules: engine.mirror.rules.values(), keys: this.#site.config });
+    const [{ mirror, notifications }, keys] = [engine, this.#site.config];
+    const events = downtimeEvents(downtime, { site, rules: mirror.rules.values(), keys, notifications });
     log[events.length > 1 ? 'warn' : 'info']({ downMs: downtime.downMs }, downtime.summary);
     for (const event of events) engine.announce(event);
     return true;

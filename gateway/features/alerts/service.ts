@@ -4,6 +4,7 @@ import { tryParseJson } from '../../../core/bytes/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import type { TimeRange } from '../../../core/history/index.ts';
+import { isKnownLimit } from '../../../core/liveness/words.ts';
 import {
   type AckResult,
   ALERTS,
@@ -11,7 +12,15 @@ import {
   type MetricAlerts,
 } from '../../../core/operations/alerts.ts';
 import type { AlertAckRequest, AlertUnsilence } from '../../../core/protocol/alerts/alert-rules.ts';
-import { contactsOf, isIn, isTargeted, silenceTarget } from '../../../core/protocol/alerts/alert-selection.ts';
+import {
+  contactsOf,
+  hasNoRecipient,
+  isIn,
+  isTargeted,
+  SILENCE_FOR_MS,
+  silenceTarget,
+  silentForMs,
+} from '../../../core/protocol/alerts/alert-selection.ts';
 import type { HeartbeatRequest, HeartbeatView } from '../../../core/protocol/alerts/heartbeat.ts';
 import type { ActiveAlert } from '../../../core/protocol/index.ts';
 import {
@@ -63,7 +72,7 @@ import type { FactChange } from './no-data/lost-coverage.ts';
 import { type PreviewOptions, preview } from './past/preview.ts';
 import type { Version } from './past/replay.ts';
 import { RuleLog } from './past/rule-log.ts';
-import { existing, plain, RuleBook, type RuleChange, type RuleRequest } from './setup/rule-book.ts';
+import { type Draft, existing, plain, RuleBook, type RuleChange, type RuleRequest } from './setup/rule-book.ts';
 import { ALIKE_MAX, checkRule, type RuleCheck, type WarningSources } from './setup/warnings.ts';
 import { type Archived, completeSinceMs, eventsOf, isRecorded, versionAt } from './state/device-log.ts';
 import type { AlertState } from './state/mirror.ts';
@@ -120,6 +129,7 @@ export class AlertService {
       rules: this.collections.of(ALERT_RULES),
       mirror,
       newId: () => this.#newId(),
+      onReplace: (...change) => this.#farewell(...change),
     });
     ({ contacts: this.contacts, setup: this.setup } = this.engine.notifications);
   }
@@ -261,7 +271,9 @@ export class AlertService {
   async add(request: RuleRequest, by: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(request));
     const until = request.until && this.#clarified(request.until);
-    return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until }, by));
+    const forMs =
+      request.forMs ?? this.#silentForMs(request.when, [request.device ?? [], request.devices ?? []].flat());
+    return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until, forMs }, by));
   }
 
   async preview(request: AlertPreviewRequest, store: Pick<PreviewOptions, 'source' | 'isCancelled'>) {
@@ -280,6 +292,9 @@ export class AlertService {
       const text = change[key];
       if (text && text !== this.engine.mirror.rules.get(name)?.[key]) clarified[key] = this.#clarified(text);
     }
+    const known = this.engine.mirror.rules.get(name);
+    if (change.forMs === null && known)
+      clarified.forMs = this.#silentForMs(change.when ?? known.when, change.devices ?? known.selector.devices) ?? null;
     return this.#started(await this.#book.edit(name, clarified, by));
   }
 
@@ -303,11 +318,12 @@ export class AlertService {
    */
   async silence(
     name: string,
-    request: AlertSilenceRequest,
+    given: AlertSilenceRequest,
     by: string,
     sees?: Sees,
     isStaff = false,
   ): Promise<AlertRule> {
+    const request = { ...given, forMs: given.forMs ?? (given.between === undefined ? SILENCE_FOR_MS : undefined) };
     const [own, { location }, { labels }] = [await this.#ownDevices(name, request, sees), request, this.#options];
     if (location !== undefined && labels.isLoaded && !labels.locations().some(([, each]) => isIn(location, each)))
       throw new LatticeError('ALERT_RULE_INVALID', `No device is in the location ${location}.`);
@@ -326,8 +342,12 @@ export class AlertService {
     const record = await this.#book.silence(name, request, by, devices, async (rule, { writes, entryOf }) => {
       if (!isStaff) return rule;
       const atMs = Math.floor(clock.wallMs());
-      const contact = tryParseJson((await entryOf(SETTING_KEYS.value('notify')))?.value ?? '', z.string());
-      const notice = silenceNotice(rule, { ...request, device }, { site, by, contact, atMs });
+      const saved = tryParseJson((await entryOf(SETTING_KEYS.value('notify')))?.value ?? '', z.string());
+      const notice = silenceNotice(
+        rule,
+        { ...request, device },
+        { site, by, contact: this.contacts.siteContactOf(saved), atMs },
+      );
       if (!notice) return { ...rule, staffSilences: tallyOf(rule, request.forMs ?? 0, atMs) };
       const head = { ...mirror.head, ...JSON.parse((await entryOf(HEAD_KEY))?.value ?? '{}') };
       writes.push(...notifications.outbox.enqueue(notice, head), put(HEAD_KEY, head));
@@ -429,6 +449,14 @@ export class AlertService {
     return { results: [{ destination, ok: reason === undefined, reason }] };
   }
 
+  /** Writes the head even if no alert is firing, so that the leader cannot still commit an alarm to the rule's former recipients. */
+  async #farewell(name: string, next: RuleRecord | undefined, { writes, entryOf, revision }: Draft): Promise<void> {
+    const [{ mirror, rounds }, entry] = [this.engine, await entryOf(HEAD_KEY)];
+    await mirror.reach(Math.max(revision, entry?.modRevision ?? 0));
+    const [rule, head] = [mirror.rules.get(name), { ...mirror.head, ...JSON.parse(entry?.value ?? '{}') }];
+    if (rule !== undefined) writes.push(...rounds.evaluator.farewell(rule, next, head), put(HEAD_KEY, head));
+  }
+
   #scoped(sees: Sees | undefined): Scoped | undefined {
     return (
       sees && new Scoped(sees, this.#options.devices.lastSeen(this.#options.site), this.engine, this.#options.sites)
@@ -477,6 +505,15 @@ export class AlertService {
     return this.#checkedView(record, await this.#sources(rule));
   }
 
+  /** The default duration of a `silent` rule on these devices. Undefined for another condition. */
+  #silentForMs(when: string, devices: readonly string[]): number | undefined {
+    const { entryOf, limitsOf } = this.#options;
+    const limits = devices.flatMap((name) => entryOf(name) ?? []).map((entry) => limitsOf(entry).whole);
+    return /^\s*silent\s*$/i.test(when)
+      ? silentForMs(limits.filter(isKnownLimit).map(({ limitMs }) => limitMs))
+      : undefined;
+  }
+
   #clarified(when: string): string {
     return clarifiedWhen(when, (metric) =>
       [...this.#options.devices.entries()].some(
@@ -517,7 +554,8 @@ export class AlertService {
       ...found,
     ];
     const view = ruleView(rule, warnings, this.#options.clock.wallMs());
-    return { ...view, ...(isUnmatched && { isUnmatched }), ...(isUnconfirmed && { isUnconfirmed }) };
+    const siteContact = hasNoRecipient(rule) ? this.contacts.siteContact : undefined;
+    return { ...view, siteContact, ...(isUnmatched && { isUnmatched }), ...(isUnconfirmed && { isUnconfirmed }) };
   }
 
   #hasReported(entry: DeviceEntry | undefined): entry is DeviceEntry {

@@ -4,6 +4,7 @@ import { adminAccess, router } from '../../api/index.ts';
 import { SITE_SETTINGS } from '../../settings/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { ALERT_RULES, HEARTBEAT } from '../alerts/index.ts';
+import { notifications } from '../notifications/feature.ts';
 import { CONTACTS, targetsOf } from '../notifications/index.ts';
 import { RECOVERY_CODES, recoveryCodes } from '../users/recovery-codes.ts';
 
@@ -58,12 +59,13 @@ async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
     recoveryCodes(collections.of(RECOVERY_CODES), clock, directory).valid(),
   ]);
   const fixedZone = overrides.find(({ name }) => name === 'timeZone')?.value.toString();
+  const recipients = site.features.get(notifications)?.service?.contacts;
   const done = {
     login: [...directory.users.values()].some(({ username, role }) => role === 'operator' && username !== 'operator'),
     region: (fixedZone ? saved.units : saved.timeZone) !== undefined,
     phone: contacts.records.size > 0,
     device: hasDevice(site),
-    alarm: [...rules.records.values()].some((rule) => targetsOf(rule).length > 1),
+    alarm: [...rules.records.values()].some((rule) => (recipients?.named(targetsOf(rule)).length ?? 0) > 1),
     backup: backups !== undefined && !backups.asksForCopy && !backups.needsSheet,
     recoveryCode: codes.size > 0,
   };

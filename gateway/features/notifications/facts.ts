@@ -20,6 +20,7 @@ export type NoDataCause =
   | 'moved'
   | 'changed'
   | 'unset'
+  | 'unread'
   | 'replaced'
   | 'absent'
   | 'unmatched';
@@ -116,7 +117,7 @@ export interface Facts extends Omit<Cause, 'breaches'> {
   durationMs?: number | undefined;
   end?: End | undefined;
   noData?: NoDataCause | undefined;
-  /** Metrics that a new sensor lacks, attributes that a rule needs, or the devices of a collected message that keep dropping out. */
+  /** Metrics that a new sensor lacks or a rule does not read, attributes that a rule needs, or the devices of a collected message that keep dropping out. */
   names?: string[] | undefined;
   /** The bridge that all the devices report through. */
   bridge?: string | undefined;

@@ -22,6 +22,7 @@ export const notifications: Feature<Started> = {
           transport: cluster.agreement!.transport,
           author: cluster.author!,
           siteContact: () => site.settings.current.notify,
+          hasSettings: () => site.settings.state !== 'unloaded',
           people: { accounts: () => site.authenticator.directory },
           publish: site.broker.publish,
           stores: [site.store, ...site.copies],

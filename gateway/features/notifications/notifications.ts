@@ -31,6 +31,8 @@ export interface Host {
   peers(): { gateway: string }[];
   /** Keeps `isActing` current while `isNeeded()` is true, even on a site without alert rules. It is called again when a record changes. */
   keepRunning(isNeeded: () => boolean): void;
+  /** Calls the listener whenever a record of the mirror has changed. */
+  onChange(listener: () => void): void;
 }
 
 export type NotificationsOptions = Pick<DispatcherOptions, 'clock' | 'trust' | 'random' | 'log'> &

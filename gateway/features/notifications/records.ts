@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type Audience, contactsOf } from '../../../core/protocol/alerts/alert-selection.ts';
+import { type Audience, contactsOf, hasNoRecipient, NOBODY } from '../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertDeliveries, AlertRule } from '../../../core/protocol/index.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
 import type { Notification } from './facts.ts';
@@ -11,6 +11,8 @@ export const SERVICES_KEY = `${PREFIX}services`;
 export const HEAD_KEY = `${PREFIX}head`;
 /** The prefix of the KV keys of gateway/features/problems. If both sides of a partition changed a value, the later `atMs` wins. */
 export const PROBLEMS_PREFIX = `${PREFIX}problems/`;
+/** Names the contact that has been notified of the site's problems. */
+export const TOLD_CONTACT_KEY = `${PROBLEMS_PREFIX}contact`;
 /** Limit on the device names of one event, as JSON, so that it fits in a KV value. */
 export const NAMES_BYTES_MAX = 200_000;
 
@@ -31,6 +33,8 @@ export interface Head extends Omit<AlertDeliveries, 'queued'> {
 export interface ContactRecord {
   name: string;
   label: string;
+  /** Orders the contacts by when they were added. Those without it come first. */
+  position?: number | undefined;
   /** The encrypted destination. */
   secret: string;
   /** Set if the contact is limited to the permissions of `user`. */
@@ -50,10 +54,10 @@ export interface ContactRecord {
 export type Route = Pick<AlertRule, 'name' | 'destinations'> & Audience & { secret: string };
 
 /**
- * Where a notification is delivered: `mqtt`, `store/N`, `contact/NAME`, or `to/N` for the rule's Nth destination. `scopes` is never stored:
- * the outbox replaces it by the contacts whose scope covers the event's devices.
+ * Where a notification is delivered: `mqtt`, `store/N`, `contact/NAME`, or `to/N` for the rule's Nth destination. `scopes` and `site` are never
+ * stored: the outbox replaces them by the contacts whose scope covers the event's devices, and by the site's contact.
  */
-export type Target = 'mqtt' | 'scopes' | `store/${number}` | `to/${number}` | `contact/${string}`;
+export type Target = 'mqtt' | 'scopes' | 'site' | `store/${number}` | `to/${number}` | `contact/${string}`;
 
 /** An entry of the alert history. It is also in the delivery queue while `targets` is not empty. */
 export interface EventRecord {
@@ -65,8 +69,10 @@ export interface EventRecord {
   isSilenced: boolean;
   isReminder: boolean;
   targets: Target[];
-  /** The site's contact, if it is a target because no scope covers one of the devices. */
+  /** The site's contact, if it is a target because the rule has no recipient for one of the devices. */
   fallback?: string | undefined;
+  /** The destinations that `to/N` stands for, if the rule no longer has them. */
+  secret?: string;
   /** The targets that have rejected it, and are already counted as failed. */
   refused?: Target[];
   /** The devices that the notification does not list, until it is delivered. */
@@ -85,10 +91,14 @@ export const contactTarget = (name: string): Target => `contact/${name}`;
  * Where a rule's notifications go. Includes the escalation contacts whose delay is at most `escalatedMs`, or all of them if it is omitted.
  */
 export function targetsOf(rule: Pick<Route, 'destinations'> & Audience, escalatedMs?: number): Target[] {
+  if (hasNoRecipient(rule)) return ['mqtt', 'site'];
   const own = rule.destinations.map((_, at): Target => `to/${at}`);
   const scopes: Target[] = rule.notifiesScopes ? ['scopes'] : [];
   return ['mqtt', ...own, ...contactsOf(rule, escalatedMs).map(contactTarget), ...scopes];
 }
+
+/** The recipients of a rule that no longer exists. */
+export const MQTT_ONLY: Pick<Route, 'destinations'> & Audience = { destinations: [], contacts: [NOBODY] };
 
 /** An id that depends only on what happened, so that gateways that report it independently use the same one. */
 export function eventId(ruleId: string, facts: unknown): string {

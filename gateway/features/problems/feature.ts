@@ -25,23 +25,24 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     suspects.start();
     let isStopped = false;
     const isNeeded = (): boolean => (notifier.contact ?? notifier.toldContact) !== undefined;
+    // A contact may become the site's when its user's account changes, of which no event tells.
+    const mayBeNeeded = (): boolean => mirror.contacts.size > 0 || isNeeded();
     const retryLater = (error: unknown): void => log.debug({ reason: messageOf(error) }, 'failed to check the site');
     const check = async (): Promise<void> => {
       if (isNeeded()) await Promise.all([disk.check().catch(retryLater), notifier.check().catch(retryLater)]);
       if (!isNeeded()) disk.fullInDays = undefined;
-      else if (!isStopped) timer.arm();
+      wake();
     };
-    const timer = new OnDemandTimer(clock, CHECK_MS, () => void check());
-    const wake = (): void => {
-      outbox.host.keepRunning(isNeeded);
-      timer.arm();
-    };
-    settings.onChange((before) => void (before.notify === undefined && isNeeded() && !isStopped && wake()));
+    const timer = new OnDemandTimer(clock, CHECK_MS, check);
+    const wake = (): void => void (mayBeNeeded() && !isStopped && timer.arm());
+    outbox.host.keepRunning(mayBeNeeded);
+    settings.onChange(wake);
+    outbox.host.onChange(wake);
     wake();
     return {
       disk,
       findings() {
-        const { notify } = settings.current;
+        const notify = outbox.contacts.siteContact;
         if (notify === undefined || mirror.revision === 0 || mirror.contacts.has(notify)) return [];
         return [findingOf('ALERT_CONTACT_UNKNOWN', { aspect: 'site-contact', contact: notify })];
       },

@@ -5,17 +5,18 @@ import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { type AlertService, deviceLabel, noDataFindings } from '../alerts/index.ts';
-import { type Notifications, PROBLEMS_PREFIX, problemEvent, SITE_PROBLEM } from '../notifications/index.ts';
+import {
+  type Notifications,
+  PROBLEMS_PREFIX,
+  problemEvent,
+  SITE_PROBLEM,
+  TOLD_CONTACT_KEY,
+} from '../notifications/index.ts';
 import { ruleCoverage } from './rules.ts';
 import { sightingsOf } from './sightings.ts';
 import type { Survey, Surveyed } from './survey.ts';
 import { codeIn, type News, type Sighting, type Told, Tracker, toldSchema } from './tracker.ts';
 
-/**
- * The key that names the contact who was notified of the problems stored under TOLD_PREFIX. That contact is also used while the site's
- * `notify` setting cannot be loaded.
- */
-const CONTACT_KEY = `${PROBLEMS_PREFIX}contact`;
 const TOLD_PREFIX = `${PROBLEMS_PREFIX}told/`;
 /** Maps a problem's code to the codes of its usual causes. The problem is not reported while such a cause is. */
 const CAUSES: Record<string, RegExp> = {
@@ -41,13 +42,11 @@ export class Notifier {
   }
 
   get contact(): string | undefined {
-    const { state, current } = this.#site.settings;
-    return current.notify ?? (state === 'current' ? undefined : this.toldContact);
+    return this.#notifications.contacts.siteContact;
   }
 
   get toldContact(): string | undefined {
-    const record = this.#notifications.host.mirror.records.get(CONTACT_KEY);
-    return record && JSON.parse(record.value).name;
+    return this.#notifications.contacts.toldContact;
   }
 
   /** Queues notifications of new and solved problems. Rejects if they cannot be committed; the next check tries again. */
@@ -62,7 +61,7 @@ export class Notifier {
         [],
         [
           { op: 'delete', range: { prefix: TOLD_PREFIX } },
-          write(CONTACT_KEY, contact && { name: contact, atMs: clock.wallMs() }),
+          write(TOLD_CONTACT_KEY, contact && { name: contact, atMs: clock.wallMs() }),
         ],
       );
     }

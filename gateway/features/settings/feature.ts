@@ -2,7 +2,13 @@ import { statfs } from 'node:fs/promises';
 import type { ZodError } from 'zod';
 import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
 import { SETTING_LABELS } from '../../../core/operations/settings.text.ts';
-import { type NodeUsage, SETTINGS, type SettingName, type SettingsChange } from '../../../core/operations/settings.ts';
+import {
+  type NodeUsage,
+  SETTINGS,
+  type SettingName,
+  type SettingsChange,
+  type SettingsView,
+} from '../../../core/operations/settings.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { createReader, hasPolicies, outputOf } from '../../../core/store-client/index.ts';
 import { DAY_MS, OnDemandTimer } from '../../../core/time/index.ts';
@@ -58,13 +64,17 @@ function serve(route: Route, site: Site): void {
     if (retentionDays && config.jobs.retention === 'off')
       throw new LatticeError('USAGE', 'settings.yaml turns retention off (gateway.jobs.retention).');
   };
+  const withContact = (view: SettingsView): SettingsView => {
+    const notify = site.features.get(notifications)?.service?.contacts.siteContactOf(view.saved.notify);
+    return { ...view, settings: { ...view.settings, notify } };
+  };
   route(SETTINGS.get, async ({ query }) => {
-    if (query.local) return settings.view();
+    if (query.local) return withContact(settings.view());
     try {
-      return settings.view(await settings.read({ timeoutMs: READ_TIMEOUT_MS }));
+      return withContact(settings.view(await settings.read({ timeoutMs: READ_TIMEOUT_MS })));
     } catch (error) {
       if (settings.state === 'unloaded') throw error;
-      return { ...settings.view(), state: 'saved' };
+      return { ...withContact(settings.view()), state: 'saved' };
     }
   });
   route(
@@ -74,7 +84,7 @@ function serve(route: Route, site: Site): void {
       const log = adminAccess(config).required(auditLogOf(site.admin), 'agreement');
       const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request));
       if (body.timeZone !== undefined) await site.cluster.leaderTasks?.backups?.setTimeZone(view.settings.timeZone);
-      return view;
+      return withContact(view);
     },
     writeBack({ view: SETTINGS.get.response, under: 'saved' }),
   );

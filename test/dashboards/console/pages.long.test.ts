@@ -417,7 +417,6 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await press(button('Other'));
     await type('Webhook URL', `http://127.0.0.1:${(webhook.address() as AddressInfo).port}/secret`);
     await press(button('Send a test'));
-    await page.getByLabel('Also send the site').uncheck();
     await press(button('It arrived'));
     await button('Change owner').waitFor();
     await button('Edit warm').click();

@@ -141,8 +141,6 @@ async function setAlarm(owner: Owner): Promise<void> {
   await owner.tap('Set alarm');
   await owner.read(/19\.5\s°C/, DIALOG);
   await owner.type('Limit', '-15');
-  // By default, the limit must be exceeded for ten minutes before the alarm fires, which is too long for a test.
-  await owner.choose('For', 'no time at all');
   await owner.sees('rule', /Walk-in freezer/, DIALOG);
   await owner.tap('Create rule');
   await hasDone(owner, 5);

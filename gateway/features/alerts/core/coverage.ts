@@ -1,6 +1,6 @@
 import { isSameText } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isOptional } from '../../../devices/registry/quantity.ts';
+import { isOptional, quantityOf } from '../../../devices/registry/quantity.ts';
 import type { Rule } from './rule.ts';
 import { keyOf } from './subject.ts';
 import { readsField } from './verdict.ts';
@@ -25,7 +25,7 @@ export function namesIn(rule: Rule): string[] {
 
 /** The fields of a device that a rule reads. `isMonitored` says which ones the anomaly detector covers. */
 export function fieldsRead(
-  { condition }: Rule,
+  { condition }: Pick<Rule, 'condition'>,
   entry: DeviceEntry,
   isSelected: boolean,
   isMonitored: (field: string) => boolean,
@@ -38,6 +38,25 @@ export function fieldsRead(
       (input) => (input.device ? input.device === entry.device : isSelected) && readsField(input, field, entry),
     );
   });
+}
+
+/** The quantities that a rule reads from each selected device by a field's name, rather than with `any`. */
+export function namedQuantities({ condition }: Rule): string[] {
+  const inputs = condition.kind === 'threshold' ? condition.inputs : [];
+  return inputs.flatMap(({ metric, device, isQuantity }) =>
+    device || isQuantity ? [] : (quantityOf(metric)?.name ?? []),
+  );
+}
+
+/** A selected device's fields of a quantity that the rule would read, had one of them the name that the rule uses. */
+export function fieldsUnread(rule: Rule, entry: DeviceEntry): string[] {
+  const read = fieldsRead(rule, entry, true, () => true).flatMap((field) => [
+    quantityOf(field),
+    quantityOf(field, entry),
+  ]);
+  const lacking = namedQuantities(rule).filter((name) => !read.some((each) => each?.name === name));
+  const numbers = Object.keys(entry.metrics).filter((field) => typeof (entry.metrics[field] ?? 0) === 'number');
+  return required(entry, numbers).filter((field) => lacking.includes(quantityOf(field, entry)?.name ?? ''));
 }
 
 /**

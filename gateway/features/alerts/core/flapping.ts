@@ -1,3 +1,4 @@
+import { SILENCE_MS } from '../../../../core/liveness/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
 import type { Condition } from './condition.ts';
 
@@ -6,6 +7,7 @@ import type { Condition } from './condition.ts';
  * has the state in which it settles, by lasting three times the longest swing so far.
  *
  * Missing data is damped likewise, but for longer: a sensor with two outages in a week keeps dropping out, until it has been steady for a day.
+ * Only its short outages are muted meanwhile.
  */
 
 export interface Flap {
@@ -29,7 +31,7 @@ export interface Flap {
 export const FLAP_WINDOW_MS = { threshold: 900_000, state: 30_000, dropout: 7 * DAY_MS };
 /**
  * The window of a sensor slower than `intervalMsMin` lasts for this many of its `intervals`, but ends before a daily event recurs. Its
- * all-clear waits that long. A breach is confirmed after `breachIntervals`, so that flapping does not hide a real failure.
+ * all-clear waits that long, unless the breach has lasted for `breachIntervals`. A breach itself is notified as soon as a fast sensor's.
  */
 const SLOW = { intervalMsMin: 90_000, intervals: 80, msMax: 20 * HOUR_MS, breachIntervals: 6 };
 /** A breach is beyond doubt at this many times the hysteresis past its limit or, without a hysteresis, this fraction of the limit. */
@@ -52,16 +54,31 @@ export function swung(flap: Flap | undefined, atMs: number, ruleWindowMs = 0, is
   if (flap.isDropout)
     return { ...flap, atMs, swingMs: Math.max(flap.swingMs, isRecovery ? Math.round(atMs - flap.atMs) : 0) };
   const swingMs = Math.max(flap.swingMs, Math.round(atMs - flap.atMs));
-  const slowMs = flap.windowMs && (isRecovery ? windowMs : breachHoldMs(windowMs));
+  const slowMs = flap.windowMs && (isRecovery ? windowMs : Math.min(breachHoldMs(windowMs), FLAP_WINDOW_MS.threshold));
   const holdMs = slowMs ?? Math.min(Math.max(3 * swingMs, HOLD_MS_MIN), windowMs);
   return { ...flap, atMs, isInBand: false, swingMs, holdMs };
 }
 
 const isSlow = (flap: Flap | undefined): boolean => flap?.windowMs !== undefined && !flap.isDropout;
 
+/** Whether a slow sensor's breach has lasted long enough to be notified, but not to end the damping. */
+export function isBrief(flap: Flap | undefined, atMs: number): boolean {
+  if (!isSlow(flap) || flap?.holdMs !== FLAP_WINDOW_MS.threshold) return false;
+  return atMs - flap.atMs < breachHoldMs(flap.windowMs as number);
+}
+
 /** Whether a slow sensor's flapping alert has gone from a breach into the hysteresis band, or the reverse. */
 export function crossesLimit(flap: Flap | undefined, level: string): boolean {
   return isSlow(flap) && flap?.state !== undefined && level === (flap.isInBand ? 'breach' : 'band');
+}
+
+export function crossed(flap: Flap, atMs: number, level: string): Flap {
+  return { ...flap, atMs, isInBand: level === 'band', holdMs: Math.min(flap.holdMs, FLAP_WINDOW_MS.threshold) };
+}
+
+/** A slow sensor's breach that fires an alert has just been notified, so the notice that it lasts is not urgent. */
+export function notified(flap: Flap): Flap {
+  return isSlow(flap) ? { ...flap, holdMs: breachHoldMs(flap.windowMs as number) } : flap;
 }
 
 /** Whether a slow sensor's flapping alert has breached again for less than the rule's duration. */
@@ -96,8 +113,7 @@ export function silentSinceMs({ flap, sinceMs }: { flap?: Flap | undefined; sinc
   return flap?.isDropout ? flap.atMs : sinceMs;
 }
 
-/** Whether a silence is due to be notified: the first that lasts a day, and any later one that lasts a week. */
+/** Whether a silence is too long to be muted, and has yet to be notified. */
 export function isLongDropout(flap: Flap, silentMs: number): boolean {
-  if (!flap.isDropout || flap.remindedOfMs === flap.atMs) return false;
-  return silentMs >= (flap.remindedOfMs === undefined ? DAY_MS : FLAP_WINDOW_MS.dropout);
+  return flap.isDropout === true && flap.remindedOfMs !== flap.atMs && silentMs >= SILENCE_MS.continuous;
 }

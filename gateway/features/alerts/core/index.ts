@@ -22,6 +22,7 @@ export {
   clarifiedWhen,
   parseCondition,
 } from './condition.ts';
+export { alertsAfterEdit, type EditSources } from './edited.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
 export { ALERTS_PER_RULE_MAX, type Alert, type Alerts, detect, type Observation } from './machine.ts';
 export { type Machines, machineOf, withParts } from './machines.ts';

@@ -1,22 +1,25 @@
 import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
-import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { contactsOf, repeatMsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
-import type { ClockStep } from '../../../../core/time/index.ts';
+import { type ClockStep, DAY_MS } from '../../../../core/time/index.ts';
 import type { Cause, End, NoDataCause } from '../../notifications/facts.ts';
 import type { Level } from './comparison.ts';
 import {
+  crossed,
   crossesLimit,
   dropoutAt,
   type Flap,
   flapWindowOf,
+  isBrief,
   isFarBreach,
   isLongDropout,
   isSteady,
   isUnconfirmed,
+  notified,
   silentSinceMs,
   swung,
 } from './flapping.ts';
-import { type Rule as AlertRule, CLOCK_STEP_MS, isAboutDevices } from './rule.ts';
+import { type Rule as AlertRule, CLOCK_STEP_MS, isAboutDevices, severityOf } from './rule.ts';
 import { isSilenced, type Silences } from './silences.ts';
 import { subjectOf } from './subject.ts';
 
@@ -31,7 +34,7 @@ import { subjectOf } from './subject.ts';
 
 export type Rule = Pick<
   AlertRule,
-  'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'repeatMs' | 'escalations'
+  'condition' | 'forMs' | 'createdAtMs' | 'flapWindowMs' | 'severity' | 'repeatMs' | 'escalations'
 > &
   Silences;
 
@@ -51,7 +54,7 @@ interface NoData {
   selection?: number;
   /** For the cause `moved`: the device kept its location, but stopped matching the rule's terms. */
   isChanged?: true;
-  /** For the cause `replaced`: the rule's metrics that the old sensor reported, and the new one does not. */
+  /** For the cause `replaced`: the rule's metrics that the old sensor reported, and the new one does not. For `unread`: the device's fields. */
   metrics?: string[];
 }
 
@@ -108,7 +111,7 @@ export interface Alert {
   /** Tracks whether the alert is flapping, that is, alternating between breach and recovery. Present after a recent recovery. */
   flap?: Flap | undefined;
   /**
-   * When notifications resumed after a silence or an acknowledgement ended; reminders and escalations are timed from it. This field and
+   * When notifications resumed after a silence, an acknowledgement or muted dropouts; reminders and escalations are timed from it. This field and
    * those below are cleared when the alert ends.
    */
   unmutedMs?: number;
@@ -156,7 +159,7 @@ export interface Changes {
   followUps: { member: Member; followUp: FollowUp; previous: Alert }[];
   /** Alerts that have begun to flap or, with `isOver`, whose flapping has ended in a steady breach. */
   flapping: { key: string; isOver: boolean; sinceMs: number; previous: Alert }[];
-  /** Sensors that kept dropping out, and have now been silent for a day. */
+  /** Sensors that kept dropping out, and have now been silent for hours. */
   longSilent: { members: Member[]; sinceMs: number } | undefined;
   /** The alerts as they were just before they ended. */
   ended: Member[];
@@ -227,7 +230,7 @@ export function detect(
 }
 
 export const isEdited = ({ cause }: NoData): boolean =>
-  ['moved', 'replaced', 'unset', 'absent', 'unmatched'].includes(cause);
+  ['moved', 'replaced', 'unset', 'unread', 'absent', 'unmatched'].includes(cause);
 
 /** False if the data is missing because of a user's edit, or a fault of Lattice itself. */
 export const isSensorsFault = (noData: NoData | undefined): boolean =>
@@ -307,7 +310,7 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
       flap: { ...known.flap, atMs, isInBand: false, holdMs: rule.forMs },
     };
   if (end === undefined && known.flap && crossesLimit(known.flap, level))
-    return { ...open, lastMs: atMs, flap: { ...known.flap, atMs, isInBand: level === 'band' } };
+    return { ...open, lastMs: atMs, flap: crossed(known.flap, atMs, level) };
   if (level === 'breach') {
     // A connected site's alert has fired again. An earlier acknowledgement does not cover that.
     if (episode && episode !== known.episode)
@@ -355,8 +358,12 @@ function observe(rule: Rule, known: Alert | undefined, seen: Observation, input:
   if (level === 'band') return undefined;
   const flap = isGone ? undefined : swung(known.flap, atMs, rule.flapWindowMs, true);
   // After a long, steady breach, the recovery is reported at once, without the delay that damps flapping.
-  const damped =
-    flap && flap.state === undefined && isSteady(known.flap, atMs - rule.forMs) ? { ...flap, holdMs: 0 } : flap;
+  const damped: Flap | undefined =
+    flap === undefined || flap.state !== undefined
+      ? flap
+      : isBrief(known.flap, atMs)
+        ? { ...flap, state: 'reported' }
+        : { ...flap, ...(isSteady(known.flap, atMs - rule.forMs) && { holdMs: 0 }) };
   // A probe's failure that ended before it was notified must not mute the all-clear of its dropouts.
   const unsent = known.flap?.isDropout && known.isMuted && { isMuted: false, detail: undefined };
   return {
@@ -386,12 +393,13 @@ function fire(rule: Rule, alerts: Map<string, Alert>, input: Step): Member[] {
     const firing: Alert = { ...alert, phase: 'firing', firedAtMs, isMuted };
     // Marks the alert as flapping only if the time it needs to settle (`holdMs`) is well above the rule's minimum breach duration
     // (`forMs`). That minimum already suppresses faster flapping.
-    if (alert.flap && (alert.flap.isDropout || alert.flap.holdMs > 2 * forMsOf(rule, key)))
-      firing.flap = { ...alert.flap, state: 'reported' };
+    const flap = alert.flap && !alert.end ? notified(alert.flap) : alert.flap;
+    if (flap && (flap.isDropout || flap.holdMs > 2 * forMsOf(rule, key))) firing.flap = { ...flap, state: 'reported' };
     // Nobody has heard that a muted alert is damped, and a breach far past its limit is more than flapping.
     if (firing.flap?.windowMs && (isMuted || isFarBreach(rule, firing.flap, { ...alert, level: 'breach' })))
       firing.flap = undefined;
-    else if (firing.flap && isLongSilent([key, firing], input)) firing.flap.remindedOfMs = firing.flap.atMs;
+    else if (firing.flap && isLongSilent([key, firing], input, RETURN_MS.max))
+      firing.flap.remindedOfMs = firing.flap.atMs;
     return set(alerts, key, firing);
   });
 }
@@ -421,23 +429,38 @@ function expireAcks(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled }
   return expired.map(([key, alert]) => set(alerts, key, unacknowledged(alert, nowMs)));
 }
 
+const remindsEveryMs = (rule: Rule): number => repeatMsOf({ repeatMs: rule.repeatMs, severity: severityOf(rule) });
+
+/**
+ * How many reminders are due after a wait, and the wait of the last. A dead sensor may take weeks to replace, so by default its
+ * reminders come after 1, 2, 4, 8 days and so on, and a muted dropout has none.
+ */
+function reminderOf(rule: Rule, [key, { flap }]: Member, waitedMs: number): [count: number, afterMs: number] {
+  const everyMs = remindsEveryMs(rule);
+  if (everyMs === 0) return [0, 0];
+  if (rule.repeatMs || !isMissing(key)) return [Math.floor(waitedMs / everyMs), waitedMs - (waitedMs % everyMs)];
+  if (waitedMs < DAY_MS || (flap?.isDropout && flap.remindedOfMs !== flap.atMs)) return [0, 0];
+  const doublings = Math.floor(Math.log2(waitedMs / DAY_MS));
+  return [doublings + 1, 2 ** doublings * DAY_MS];
+}
+
 /** Returns the escalations and reminders of unacknowledged alerts. Reminders that were missed in an outage count as one. */
 function followUp(rule: Rule, alerts: Map<string, Alert>, { nowMs, isSettled, clockStep }: Step): Changes['followUps'] {
-  const { repeatMs, escalations = [] } = rule;
-  if (!isSettled || (repeatMs === undefined && escalations.length === 0)) return [];
+  const { escalations = [] } = rule;
+  if (!isSettled || (!remindsEveryMs(rule) && escalations.length === 0)) return [];
   const hashUpTo = (ms: number): number => fnv1a(contactsOf({ escalations }, ms).sort().join());
   return [...alerts].flatMap(([key, previous]) => {
-    const { phase, end, ack, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = previous;
+    const { phase, end, ack, flap, unmutedMs, firedAtMs = nowMs, escalatedMs = 0 } = previous;
     if (phase !== 'firing' || end !== undefined || ack !== undefined || isSilenced(rule, key, nowMs)) return [];
-    if (isUnconfirmed(previous.flap, rule.forMs, nowMs)) return [];
+    if (isUnconfirmed(flap, rule.forMs, nowMs)) return [];
     const waitedMs = heldMs(rule, unmutedMs ?? firedAtMs, nowMs, clockStep);
     // If a user has edited the escalation steps that already ran, the escalation starts over.
     const doneMs = escalatedMs > 0 && previous.escalatedHash === hashUpTo(escalatedMs) ? escalatedMs : 0;
     const steps = escalations.filter(({ afterMs }) => doneMs < afterMs && afterMs <= waitedMs);
-    const reminder = repeatMs === undefined ? 0 : Math.floor(waitedMs / repeatMs);
+    const [reminder, remindedMs] = reminderOf(rule, [key, previous], waitedMs);
     const [isReminder, isEscalation] = [reminder > 0 && reminder !== previous.reminders, steps.length > 0];
     if (!isReminder && !isEscalation) return [];
-    const afterMs = isEscalation ? Math.max(...steps.map((each) => each.afterMs)) : reminder * (repeatMs as number);
+    const afterMs = isEscalation ? Math.max(...steps.map((each) => each.afterMs)) : remindedMs;
     const escalatedTo = [...new Set(steps.map(({ contact }) => contact))];
     const member = set(alerts, key, {
       ...previous,
@@ -455,6 +478,7 @@ function noteFlapping(rule: Rule, alerts: Map<string, Alert>, { nowMs }: Step): 
     if (phase !== 'firing' || flap?.state === undefined || flap.isDropout) return [];
     const isOver = flap.state === 'reported';
     if (isOver && (end !== undefined || flap.isInBand || !isSteady(flap, nowMs))) return [];
+    if (isOver && isUnconfirmed(flap, rule.forMs, nowMs)) return [];
     if (!previous.isMuted && isSilenced(rule, key, nowMs)) return [];
     // An acknowledgement from before the last recovery does not cover this breach.
     const settled = isOver && (previous.ack?.atMs ?? 0) < flap.atMs ? unacknowledged(previous, nowMs) : previous;
@@ -479,8 +503,9 @@ function noteLongDropouts(rule: Rule, alerts: Map<string, Alert>, input: Step): 
       !isSilenced(rule, key, input.nowMs),
   );
   const due = members.find((member) => isLongSilent(member, input));
+  const resumed = { unmutedMs: Math.floor(input.nowMs), reminders: undefined };
   for (const [key, alert] of due ? members : [])
-    alerts.set(key, { ...alert, flap: { ...alert.flap!, remindedOfMs: silentSinceMs(alert) } });
+    alerts.set(key, { ...alert, ...resumed, flap: { ...alert.flap!, remindedOfMs: silentSinceMs(alert) } });
   return due && { members, sinceMs: silentSinceMs(due[1]) };
 }
 

@@ -74,8 +74,8 @@ export function supplies(rule: Rule, entry: DeviceEntry, read: readonly string[]
 }
 
 /**
- * Editing a rule discards its alerts, and later readings raise them again. No reading shows that a device was moved or replaced, so
- * this returns a new breach for each such alert, unless the edit has dealt with its cause.
+ * Editing a rule discards the reports about it, and later readings repeat them. No reading shows that a device was moved or replaced, so
+ * this returns a new breach for each such report, unless the edit has dealt with its cause.
  */
 export function breachesAfterEdit(
   rule: Rule,

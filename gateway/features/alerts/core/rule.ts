@@ -1,5 +1,6 @@
 import { phrase } from '../../../../core/errors/index.ts';
 import { renameDevice } from '../../../../core/expression/index.ts';
+import { silentForMs } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertRule, AlertRuleRequest, DeviceFacts } from '../../../../core/protocol/index.ts';
 import { type Condition, parseCondition } from './condition.ts';
 import { FLAP_WINDOW_MS } from './flapping.ts';
@@ -12,10 +13,12 @@ import { checkThreshold, withUntil } from './until.ts';
 
 /** A rule in the KV store. */
 export interface RuleRecord
-  extends Omit<AlertRule, 'warnings' | 'isUnconfirmed' | 'timeZone' | 'device' | keyof Selector> {
+  extends Omit<AlertRule, 'warnings' | 'siteContact' | 'isUnconfirmed' | 'timeZone' | 'device' | keyof Selector> {
   selector: Selector;
-  /** A new id is assigned when the condition or device pattern changes, which ends the rule's current alerts. */
+  /** A new id is assigned when the condition or device pattern changes. */
   id: string;
+  /** The record has replaced one of the same name, whose alerts it continues or ends. */
+  isEdit?: boolean | undefined;
   /** The rule's destinations, encrypted because read-only users can read the KV store. */
   secret: string;
   /** A hash of the selector as a user last saved it. A rename that rewrites the selector keeps it, so that this is not seen as an edit. */
@@ -41,7 +44,7 @@ export interface Rule extends RuleRecord {
 type Settings = Pick<RuleRecord, 'when' | 'until' | 'forMs' | 'hysteresis' | 'hasDefaultHysteresis' | 'selector'>;
 
 const FOR_MS: Partial<Record<Condition['kind'], number>> = {
-  silent: 300_000,
+  silent: silentForMs([]),
   'site silent': 600_000,
   'automation fault': 10_000,
   'node down': 30_000,
@@ -55,7 +58,9 @@ export const CLOCK_STEP_MS = 60_000;
 /** Throws ALERT_RULE_INVALID. */
 export function ruleOf(record: RuleRecord): Rule {
   const condition = conditionOf(record);
-  const rule = { ...record, condition };
+  // A default is not a setting, so the stored one does not count.
+  const hysteresis = record.hasDefaultHysteresis ? sharedHysteresis(condition, record.until) : record.hysteresis;
+  const rule = { ...record, hysteresis, condition };
   const isBattery = condition.kind === 'threshold' && condition.inputs.some(isBatteryLow);
   if (hasLimit(condition) || isBattery) return { ...rule, flapWindowMs: FLAP_WINDOW_MS.threshold };
   return condition.kind === 'threshold' ? { ...rule, flapWindowMs: FLAP_WINDOW_MS.state } : rule;
@@ -70,9 +75,7 @@ export function conditionOf({ when, until }: Pick<RuleRecord, 'when' | 'until'>)
 export function settingsOf(given: Omit<AlertRuleRequest, 'name'>, known?: Settings): Settings {
   const [when = '', until] = [given.when, given.until].map((text) => text?.replace(/\p{Cc}/gu, ' ').trim());
   const condition = conditionOf({ when: given.when, until });
-  const defaults = until === undefined ? defaultHysteresis(condition) : [];
-  const { forMs = FOR_MS[condition.kind] ?? 0, hysteresis = defaults.length === 1 ? (defaults[0] as number) : 0 } =
-    given;
+  const { forMs = FOR_MS[condition.kind] ?? 0, hysteresis = sharedHysteresis(condition, until) } = given;
   const devices = [given.device ?? [], given.devices ?? []].flat();
   // If every metric names its device (`temperature@outside`), selects only the first named device by default. Selecting all devices would
   // raise the same alert once for each.
@@ -112,6 +115,12 @@ function defaultHysteresis(condition: Condition): number[] {
   return [...new Set(checks.filter(takesHysteresis).map(({ hysteresis }) => hysteresis))];
 }
 
+/** 0 if the comparisons have different defaults. */
+function sharedHysteresis(condition: Condition, until: string | undefined): number {
+  const [first = 0, ...others] = until === undefined ? defaultHysteresis(condition) : [];
+  return others.length === 0 ? first : 0;
+}
+
 function hasLimit(condition: Condition): boolean {
   return defaultHysteresis(condition).length > 0;
 }
@@ -136,7 +145,10 @@ export function isAboutDevices({ kind }: Condition): boolean {
   return kind === 'threshold' || kind === 'anomaly' || kind === 'silent';
 }
 
-export function severityOf({ severity, condition }: Rule): NonNullable<Rule['severity']> {
+export function severityOf({
+  severity,
+  condition,
+}: Pick<Rule, 'severity' | 'condition'>): NonNullable<Rule['severity']> {
   // A `site alert` rule relays only those alerts of connected sites that have at least its own severity. It defaults to `warning` so that
   // it relays alerts of both the default severities below.
   if (condition.kind === 'site alert') return severity ?? 'warning';

@@ -54,6 +54,7 @@ const CAUSES: Record<NoDataCause, string> = {
   moved: 'the location has changed. Correct the location or the rule; acknowledging accepts the move',
   changed: 'the device has stopped matching the rule. Correct the device or the rule; acknowledging accepts the change',
   unset: 'an attribute that the rule needs is missing or not a number',
+  unread: 'their values have other names than the rule reads',
   replaced: `the new sensor does not report a value that the rule needs. ${AFTER_REPLACEMENT}`,
   absent: 'no device of that name reports the values that the rule needs',
   unmatched: '',
@@ -70,9 +71,9 @@ const END_TEXTS: Record<End, string> = {
 const FLAPS: Record<NonNullable<Facts['flap']>, string> = {
   begun: '. The alert is flapping; the next notification comes when it has settled',
   settled: '. The alert has stopped flapping and is still firing',
-  one: '. It keeps dropping out; you hear again if it stays silent for a day, or once it has been steady for a day',
-  many: '. They keep dropping out; you hear again if they stay silent for a day, or once they have been steady for a day',
-  long: '. That has lasted for a day or more; you hear again after a steady day, or if a later silence lasts a week',
+  one: '. It keeps dropping out; you hear again of any silence of 4 hours, and once it has been steady for a day',
+  many: '. They keep dropping out; you hear again of any silence of 4 hours, and once they have been steady for a day',
+  long: '. That is longer than a dropout; the all-clear comes after a steady day',
   steady: '. That has been steady for a day',
 };
 
@@ -111,6 +112,8 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
   uncovered: ({ who, noData = 'moved', names = [], pick }) => {
     if (noData === 'unset')
       return `${who} ${pick(`is not watched by this rule: its attribute ${names.join(' or ')} is missing or not a number`, 'is now watched')}`;
+    if (noData === 'unread')
+      return `${who} ${pick(`is not watched by this rule, which does not read its ${names.join(', ')}. Correct the condition, or exclude the device`, 'is now watched')}`;
     const why = names[0] ? `the new sensor does not report ${names.join(', ')}. ${AFTER_REPLACEMENT}` : CAUSES[noData];
     return `${who} ${pick(`is no longer watched by this rule: ${why}`, 'is watched again')}`;
   },
@@ -118,7 +121,7 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
   ended: ({ who, machine = who, label, end = 'removed' }) => `${machine}${label ? `: ${label}` : ''} ${END_TEXTS[end]}`,
   acknowledged: ({ who, ack }) =>
     `${who}: acknowledged by ${ack?.by}${ack?.comment ? `: ${oneLine(ack.comment, 200)}` : ''}`,
-  closed: ({ who, text }) => `${who}: ${text}`,
+  closed: ({ who, list, text, isGroup }) => `${who}: ${text}${isGroup ? list : ''}`,
   'site silent': (context) => `The site ${SENTENCES.silent(context)}`,
   'site unwatched': ({ who, end, pick }) =>
     `The site ${who} ${end ? END_TEXTS[end] : pick('is not watched: its alerts do not reach the hub', 'is watched again')}`,
@@ -156,7 +159,7 @@ export const SENTENCES: Record<Kind, (context: Context) => string> = {
   group: ({ who, list, words }) => `${words.condition('holds')} on ${who}${list}`,
   'group silent': ({ who, list }) => `${who} are silent${list}`,
   'group no data': ({ who, list, noData }) =>
-    `${noData === 'unset' || noData === 'changed' ? `The rule does not watch ${who}` : `No data from ${who}`}${list}${causeText(noData)}`,
+    `${noData === 'unset' || noData === 'unread' || noData === 'changed' ? `The rule does not watch ${who}` : `No data from ${who}`}${list}${causeText(noData)}`,
   'group probes failed': ({ who, list }) => `A probe has failed or is stuck on ${who}${list}`,
   'group probes stopped': ({ who, list, words }) =>
     `A metric of ${words.condition('holds')} has stopped arriving from ${who}${list}`,

@@ -76,7 +76,14 @@ export function notificationOf(
   };
   const about = { noun: nounOf(condition), isGroup };
   if (ack) return withFacts(sent, { kind: 'acknowledged', ...about }, names);
-  if (reason !== undefined) return withFacts(sent, { kind: 'closed', text: reason, ...about }, names);
+  if (reason !== undefined) {
+    const isUnwatched = isMissing || transition.farewellMs !== undefined;
+    return withFacts(
+      { ...sent, ...(isUnwatched && { isUnwatched }) },
+      { kind: 'closed', text: reason, ...about },
+      names,
+    );
+  }
   const isOutage =
     state === 'firing' && isAboutDevices(condition) && ['unknown', 'offline'].includes(alert.noData?.cause ?? '');
   const isLate = followUp !== undefined || transition.hasAckExpired;
@@ -143,7 +150,7 @@ function singleFacts(
     if (cause === 'unmatched') return { kind: 'unmatched' };
     if (cause === 'unset')
       return { kind: 'uncovered', noData: cause, names: readsAttributes(condition) ? condition.attributes : [] };
-    if (cause === 'moved' || cause === 'replaced')
+    if (cause === 'moved' || cause === 'replaced' || cause === 'unread')
       return {
         kind: 'uncovered',
         noData: noData.isChanged ? 'changed' : cause,

@@ -70,7 +70,7 @@ export const literal = (value: number | string): ExpressionNode => ({ type: 'lit
 
 export function simpleThreshold(metric: string, operator: Operator, limit: number | string): Threshold {
   const inputs = [{ metric }];
-  const hysteresis = isEquality(operator) ? 0 : (HYSTERESIS.get(metric) ?? 0);
+  const hysteresis = defaultHysteresis(metric, operator);
   const left = { type: 'reference', index: 0 } as const;
   const test = { operator, left, right: literal(limit), inputs, limit, hysteresis, isForAll: false };
   return { kind: 'threshold', test, checks: [test], inputs, references: inputs, isSimple: true, isPerField: false };

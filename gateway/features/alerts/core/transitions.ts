@@ -39,6 +39,8 @@ export interface Transition {
   hasAckExpired?: true;
   /** Set if this repeats the alerts' state after a partition. It gives the event an id of its own. */
   correctedMs?: number;
+  /** Set if this ends the alerts only for the recipients that an edit or a removal has taken from their rule. */
+  farewellMs?: number;
   /** Set if a recovery goes to only some recipients: to people at once, and to programs and the history with the rest of its batch. */
   only?: 'people' | 'programs';
   /** Set if this reports that the alert began to flap at `sinceMs` or, with `isOver`, that it has breached steadily since `sinceMs`. */
@@ -190,14 +192,17 @@ function partition<T>(all: T[], keyOf: (each: T) => unknown): T[][] {
   return [...Map.groupBy(all, keyOf).values()];
 }
 
-/** Resolves the alerts of a removed or changed rule, for the history. Beyond a limit, the rest share one transition. */
-export function endAll(alerts: Alerts, nowMs: number): Transition[] {
+/** Resolves the alerts of a removed or changed rule. Beyond `singlesMax`, the rest share a transition. */
+export function endAll(alerts: Alerts, nowMs: number, singlesMax = EVENTS_MAX.recoveries): Transition[] {
   const firing = [...alerts].filter(([, { phase }]) => phase === 'firing');
-  const single = firing.filter(([, { group }]) => group === undefined).slice(0, EVENTS_MAX.recoveries);
+  const single = firing.filter(([, { group }]) => group === undefined).slice(0, singlesMax);
   const rest = firing.filter((member) => !single.includes(member));
   return [
     ...single.map((one) => transition('resolved', nowMs, [one])),
-    ...(rest.length === 0 ? [] : [{ ...transition('resolved', nowMs, rest), isGroup: true }]),
+    ...partition(rest, ([, { isMuted }]) => !isMuted).map((members) => ({
+      ...transition('resolved', nowMs, members),
+      isGroup: true,
+    })),
   ];
 }
 

@@ -36,7 +36,7 @@ export function noDataFindings(mirror: AlertState, names: Naming, nowMs: number,
     const cause = mirror.alertsOf(mirror.rules.get(rule)!).get(keyOf(alerts[0]!))?.noData?.cause;
     const values = {
       label,
-      state: isFlapping ? 'flapping' : cause === 'unset' ? 'unset' : 'silent',
+      state: isFlapping ? 'flapping' : cause === 'unset' || cause === 'unread' ? cause : 'silent',
       ...(device !== 'site' && { from: deviceLabel(device, names), others: alerts.length - 1 }),
       alert: activeText(alerts[0]!, mirror, names, 'metric', nowMs),
     };

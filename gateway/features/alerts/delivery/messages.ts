@@ -123,6 +123,8 @@ function merged(
     state === 'firing' ? 0 : new Set(open.flatMap((each) => (!each.isMissing === !isMissing ? each.device : []))).size;
   if (devices.length === 1 && all.some((each) => each.facts.kind === 'visible part'))
     return withFacts(subject, { kind: 'visible part', remaining: isMissing ? 0 : remaining });
+  if (shared('kind') === 'closed')
+    return withFacts(subject, { kind: 'closed', isGroup: true, text: shared('text') }, options.directory);
   const isOutage = facts.every(({ noData }) => noData === 'unknown' || noData === 'offline') || rules.length > 1;
   const flapping = parts.flatMap((part) => (isMissing && part.notification.isFlapping ? part.devices : []));
   const firing = {

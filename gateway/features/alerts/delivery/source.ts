@@ -197,11 +197,12 @@ export class AlertSource implements Source {
     if (devices.length === 0 || devices.length < sent.count || !isChange(event.notification))
       return { event, notification, devices };
     const { when, state, isMissing, isUnwatched, reminder, escalatedTo, hasAckExpired } = sent;
+    const closing = event.notification.facts.kind === 'closed' && [event.notification.facts.text, event.secret];
     return {
       event,
       notification,
       devices,
-      kind: JSON.stringify([when, state, isMissing, isUnwatched, !reminder, !escalatedTo, hasAckExpired]),
+      kind: JSON.stringify([when, state, isMissing, isUnwatched, !reminder, !escalatedTo, hasAckExpired, closing]),
       get isOutdated() {
         const open = reminder && !escalatedTo ? [...reader.alerts(sent.rule).values()].flat() : undefined;
         const own = new Set(devices);

@@ -61,6 +61,7 @@ export class Engine {
   readonly #parts: Parts & Pick<EngineOptions, 'alongside'>;
   readonly #overflow: Overflow;
   readonly #announcer: Announcer;
+  readonly #listeners: (() => void)[] = [];
 
   constructor(options: EngineOptions) {
     const { gateway, agreement, clock, entryOf, labels } = options;
@@ -98,6 +99,7 @@ export class Engine {
       isActing: () => role.isActing,
       peers: () => role.peers(),
       keepRunning: (isNeeded) => this.keepRunning(isNeeded),
+      onChange: (listener) => this.#listeners.push(listener),
     });
     const bootId = randomDigits(options.random, 1, 16);
     const writer = new InboxWriter({ group: fallback, mirror, gateway, bootId, onQueued: wake });
@@ -132,7 +134,13 @@ export class Engine {
         stall.reason ?? (notifications.undelivered().length > 0 ? 'a notification cannot be delivered' : undefined),
     });
     this.reporter = new Reporter({ ...parts, announcer, watcher: this.watcher, heartbeat: this.heartbeat });
-    this.rounds = new Rounds({ ...parts, committer, overflow, isReporting: () => this.reporter.isReporting });
+    this.rounds = new Rounds({
+      ...parts,
+      committer,
+      overflow,
+      isReporting: () => this.reporter.isReporting,
+      breachesOf: (rule, device) => this.watcher.breachesOf(rule, device),
+    });
     labels.onChange((device, before) => {
       const now = { location: labels.locationOf(device), attributes: labels.attributesOf(device) };
       if (!isDeepStrictEqual(before, now)) this.#onChanged(device, before, now);
@@ -297,6 +305,7 @@ export class Engine {
     if (this.mirror.rules.size > 0) void labels.load();
     // Updates the watcher's time after a rule change, since it needs the current time before it evaluates its first rule.
     if (this.watcher.hasNewRules) this.watcher.tick(clock.wallMs());
+    for (const listener of this.#listeners) listener();
     loops.wake();
   }
 }

@@ -1,7 +1,7 @@
 import { codeOf } from '../../../../core/errors/index.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Committer } from '../../notifications/index.ts';
-import { CLOCK_STEP_MS, isAboutDevices } from '../core/index.ts';
+import { CLOCK_STEP_MS, type EditSources, isAboutDevices } from '../core/index.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';
 import type { Overflow } from '../evaluation/overflow.ts';
 import { NoData } from '../no-data/no-data.ts';
@@ -21,7 +21,8 @@ const ROUND_MS_PER_DEVICE = 0.1;
 /** The interval of the check for missing data. It runs less often than a full round, since it reads more of each device. */
 const SCAN = { intervalMs: 10_000, msPerDevice: 0.5 };
 
-type RoundsOptions = Parts & { committer: Committer; overflow: Overflow; isReporting: () => boolean };
+type RoundsOptions = Parts &
+  Pick<EditSources, 'breachesOf'> & { committer: Committer; overflow: Overflow; isReporting: () => boolean };
 
 /** The periodic work of the gateway that keeps the alert state: evaluate the rules, check for missing data, notify, archive. */
 export class Rounds {

@@ -9,19 +9,24 @@ import {
   eventId,
   fitting,
   type Head,
+  MQTT_ONLY,
   NAMES_BYTES_MAX,
+  type NewEvent,
   type Notifications,
   targetsOf,
 } from '../../notifications/index.ts';
 import {
   type Alert,
+  alertsAfterEdit,
   breachesAfterEdit,
+  type EditSources,
   endAll,
   isAboutDevices,
   notificationOf,
   type Observation,
   parseCondition,
   type Rule,
+  type RuleRecord,
   type SiteView,
   severityOf,
   siteLevels,
@@ -34,8 +39,7 @@ import { archivedOf } from '../past/archive.ts';
 import { type Directory, placeOf } from '../state/directory.ts';
 import type { Mirror, RuleState } from '../state/mirror.ts';
 import { MOVE_MS, movedAlerts, movedObservations, moveFrom, past } from '../state/moves.ts';
-import { statePrefix, stateWrites } from '../state/records.ts';
-import { inboxWrite } from './inbox-writer.ts';
+import { stateWrites } from '../state/records.ts';
 
 /**
  * The most observation batches consumed in one commit, to stay within the KV store's limit of 128 operations. The commit also writes the
@@ -43,8 +47,10 @@ import { inboxWrite } from './inbox-writer.ts';
  * 4 flapping notices and 25 recoveries, and 2 more if long names split a batch.
  */
 const INBOX_MAX = 14;
+/** A recipient that a rule loses gets a message for each of this many alerts, and one for the rest. */
+const FAREWELLS_MAX = 3;
 
-export interface EvaluatorOptions {
+export interface EvaluatorOptions extends Pick<EditSources, 'breachesOf'> {
   site: string;
   mirror: Mirror;
   committer: Committer;
@@ -149,21 +155,34 @@ export class Evaluator {
     return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }
 
-  /** Ends the alerts of a removed or changed rule. Only the history and MQTT are notified, not the rule's destinations. */
+  /** Continues the alerts that still hold under an edited rule, and ends the others. A removed rule's recipients have had their `farewell`. */
   #retire(name: string, { ruleId, when, alerts }: RuleState, head: Head): Operation[] {
     const { mirror, nowMs } = this.#options;
-    const edited = mirror.rules.get(name);
-    const open = [...alerts].flatMap(([device, { noData, ack, end }]) =>
-      ack || end || !noData ? [] : { device, noData },
-    );
-    const breaches = edited ? breachesAfterEdit(edited, open, nowMs()) : [];
-    const reason = `the rule was ${edited ? 'changed' : 'removed'}`;
-    const rule = { name, id: ruleId, when, condition: parseCondition(when), destinations: [] };
+    const [present, old] = [mirror.rules.get(name), { name, id: ruleId, when, condition: parseCondition(when) }];
+    const edited = present?.isEdit ? present : undefined;
+    const { kept = new Map(), ended = alerts } = edited ? alertsAfterEdit(old, edited, alerts, this.#options) : {};
+    const [rule, reason] = [{ ...(edited ?? MQTT_ONLY), ...old }, `the rule was ${edited ? 'changed' : 'removed'}`];
     return [
-      { op: 'delete', range: { prefix: statePrefix(name) } },
-      ...endAll(alerts, nowMs()).flatMap((transition) => this.record(rule, transition, head, reason)),
-      ...(edited && breaches.length > 0 ? [inboxWrite(edited, 'edit', breaches)] : []),
+      ...stateWrites(edited ?? old, alerts, kept),
+      ...endAll(ended, nowMs()).flatMap((transition) => this.record(rule, transition, head, reason)),
     ];
+  }
+
+  /** The writes that end a rule's alarms for the recipients that it loses by becoming `next`, or by being removed. */
+  farewell(rule: Rule, next: RuleRecord | undefined, head: Head): Operation[] {
+    const { mirror, notifications, nowMs } = this.#options;
+    const { contacts } = notifications;
+    const readdress = (event: NewEvent, escalatedMs: number): NewEvent => {
+      const { targets } = contacts.routed({ ...event, targets: targetsOf(next ?? MQTT_ONLY, escalatedMs) });
+      const kept = targets.map((target) => contacts.addressOf(target, next?.secret));
+      const lost = event.targets.filter((target) => !kept.includes(contacts.addressOf(target, rule.secret)));
+      return { ...event, targets: lost, secret: rule.secret, isReminder: true, isTransient: true };
+    };
+    const [alerts, farewellMs] = [mirror.states.get(rule.name)?.alerts ?? new Map(), nowMs()];
+    const reason = next ? 'the rule no longer notifies you' : 'the rule was removed';
+    return endAll(alerts, farewellMs, FAREWELLS_MAX).flatMap((transition) =>
+      this.record(rule, { ...transition, farewellMs }, head, reason, readdress),
+    );
   }
 
   /** The write that adds a transition to the history and the delivery queue. */
@@ -172,6 +191,7 @@ export class Evaluator {
     transition: Transition,
     head: Head,
     reason?: string,
+    readdress = (event: NewEvent, _escalatedMs: number): NewEvent => event,
   ): Operation[] {
     const { isSilenced, isReminder, followUp, atMs, only } = transition;
     const keys = transition.members.map(([key]) => key);
@@ -179,7 +199,7 @@ export class Evaluator {
     // Several events report a batch whose names do not fit in one.
     if (length < keys.length)
       return [transition.members.slice(0, length), transition.members.slice(length)].flatMap((members) =>
-        this.record(rule, { ...transition, members }, head, reason),
+        this.record(rule, { ...transition, members }, head, reason, readdress),
       );
     const members = transition.members
       .map(
@@ -236,6 +256,6 @@ export class Evaluator {
       .filter((target) => !only || notifications.isPerson(target, rule.name) === (only === 'people'));
     return followUp && event.targets.length === 0 && !followUp.escalatedTo
       ? []
-      : notifications.outbox.enqueue(event, head);
+      : notifications.outbox.enqueue(readdress(event, escalatedMs), head);
   }
 }

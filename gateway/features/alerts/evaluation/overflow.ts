@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import { inSlices } from '../../../../core/structures/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
-import { eventId, type NewEvent, put, targetsOf } from '../../notifications/index.ts';
+import { eventId, MQTT_ONLY, type NewEvent, put, targetsOf } from '../../notifications/index.ts';
 import { isSilenced, type Observation, type Rule, subjectOf, withFacts } from '../core/index.ts';
 import type { Mirror } from '../state/mirror.ts';
 import { type OverflowRecord, overflowKey } from '../state/records.ts';
@@ -176,7 +176,7 @@ export class Overflow {
     const about = { ...record, site, state, device: gateway, atMs };
     const notification = withFacts({ id: eventId(ruleId, about), ...about }, { kind: 'overflow' });
     const rule = mirror.rules.get(record.rule);
-    const targets = targetsOf(rule?.id === ruleId ? rule : { destinations: [] });
+    const targets = targetsOf(rule && (rule.id === ruleId || rule.isEdit) ? rule : MQTT_ONLY);
     return { notification, isSilenced: false, isReminder: false, targets };
   }
 }

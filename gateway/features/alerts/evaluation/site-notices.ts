@@ -5,6 +5,7 @@ import {
   eventId,
   type NewEvent,
   NOTICE,
+  type Notifications,
   type Target,
   targetsOf,
 } from '../../notifications/index.ts';
@@ -20,11 +21,12 @@ import type { Mirror } from '../state/mirror.ts';
 const UNCONFIRMED_MS = 20_000;
 
 type Named = Pick<Rule, 'id' | 'name' | 'when'>;
+export type Recipients = { keys: SiteKeyRing; notifications: Pick<Notifications, 'contacts'> };
 
 /** Events that reach each distinct destination of the rules once, preferably through a `node down` rule. */
 export function toEachDestination(
   rules: Rule[],
-  keys: SiteKeyRing,
+  { keys, notifications }: Recipients,
   notificationOf: (rule: Named) => Notification,
   escalatedMs?: number,
 ): NewEvent[] {
@@ -37,7 +39,9 @@ export function toEachDestination(
       for (const [at, destination] of destinationsOf(rule, keys).entries()) {
         if (reached.size < reached.add(JSON.stringify(destination)).size) targets.push(`to/${at}`);
       }
-      for (const target of targetsOf({ ...rule, destinations: [] }, escalatedMs).slice(1))
+      for (const target of notifications.contacts
+        .named(targetsOf(rule, escalatedMs))
+        .slice(1 + rule.destinations.length))
         if (reached.size < reached.add(target).size) targets.push(target);
       // Marks it as a reminder, which the history omits.
       return targets.length === 0
@@ -55,10 +59,9 @@ function destinationsOf({ secret, destinations }: Rule, keys: SiteKeyRing): unkn
   }
 }
 
-interface NoticeOptions {
+interface NoticeOptions extends Recipients {
   site: string;
   gateway: string;
-  keys: SiteKeyRing;
   clock: Clock;
   mirror: Pick<Mirror, 'rules'>;
 }
@@ -77,7 +80,7 @@ export class UnconfirmedNotice {
    * could not check against the KV store.
    */
   step(reason: string | undefined, isAlone: boolean): NewEvent[] {
-    const { clock, mirror, gateway } = this.#options;
+    const { clock, mirror, gateway, notifications } = this.#options;
     if (reason === undefined) {
       // Holds the `resolved` notice until this gateway has rejoined the KV store. Rejoining merges the local delivery queue into the shared
       // one, so a notice that is in flight at that moment would be sent again.
@@ -89,7 +92,7 @@ export class UnconfirmedNotice {
     this.#open ??= { dueMs: clock.monotonicMs() + UNCONFIRMED_MS, sinceMs: Math.floor(clock.wallMs()) };
     if (this.#open.rules !== undefined || clock.monotonicMs() < this.#open.dueMs) return [];
     const rules = [...mirror.rules.values()];
-    const reaching = rules.filter((rule) => targetsOf(rule).length > 1);
+    const reaching = rules.filter((rule) => notifications.contacts.named(targetsOf(rule)).length > 1);
     if ((reaching.length > 0 ? reaching : rules).some(({ condition }) => condition.kind === 'automation fault'))
       return [];
     // This notice has no recipients of its own, so it goes to those of the rules that are not silenced. If those rules have none, it uses
@@ -101,7 +104,7 @@ export class UnconfirmedNotice {
 
   #events(state: 'firing' | 'resolved', summary: string): NewEvent[] {
     if (this.#open?.rules === undefined) return [];
-    const { site, gateway, keys, clock } = this.#options;
+    const { site, gateway, clock } = this.#options;
     const { rules, sinceMs } = this.#open;
     const facts = { site, state, summary, sinceMs, ...NOTICE, when: 'automation fault' };
     const notificationOf = ({ id, name }: Omit<Named, 'when'>): Notification => ({
@@ -110,7 +113,7 @@ export class UnconfirmedNotice {
       rule: name,
       atMs: Math.floor(clock.wallMs()),
     });
-    const events = toEachDestination(rules, keys, notificationOf);
+    const events = toEachDestination(rules, this.#options, notificationOf);
     const targets: Target[] = events.some((event) => event.targets.includes('mqtt')) ? [] : ['mqtt'];
     const notification = notificationOf({ id: 'unconfirmed', name: 'site' });
     return [{ notification, isSilenced: false, isReminder: false, targets }, ...events];

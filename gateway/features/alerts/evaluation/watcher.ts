@@ -25,6 +25,7 @@ import {
   conditionFor,
   dependsOnFacts,
   doubtedSamplesIn,
+  type EditSources,
   hysteresisOf,
   type Input,
   isBatteryLow,
@@ -223,6 +224,26 @@ export class Watcher {
     else
       for (const sample of stored(condition.inputs[0] as Input))
         check(keyOf({ device, metric: sample.metric }), () => [sample]);
+  }
+
+  /** See `EditSources`. A value within the hysteresis is no breach, but one that has yet to meet `until` is. */
+  breachesOf(rule: Rule, device: string): ReturnType<EditSources['breachesOf']> {
+    const condition = conditionFor(rule.condition as Threshold, device, this.#options.directory);
+    if (condition === undefined) return [];
+    const stored: Latest = (input) => this.#stored(input.device ?? device, input);
+    const subjects = condition.isPerField
+      ? stored(condition.inputs[0] as Input).map(
+          (each) => [keyOf({ device, metric: each.metric }), () => [each]] as const,
+        )
+      : [[device, stored] as const];
+    return subjects.flatMap(([key, latest]) => {
+      const verdict = alertVerdictOf(condition, hysteresisOf(rule), latest, condition.isSimple ? undefined : 'clear');
+      if (verdict.level === 'clear' || (verdict.level === 'band' && !condition.until)) return [];
+      return {
+        device: key,
+        ...(verdict.level === 'breach' && this.#valuesOf(condition, device, key, latest, verdict)),
+      };
+    });
   }
 
   /** Call when a device's location, attributes, model or firmware have changed. */
@@ -547,6 +568,17 @@ export class Watcher {
     if (level === undefined) return;
     if (level !== 'breach') this.#options.overflow.note(rule, { device: key, level, ...moment }, this.#nowMs);
     if (!this.#isNews(rule, key, level, causes[0]?.samples[0]?.value)) return;
+    const seen = this.#valuesOf(condition, subject, key, latest, { level, causes });
+    this.#report(rule, this.#watched(subject), { device: key, level, ...seen, ...moment });
+  }
+
+  #valuesOf(
+    condition: Threshold,
+    subject: string,
+    key: string,
+    latest: Latest,
+    { level, causes }: Pick<Verdict, 'level' | 'causes'>,
+  ): Pick<Observation, 'value' | 'detail' | 'cause'> {
     // A simple condition reports its own metric's value, since on a recovery `causes` may hold another metric, from the `until` condition.
     const sample = condition.isSimple ? latest(condition.inputs[0] as Input)[0] : causes[0]?.samples[0];
     const value = sample?.reported ?? sample?.value;
@@ -560,8 +592,7 @@ export class Watcher {
         causes[0]?.check.limit !== undefined);
     const plain = typeof value === 'number' ? {} : { detail: oneLine(String(value), DETAIL_LENGTH_MAX.value) };
     const described = level === 'breach' && !isPlain ? describe(condition, causes, entryOf) : plain;
-    const seen = { ...(typeof value === 'number' && { value }), ...described };
-    this.#report(rule, this.#watched(subject), { device: key, level, ...seen, ...moment });
+    return { ...(typeof value === 'number' && { value }), ...described };
   }
 
   #isNews(rule: Rule, device: string, level: Observation['level'], value: unknown): boolean {

@@ -6,7 +6,17 @@ import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { fieldsRead, missingKey, namesIn, readsSelected, refersTo, required } from '../core/coverage.ts';
+import type { Notifications } from '../../notifications/index.ts';
+import {
+  fieldsRead,
+  fieldsUnread,
+  missingKey,
+  namedQuantities,
+  namesIn,
+  readsSelected,
+  refersTo,
+  required,
+} from '../core/coverage.ts';
 import { silentSinceMs } from '../core/flapping.ts';
 import { chargesOf, deviceGap, fieldGaps, type Gap, type Heard, isUnsteady, share } from '../core/gaps.ts';
 import {
@@ -65,11 +75,14 @@ const RETIRED_MS = 30 * 86_400_000;
 const OPEN_MAX = { unclaimed: 5_000, claimed: 8_000 };
 /** ZooKeeper and etcd refuse a transaction of over about 1 MB, which would also hold up the rule's other alerts. */
 const OPEN_MAX_EXTERNAL = { unclaimed: 1_500, claimed: 2_000 };
+/** A scan looks for fields with other names on this many devices, and the next scan on the next ones, since that reads each device's entry. */
+const UNREAD = { devicesMax: 2_000, namesMax: 3 };
 
 export interface NoDataOptions {
   mirror: Mirror;
   directory: Directory;
   keys: SiteKeyRing;
+  notifications: Pick<Notifications, 'contacts'>;
   reporting: ReportingStore;
   limitsOf: (entry: DeviceEntry) => DeviceLimits;
   /** A cheap lower bound of a device's limits. */
@@ -90,6 +103,8 @@ interface Silent extends Gap {
   late: Gap[];
   isClaimed: boolean;
 }
+
+type Known = Pick<Silent, 'device' | 'isClaimed'>;
 
 /** An alert that is due, or nearly so. */
 interface Candidate {
@@ -120,6 +135,8 @@ export class NoData {
    */
   #silentAtMs = new Map<string, number>();
   #steppedMs = 0;
+  /** Where in the list of devices the next search for unread fields begins. */
+  #unreadAt = 0;
   /** Until the first scan has accounted for the site's downtime, no sensor counts as steady. */
   #hasScanned = false;
   #ageMs: Sensor['ageMs'] = () => 0;
@@ -197,8 +214,9 @@ export class NoData {
       }
     }
 
-    const [unset, withOwnLimits] = [
-      new Map<string, Silent[]>(),
+    // By rule id, the selected devices that it cannot evaluate.
+    const [unwatched, withOwnLimits] = [
+      new Map<string, (Known & { noData: NonNullable<Alert['noData']> })[]>(),
       rules.filter((rule) => readsAttributes(rule.condition)),
     ];
     for await (const slice of inSlices(withOwnLimits.length > 0 && site.directory.isLoaded ? site.seenMs.keys() : []))
@@ -206,7 +224,21 @@ export class NoData {
         for (const rule of withOwnLimits) {
           const device = this.#isUnset(rule, name) && !mirror.away.has(name) ? deviceOf(name) : undefined;
           const found = device && this.#silence(rule, device);
-          if (found && this.#belongs(rule, found)) unset.getOrInsert(rule.id, []).push(found);
+          if (found && this.#belongs(rule, found))
+            unwatched.getOrInsert(rule.id, []).push({ ...found, noData: { cause: 'unset' } });
+        }
+    const byFieldName = site.directory.isLoaded ? rules.filter((rule) => namedQuantities(rule).length > 0) : [];
+    const from = this.#unreadAt < site.seenMs.size ? this.#unreadAt : 0;
+    this.#unreadAt = from + UNREAD.devicesMax;
+    for await (const slice of inSlices(byFieldName[0] ? site.seenMs.keys().drop(from).take(UNREAD.devicesMax) : []))
+      for (const name of slice)
+        for (const rule of byFieldName) {
+          const entry = isSelected(rule.selector, name, directory) && !mirror.away.has(name) && directory.entryOf(name);
+          const metrics = entry ? fieldsUnread(rule, entry).slice(0, UNREAD.namesMax) : [];
+          const device = metrics.length > 0 ? deviceOf(name) : undefined;
+          const found = device && { device, isClaimed: this.#isClaimed(rule, name, device.entry) };
+          if (found && this.#belongs(rule, found))
+            unwatched.getOrInsert(rule.id, []).push({ ...found, noData: { cause: 'unread', metrics } });
         }
 
     const [coverage, witnesses] = [new Map<string, Coverage>(), new Map<string, string>()];
@@ -286,6 +318,7 @@ export class NoData {
           : [];
       });
       const reported = new Set(open.flatMap(([key, { noData }]) => (noData ? subjectOf(key).device : [])));
+      for (const { device } of unwatched.get(rule.id) ?? []) reported.add(device.entry.device);
       const isYoung = Math.abs(nowMs - rule.createdAtMs) < UNMATCHED_MS;
       for (const device of isYoung || coverage.get(rule.id) === 'none' ? [] : namesIn(rule)) {
         if (reported.has(device) || mirror.away.has(device) || !this.#isAbsent(rule, device)) continue;
@@ -296,13 +329,13 @@ export class NoData {
           noData: { cause: 'absent' },
         });
       }
-      const hasRoom = ({ isClaimed }: Silent): boolean =>
+      const hasRoom = ({ isClaimed }: Known): boolean =>
         (mirror.states.get(rule.name)?.active ?? 0) + observations.length <
         openMax[isClaimed ? 'claimed' : 'unclaimed'];
-      for (const found of unset.get(rule.id) ?? []) {
+      for (const found of unwatched.get(rule.id) ?? []) {
         const key = keyOf({ device: found.device.entry.device, isMissing: true });
         if (!isOpen(alerts.get(key)) && hasRoom(found))
-          observations.push({ device: key, level: 'breach', atMs: nowMs, noData: { cause: 'unset' } });
+          observations.push({ device: key, level: 'breach', atMs: nowMs, noData: found.noData });
       }
       const isNew = !witnesses.has(rule.id) && (isYoung || isCatchAll(rule));
       if (coverage.get(rule.id) === 'none' && reported.size === 0 && !isNew)
@@ -339,7 +372,7 @@ export class NoData {
     // The devices that need no further alert. One that only lacks a metric can still fall silent.
     const unwatched = new Set<string>();
     for (const [key, alert] of silent.length > 0 ? alerts : [])
-      if (isOpen(alert) && alert.noData && alert.noData.cause !== 'replaced' && !alert.noData.isPartial)
+      if (isOpen(alert) && alert.noData && !alert.noData.metrics && !alert.noData.isPartial)
         unwatched.add(subjectOf(key).device);
     return silent.flatMap((found): Candidate[] => {
       const { entry } = found.device;
@@ -403,6 +436,10 @@ export class NoData {
     }
     if (noData === undefined || device === undefined) return undefined;
     const found = this.#silence(rule, device);
+    if (noData.cause === 'unread') {
+      if (!isSelected(rule.selector, name, this.#options.directory)) return dropped;
+      return fieldsUnread(rule, device.entry).length > 0 ? undefined : found ? { level: 'clear' } : dropped;
+    }
     if (noData.cause === 'unset') return !found ? dropped : this.#isUnset(rule, name) ? undefined : { level: 'clear' };
     if (noData.cause === 'moved') {
       if (found !== undefined) return { level: 'clear' };
@@ -485,7 +522,7 @@ export class NoData {
     return !rule.selector.devices.includes('*') && !isOverheard(entry?.input);
   }
 
-  #belongs(rule: Rule, { device: { entry, reporting, seenMs }, isClaimed }: Silent): boolean {
+  #belongs(rule: Rule, { device: { entry, reporting, seenMs }, isClaimed }: Known): boolean {
     const isRetired = reporting.knownMs === 0 && seenMs < rule.createdAtMs - RETIRED_MS;
     return isRetired ? isNamed(rule, entry.device) : isClaimed || isEstablished(reporting, entry.input);
   }

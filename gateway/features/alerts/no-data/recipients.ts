@@ -1,5 +1,5 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { contactsOf, hasNoRecipient } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { decryptDestinations } from '../../notifications/index.ts';
 import { isAboutSites, isSelected, isSilenced, keyOf, type NoDataCause, type Rule } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';
@@ -21,6 +21,7 @@ interface Sources {
   mirror: Mirror;
   directory: Directory;
   keys: SiteKeyRing;
+  notifications: { contacts: { siteContact: string | undefined } };
 }
 
 /** Keeps several rules from notifying one destination about the same dead device. It caches addresses, so create one per evaluation. */
@@ -50,7 +51,7 @@ export class Recipients {
             .map((metric) => alerts.get(keyOf({ device, metric, isMissing: true })))
             // A message about another metric has not said that the device is silent.
             .filter((each, at) => each?.noData?.isPartial === undefined || metrics[at] === about.metric)
-            .find((each) => each?.noData && !['moved', 'replaced', 'unset'].includes(each.noData.cause));
+            .find((each) => each?.noData && !['moved', 'replaced', 'unset', 'unread'].includes(each.noData.cause));
       const willFire = isSilent
         ? other.forMs <= Math.max(SILENT_FOR_MS_MAX, limitMs) && isSelected(other.selector, device, directory)
         : alert !== undefined;
@@ -61,17 +62,18 @@ export class Recipients {
   }
 
   #addressesOf(rule: Rule): string[] {
-    const { mirror, keys } = this.#sources;
+    const { mirror, keys, notifications } = this.#sources;
     return this.#addresses.getOrInsertComputed(rule, () => {
       const addresses = (secret = '') => decryptDestinations(secret, keys).map((each) => JSON.stringify(each));
-      const contacts = contactsOf(rule, 0).map((name) => mirror.contacts.get(name));
+      const names = hasNoRecipient(rule) ? [notifications.contacts.siteContact ?? ''] : contactsOf(rule, 0);
+      const contacts = names.map((name) => mirror.contacts.get(name));
       try {
         // Uses the rule's name as the address of its MQTT topic and staff contacts, so that they never match another rule's targets. Each
         // rule has its own topic, and staff may not be allowed to see the other rule.
         return [
           rule.name,
           ...addresses(rule.secret),
-          ...contacts.flatMap((each) => (each?.isLimited ? rule.name : addresses(each?.secret))),
+          ...contacts.flatMap((each) => (!each || each.isLimited ? rule.name : addresses(each.secret))),
         ];
       } catch {
         // The addresses could not be decrypted. An empty list matches no other rule's, so no notification is suppressed as a duplicate.

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
+import { hasNoRecipient } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { decryptDestinations } from '../../notifications/index.ts';
 import { isSilenced, type Machines, machineOf, type Report, type Rule, selects } from '../core/index.ts';
 
@@ -52,11 +53,11 @@ export class BrokerOutage {
   }
 
   #reaches(rule: Rule, reportedBy: readonly Rule[]): boolean {
-    if (rule.notifiesScopes) return false;
+    if (rule.notifiesScopes || (hasNoRecipient(rule) && !reportedBy.some(hasNoRecipient))) return false;
     if (rule.contacts?.some((name) => !reportedBy.some(({ contacts }) => contacts?.includes(name)))) return false;
-    // A rule with reminders or escalations is never suppressed as a duplicate of the rules in `reportedBy`, since suppressing its alert
+    // A rule with its own reminders or escalations is never suppressed as a duplicate of the rules in `reportedBy`, since suppressing its alert
     // would drop those follow-up notifications too.
-    if (rule.repeatMs !== undefined || rule.escalations?.length) return false;
+    if (rule.repeatMs || rule.escalations?.length) return false;
     try {
       const notified = reportedBy.flatMap(({ secret }) => decryptDestinations(secret, this.#keys));
       return decryptDestinations(rule.secret, this.#keys).every((own) =>

@@ -1,9 +1,8 @@
-import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { duration } from '../../../../core/command/output.ts';
 import { PLAUSIBLE_SINCE_MS, type TimeDoubt } from '../../../../core/time/index.ts';
 import { eventId, type NewEvent } from '../../notifications/index.ts';
 import { type Facts, isSilenced, type Notification, type Report, type Rule } from '../core/index.ts';
-import { toEachDestination } from '../evaluation/site-notices.ts';
+import { type Recipients, toEachDestination } from '../evaluation/site-notices.ts';
 
 /** How long after its start a gateway waits for the other gateways, and for its clock to be confirmed. */
 const WAIT_MS = { peers: 60_000, clock: 300_000 };
@@ -81,7 +80,7 @@ export function downtimeOf(restart: Restart): Downtime | 'wait' | 'none' {
 /** One entry for the history, and one notification for each distinct destination of the rules that the outage outlasted. */
 export function downtimeEvents(
   { fromMs, toMs, downMs = Number.POSITIVE_INFINITY, summary, facts }: Downtime,
-  { site, rules, keys }: { site: string; rules: Iterable<Rule>; keys: SiteKeyRing },
+  { site, rules, ...recipients }: { site: string; rules: Iterable<Rule> } & Recipients,
 ): NewEvent[] {
   const notificationOf = ({ id, name, when }: Pick<Rule, 'id' | 'name' | 'when'>): Notification => ({
     id: eventId(id, fromMs),
@@ -103,7 +102,7 @@ export function downtimeEvents(
     // Checks only one-off silences, so that an outage is still reported if it happens to end during a recurring silence.
     return downMs >= limitMs && !isSilenced({ silences: rule.silences }, 'site', toMs);
   });
-  const events = toEachDestination(outlasted, keys, notificationOf, downMs);
+  const events = toEachDestination(outlasted, recipients, notificationOf, downMs);
   if (events.length === 0 && downMs < HISTORY_MS_MIN) return [];
   const notification = notificationOf({ id: 'downtime', name: 'site', when: 'site down' });
   return [{ notification, isSilenced: false, isReminder: false, targets: [] }, ...events];

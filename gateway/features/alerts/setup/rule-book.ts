@@ -44,7 +44,7 @@ export type RuleRequest = z.output<typeof alertRuleRequestSchema>;
 export type RuleChange = z.output<typeof alertRuleChangeSchema>;
 
 type Policy = Audience & Pick<RuleRequest, 'label' | 'severity' | 'repeatMs' | 'ackForMs'>;
-type Draft = Parameters<Parameters<Collection<RuleRecord>['change']>[2]>[1];
+export type Draft = Parameters<Parameters<Collection<RuleRecord>['change']>[2]>[1];
 type Silence = SilenceTarget & { between?: string };
 
 export interface RuleBookOptions {
@@ -54,6 +54,8 @@ export interface RuleBookOptions {
   clock: Clock;
   machines?: Machines | undefined;
   newId: () => string;
+  /** Adds writes to the transaction that replaces or removes a rule. */
+  onReplace: (name: string, next: RuleRecord | undefined, draft: Draft) => Promise<void>;
 }
 
 /** Changes alert rules. Each change commits in one transaction with its audit log entry; `by` is the user who made it. */
@@ -76,12 +78,12 @@ export class RuleBook {
         act: ALERTS.add.audit,
         details: plain({ ...settings, ...selector, ...policyOf(request), destinations, by }),
       },
-      (known) => {
+      (known, draft) => {
         if (known !== undefined && !request.replace)
           throw new LatticeError('ALERT_RULE_EXISTS', `The rule ${name} exists.`);
         if (known === undefined && mirror.rules.size >= ALERT_RULES_MAX)
           throw new LatticeError('ALERT_RULE_INVALID', `A site can have at most ${ALERT_RULES_MAX} rules.`);
-        return this.#record(request, known, by);
+        return this.#replace(name, this.#record(request, known, by), draft);
       },
     );
   }
@@ -93,7 +95,7 @@ export class RuleBook {
     by: string,
   ): Promise<RuleRecord> {
     const details = { ...change, destinations: describeDestinations(added), removeDestinations, by };
-    return this.#change(name, { act: ALERTS.edit.audit, details: plain(details) }, (known) => {
+    return this.#change(name, { act: ALERTS.edit.audit, details: plain(details) }, (known, draft) => {
       const old = ruleOf(existing(name, known));
       const labels = old.destinations.map(({ label }) => label);
       const unknown = removeDestinations.find((label) => !labels.includes(label));
@@ -150,7 +152,7 @@ export class RuleBook {
       const record = this.#record(request, known, by);
       // Alerts belong to a rule id, so keeping the id keeps them open. The leader ends the alerts of devices that are no longer covered.
       const isContinued = record.when === known?.when && (isAboutDevices(old.condition) || isAboutSites(old.when));
-      return isContinued ? { ...record, id: old.id, createdAtMs: old.createdAtMs } : record;
+      return this.#replace(name, isContinued ? { ...record, id: old.id, createdAtMs: old.createdAtMs } : record, draft);
     });
   }
 
@@ -158,7 +160,10 @@ export class RuleBook {
   async remove(name: string, by: string): Promise<void> {
     const act = { act: ALERTS.remove.audit, details: { by } };
     // Checks for existence by the revision, so that a damaged rule can be removed too.
-    await this.#change(name, act, (_, { revision }) => void existing(name, revision || undefined));
+    await this.#change(name, act, (_, draft) => {
+      existing(name, draft.revision || undefined);
+      return this.#replace(name, undefined, draft);
+    });
   }
 
   /** `devices` replaces the request's pattern, location and terms. `alongside` may change the record, and add writes to the transaction. */
@@ -253,6 +258,7 @@ export class RuleBook {
     return {
       name: request.name,
       id,
+      isEdit: isSame ? known.isEdit : known && true,
       ...settings,
       selection: hasSameDevices ? known.selection : fnv1a(selected),
       destinations: describeDestinations(request.destinations),
@@ -264,6 +270,11 @@ export class RuleBook {
       createdBy: by,
       createdAtMs,
     };
+  }
+
+  async #replace<T extends RuleRecord | undefined>(name: string, next: T, draft: Draft): Promise<T> {
+    if (draft.revision > 0) await this.#options.onReplace(name, next, draft);
+    return next;
   }
 
   #destinationsOf({ secret }: RuleRecord): RuleRequest['destinations'] {

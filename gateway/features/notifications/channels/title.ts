@@ -28,6 +28,7 @@ export function titleOf(notification: Worded): string {
   const again = notification.escalatedTo ? 'Nobody has answered: ' : notification.reminder ? 'Reminder: ' : '';
   if (notification.isUnwatched) return `No longer watched: ${topic()}`;
   if (isMissing && notification.isFlapping && subject) return `${subject} keep${count > 1 ? '' : 's'} dropping out`;
+  if (facts.noData === 'unread') return `${again}${state === 'firing' ? 'Not watched' : 'Now watched'}: ${topic()}`;
   if (isMissing)
     return `${again}${state === 'firing' ? 'No data' : 'Data again'}${subject && ` from ${subject}`}${rule && ` for the alarm "${rule}"`}`;
   const tenses = isGroup ? undefined : tensesOf(rule, device, facts.label);
@@ -38,7 +39,9 @@ export function titleOf(notification: Worded): string {
   const isPartly = isGroup && facts.remaining;
   if (isPartly || (!isGroup && notification.words?.isStillFiring)) return `Partly over: ${topic()}`;
   // Avoids "is no longer ..." if no normal reading ended the alert, as when the sensor was replaced or the reading was deleted.
-  return tenses && facts.kind !== 'notice' && !facts.end ? topic(tenses.over) : `Over: ${topic()}`;
+  return tenses && facts.kind !== 'notice' && facts.kind !== 'closed' && !facts.end
+    ? topic(tenses.over)
+    : `Over: ${topic()}`;
 }
 
 /** A rule's label in other tenses, if it is one that the console suggests for this device and metric. Any other label is the user's text. */

@@ -6,6 +6,7 @@ import type {
   AlertContactRequest,
   AlertTestResult,
 } from '../../../../core/protocol/alerts/alert-rules.ts';
+import { NOBODY } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type {
   ContactAddress,
   ContactServices,
@@ -97,13 +98,17 @@ export class ContactSetup {
       const [known, services] = [await draft.get(name), this.#servicesIn(await entryOf(SERVICES_KEY))];
       assertAllowed(request, services, caller);
       if (known && (!replace || (isStaff && !contacts.isOf(known, caller)))) conflict(`The contact ${name} exists.`);
+      if (!known && name === NOBODY) conflict(`The name ${NOBODY} is reserved.`);
       if (!known && mirror.contacts.size >= CONTACTS_MAX) conflict(`A site can have at most ${CONTACTS_MAX} contacts.`);
       const kept = owner || (known && hasLeft(known, people)) ? undefined : known;
       // A contact that is named after a user ends with that user.
       const user = owner ?? kept?.user ?? people?.accounts().users.get(name)?.username;
       const stored = this.#stored(request, services, isStaff || !!request.user || !!kept?.isLimited);
       const userRemovedMs = kept?.user ? kept.userRemovedMs : removalOf(user ?? '', people);
-      const next = { name, ...stored, user, userRemovedMs };
+      const position = known
+        ? known.position
+        : 1 + Math.max(0, ...[...mirror.contacts.values()].map((each) => each.position ?? 0));
+      const next = { name, position, ...stored, user, userRemovedMs };
       draft.act = { act: ALERTS.addContact.audit, details: { name, label: stored.label, ...(user && { user }), by } };
       draft.set(name, next);
       return next;

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
@@ -7,14 +6,22 @@ import type {
   AlertDestination,
   AlertNotification,
 } from '../../../../core/protocol/alerts/alert-rules.ts';
-import { contactsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { contactsOf, hasNoRecipient, NOBODY } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Collection } from '../../../collections/index.ts';
 import { SETTING_KEYS } from '../../../settings/index.ts';
 import { decryptDestinations } from '../channels/index.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';
-import { type ContactRecord, contactTarget, type NewEvent, type Route, type Target } from '../records.ts';
+import {
+  type ContactRecord,
+  contactTarget,
+  type NewEvent,
+  type Route,
+  type Target,
+  TOLD_CONTACT_KEY,
+  targetsOf,
+} from '../records.ts';
 import type { Source } from '../source.ts';
 import { accountOf, hasLeft, isScoped, type People } from './people.ts';
 
@@ -28,7 +35,9 @@ export interface ContactsOptions {
   group: Coordinator;
   source: Source;
   people?: People;
+  /** The site's setting `notify`. */
   siteContact?: () => string | undefined;
+  hasSettings?: () => boolean;
 }
 
 /** Named destinations. Rules refer to them by name, so a replaced one applies to all rules, and to queued notifications. */
@@ -41,15 +50,63 @@ export class Contacts {
     [this.#records, this.#mirror, this.#site] = [records, mirror, site];
   }
 
+  /** The contact that hears of the site's problems, and gets the alarms of rules without recipients. */
+  get siteContact(): string | undefined {
+    const { siteContact, hasSettings } = this.#site;
+    return hasSettings?.() === false ? this.toldContact : this.siteContactOf(siteContact?.());
+  }
+
+  /** The site's contact when its problems were last checked. */
+  get toldContact(): string | undefined {
+    const record = this.#mirror.records.get(TOLD_CONTACT_KEY);
+    return record && JSON.parse(record.value).name;
+  }
+
+  /** The site's contact under a value of its setting. By default, it is the first contact that may hear of everything. */
+  siteContactOf(setting: string | undefined): string | undefined {
+    if (setting !== undefined) return this.#isNobody(setting) ? undefined : setting;
+    const { people } = this.#site;
+    // The mirror lists contacts in the order of their creation, which a restore may lose.
+    const all = [...this.#mirror.contacts.values()]
+      .filter((each) => !each.isLimited || accountOf(each, people)?.role === 'operator')
+      .sort((a, b) => (a.position ?? 0) - (b.position ?? 0));
+    // A removed user's contact stays the site's if there is no other, so that `findings` reports it.
+    return (all.find((each) => !hasLeft(each, people)) ?? all[0])?.name;
+  }
+
+  /** Replaces the target `site` by the site's contact, and omits "nobody". */
+  named(targets: readonly Target[]): Target[] {
+    const site = targets.includes('site') ? this.siteContact : undefined;
+    const isOmitted = (target: Target): boolean =>
+      target === 'site' || (target === contactTarget(NOBODY) && this.#isNobody(NOBODY));
+    return targets.filter((target) => !isOmitted(target)).concat(site === undefined ? [] : contactTarget(site));
+  }
+
+  /** Equal for targets that reach the same destination. `secret` has the destinations of their rule. */
+  addressOf(target: Target, secret = ''): string {
+    try {
+      const [kind, name = ''] = target.split('/');
+      const own = kind === 'to' ? decryptDestinations(secret, this.#site.keys)[Number(name)] : undefined;
+      return JSON.stringify((kind === 'contact' ? this.destinationOf(name) : own) ?? target);
+    } catch {
+      // A destination that cannot be decrypted is like no other.
+      return target + secret;
+    }
+  }
+
+  /** A contact that already had this name keeps it. */
+  #isNobody(name: string): boolean {
+    return name === NOBODY && !this.#mirror.contacts.has(name);
+  }
+
   list(caller?: Caller): AlertContact[] {
     const all = [...this.#mirror.contacts.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     const mine = caller && all.find((each) => this.isOf(each, caller));
-    const shared = all.filter((each) => !each.isLimited && !hasLeft(each, this.#site.people));
-    const offered = mine ?? shared.find(({ name }) => name === this.#site.siteContact?.()) ?? shared[0];
+    const { siteContact } = this;
     return all.map((each) => ({
       ...this.viewOf(each),
       ...(each === mine && { isMine: true }),
-      ...(caller && each === offered && { isDefault: true }),
+      ...(caller && each.name === siteContact && { isDefault: true }),
     }));
   }
 
@@ -90,7 +147,7 @@ export class Contacts {
   findings() {
     return [...this.#mirror.contacts.values()]
       .filter((each) => hasLeft(each, this.#site.people))
-      .filter(({ name }) => name === this.#site.siteContact?.() || this.#rulesOf(name).length > 0)
+      .filter(({ name }) => name === this.siteContact || this.#rulesOf(name).length > 0)
       .map(({ name }) => findingOf('ALERT_CONTACT_UNKNOWN', { aspect: 'contact-user', contact: name }));
   }
 
@@ -98,21 +155,10 @@ export class Contacts {
    * Finds a rule's recipients, among its own destinations (`to/N`) and its contacts, that have the same destination as the contact `name`.
    * The rule's escalation contacts are not searched.
    */
-  targetsTo(name: string, { secret, contacts = [] }: Route): Target[] {
-    try {
-      const wanted = this.destinationOf(name);
-      if (wanted === undefined) return [];
-      const own = decryptDestinations(secret, this.#site.keys).flatMap((each, at): Target[] =>
-        isDeepStrictEqual(each, wanted) ? [`to/${at}`] : [],
-      );
-      return [
-        ...own,
-        ...contacts.filter((each) => isDeepStrictEqual(this.destinationOf(each), wanted)).map(contactTarget),
-      ];
-    } catch {
-      // A destination that cannot be decrypted reaches nobody.
-      return [];
-    }
+  targetsTo(name: string, rule: Route): Target[] {
+    const wanted = this.addressOf(contactTarget(name));
+    const isKnown = wanted !== JSON.stringify(contactTarget(name));
+    return this.named(targetsOf(rule, 0)).filter((target) => isKnown && this.addressOf(target, rule.secret) === wanted);
   }
 
   /** The contacts of users with a scope. While the accounts are not known, the scope is undefined, and the delivery checks it. */
@@ -124,7 +170,7 @@ export class Contacts {
 
   /** Decides who gets an event, so that it reaches someone even if the users that it was meant for are gone. */
   routed(event: NewEvent): NewEvent {
-    return this.#withStandIn(this.#byScopes(event));
+    return this.#withStandIn(this.#byScopes(this.#bySite(event)));
   }
 
   /**
@@ -132,7 +178,7 @@ export class Contacts {
    * everything. With no such contact they stay, so that the delivery fails and is reported.
    */
   #withStandIn(event: NewEvent): NewEvent {
-    const { people, siteContact } = this.#site;
+    const { people } = this.#site;
     const contactOf = (target: Target) => this.#mirror.contacts.get(target.match(/^contact\/(.*)/)?.[1] ?? '');
     const kept = event.targets.filter((target) => !hasLeft(contactOf(target) ?? {}, people));
     if (kept.length === event.targets.length) return event;
@@ -141,7 +187,7 @@ export class Contacts {
       return { ...event, targets: kept };
     const all = [...this.#mirror.contacts.values()].filter(seesAll).sort((a, b) => (a.name < b.name ? -1 : 1));
     const standIn =
-      all.find(({ name }) => name === siteContact?.()) ??
+      all.find(({ name }) => name === this.siteContact) ??
       all.find((each) => accountOf(each, people)?.role === 'operator') ??
       all.find(({ isLimited }) => !isLimited);
     return standIn ? { ...event, targets: [...kept, contactTarget(standIn.name)] } : event;
@@ -154,7 +200,7 @@ export class Contacts {
   #byScopes(event: NewEvent): NewEvent {
     const { targets, notification: sent, unnamed = [] } = event;
     if (!targets.includes('scopes')) return event;
-    const [{ source, siteContact }, all, devices] = [this.#site, this.scoped(), [...sent.devices, ...unnamed]];
+    const [{ source }, all, devices] = [this.#site, this.scoped(), [...sent.devices, ...unnamed]];
     const isComplete = sent.count === devices.length && devices.length > 0 && sent.facts.kind !== 'unmatched';
     const [uncovered, coveredBy] = [new Set(devices), source.coverage(sent, devices)];
     const names = all.flatMap(({ name, scope }) => {
@@ -165,34 +211,48 @@ export class Contacts {
     const rule = this.#mirror.rules.get(sent.rule);
     const hasOthers = rule?.destinations[0] || rule?.contacts?.some((name) => !all.some((each) => each.name === name));
     const isAlone = !hasOthers && (uncovered.size > 0 || all.length === 0);
-    const fallback = isAlone || this.#endsFallback(sent) ? siteContact?.() : undefined;
+    const fallback = isAlone ? this.siteContact : undefined;
     names.push(...[fallback ?? (isAlone ? all[0]?.name : undefined)].filter((name) => name !== undefined));
     const named = targets.filter((target) => target !== 'scopes');
     return { ...event, targets: [...new Set([...named, ...names.map(contactTarget)])], fallback };
   }
 
-  /** Whether a notification may end an alarm that went to the site's contact. */
-  #endsFallback(sent: AlertNotification): boolean {
-    const isCut = ({ count, devices }: AlertNotification): boolean => count > devices.length;
-    return [...(sent.state === 'resolved' ? this.#mirror.events.values() : [])].some(
-      ({ fallback, notification: alarm }) =>
-        fallback &&
-        alarm.rule === sent.rule &&
-        alarm.state === 'firing' &&
-        alarm.atMs >= sent.sinceMs &&
-        (isCut(alarm) || isCut(sent) || alarm.devices.some((device) => sent.devices.includes(device))),
+  /** Replaces an event's target `site`. An alarm's end also goes to whoever got the alarm as the site's contact. */
+  #bySite(event: NewEvent): NewEvent {
+    const { targets, notification } = event;
+    const hasFallback = targets.includes('site') || targets.includes('scopes');
+    const former = (hasFallback ? this.#fallbacksBefore(notification) : []).filter((name) =>
+      this.#mirror.contacts.has(name),
     );
+    const fallback = targets.includes('site') && { fallback: this.siteContact };
+    return { ...event, ...fallback, targets: [...new Set([...this.named(targets), ...former.map(contactTarget)])] };
+  }
+
+  /** The contacts that got, as the site's, an alarm which this notification may end. */
+  #fallbacksBefore(sent: AlertNotification): string[] {
+    const isCut = ({ count, devices }: AlertNotification): boolean => count > devices.length;
+    return [...(sent.state === 'resolved' ? this.#mirror.events.values() : [])]
+      .filter(
+        ({ fallback, notification: alarm }) =>
+          fallback &&
+          alarm.rule === sent.rule &&
+          alarm.state === 'firing' &&
+          alarm.atMs >= sent.sinceMs &&
+          (isCut(alarm) || isCut(sent) || alarm.devices.some((device) => sent.devices.includes(device))),
+      )
+      .map(({ fallback }) => fallback as string);
   }
 
   /** Throws ALERT_CONTACT_UNKNOWN. */
   async check(...names: string[]): Promise<void> {
     for (const name of names)
-      if ((await this.#records.get(name)) === undefined)
+      if (!this.#isNobody(name) && (await this.#records.get(name)) === undefined)
         throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
   }
 
   /** Throws ALERT_CONTACT_UNKNOWN, ALERT_CONTACT_CONFLICT. */
   async remove(name: string, by: string): Promise<void> {
+    if (this.#isNobody(name)) throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
     await this.check(name);
     if ((await this.#site.group.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
       conflict(`${name} hears of the site's problems. Choose another contact in the site's settings first.`);
@@ -207,12 +267,19 @@ export class Contacts {
     const { name, label, service, user, isLimited } = contact;
     const isGone = hasLeft(contact, this.#site.people);
     const limits = isLimited ? { staff: user, hasLeft: isGone } : isGone && { removedUser: user, hasLeft: true };
-    return { name, label, service, rules: this.#rulesOf(name, isScoped(contact, this.#site.people)), ...limits };
+    return {
+      name,
+      label,
+      service,
+      rules: this.#rulesOf(name, isScoped(contact, this.#site.people), name === this.siteContact),
+      ...limits,
+    };
   }
 
-  /** The rules that name a contact, and with `byScope` those that notify scopes. The latter do not prevent its removal. */
-  #rulesOf(contact: string, byScope = false): string[] {
-    const notifies = (rule: Route) => contactsOf(rule).includes(contact) || (byScope && rule.notifiesScopes);
+  /** The rules that name a contact, and optionally those that reach it by its scope or as the site's, which do not prevent its removal. */
+  #rulesOf(contact: string, byScope = false, bySite = false): string[] {
+    const notifies = (rule: Route) =>
+      contactsOf(rule).includes(contact) || (byScope && rule.notifiesScopes) || (bySite && hasNoRecipient(rule));
     return [...this.#mirror.rules.values()].filter(notifies).map(({ name }) => name);
   }
 }

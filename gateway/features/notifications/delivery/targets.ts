@@ -78,7 +78,7 @@ export class Targets {
     }
     if (target.startsWith('contact/') && !this.#contactOf(target))
       throw new DeliveryError('the contact does not exist', true);
-    const destination = this.#destinationOf(target, notification.rule);
+    const destination = this.#destinationOf(target, notification.rule, event.secret);
     if (destination === undefined) return false;
     const hasQuota = destination.channel === 'webhook' && serviceOf(destination).hasDailyQuota;
     // Of several reminders, the newest alert's has the best claim to the quota.
@@ -119,9 +119,9 @@ export class Targets {
     return target.startsWith('contact/') ? this.#options.mirror.contacts.get(nameOf(target)) : undefined;
   }
 
-  #destinationOf(target: Target, rule: string): AlertDestination | undefined {
+  #destinationOf(target: Target, rule: string, former?: string): AlertDestination | undefined {
     const [{ mirror, keys }, contact] = [this.#options, this.#contactOf(target)];
-    const secret = target.startsWith('to/') ? mirror.rules.get(rule)?.secret : contact?.secret;
+    const secret = target.startsWith('to/') ? (former ?? mirror.rules.get(rule)?.secret) : contact?.secret;
     return secret === undefined ? undefined : decryptDestinations(secret, keys)[contact ? 0 : indexOf(target)];
   }
 }

@@ -34,6 +34,8 @@ export default (farm: Farm): void => {
       await page.getByRole('button', { name: 'New alarm' }).click();
       await page.getByText(/^Now [\d.]+ °C$/).waitFor();
       await field(page, 'Limit').pressSequentially('-18,5');
+      await page.getByText('Tell ada when Cold room is above -18.5 °C.').waitFor();
+      await field(page, 'For').selectOption('10 minutes');
       await page.getByText('Tell ada when Cold room is above -18.5 °C for 10 minutes.').waitFor();
       await page.getByText(/it would have fired once.* It would be firing now/).waitFor();
       await auditPage(page, 'alarm-sentence', 'window');
@@ -53,7 +55,7 @@ export default (farm: Farm): void => {
         when: 'temperature > -18.5',
         device: 'cold-room',
         forMs: 600_000,
-        contacts: ['ada'],
+        siteContact: 'ada',
       });
 
       await page.goto(new URL('/alerts/cold-room-is-too-warm', page.url()).href);
@@ -85,14 +87,14 @@ export default (farm: Farm): void => {
       await page.getByRole('button', { name: 'New rule' }).click();
       await page.getByText('This alarm will tell nobody.').waitFor();
       await field(page, 'When').selectOption('door');
-      await page.getByText('Tell nobody when Greenhouse door is open for 10 minutes.').waitFor();
+      await page.getByText('Tell nobody when Greenhouse door is open.').waitFor();
       await field(page, 'When').selectOption('leak');
       await page.getByText(/^Tell nobody when .* is wet\.$/).waitFor();
       await field(page, 'Is').selectOption('not reporting');
       await page.getByRole('button', { name: 'Set up your phone' }).click();
       await page.getByRole('dialog', { name: 'Your phone' }).waitFor();
       await page.keyboard.press('Escape');
-      await page.getByText(/stops reporting for 1 hour\.$/).waitFor();
+      await page.getByText(/stops reporting for 5 min\.$/).waitFor();
       await page.getByText('In the last 7 days it would').waitFor();
     });
 

@@ -45,18 +45,19 @@ describe('a sensor that keeps dropping out', () => {
     expect(news()).toEqual(like(/no data for 3\d min/, /reporting again$/, /keeps dropping out/));
   });
 
-  it('gets one more message after a silent day, and an all-clear after a steady one, also across a failover', async () => {
+  it('gets a message in each silence of 4 hours, and an all-clear after a steady day, also across a failover', async () => {
     await site.kill('gateway-1');
-    await wait(23 * HOUR);
+    await wait(3 * HOUR);
     expect(news()).toEqual([]);
-    await wait(2 * HOUR);
-    expect(news()).toEqual(like(/no data for 24 h/));
-    await wait(20 * DAY);
+    await wait(45 * MINUTE);
+    expect(news()).toEqual(like(/no data for 4 h/));
+    await wait(10 * DAY);
+    expect(news()).toEqual(like(/after 24 h/, /after 48 h/, /after 96 h/, /after 192 h/));
     await report('room', HOUR);
-    await wait(6 * DAY);
+    await wait(3 * HOUR);
     expect(news()).toEqual([]);
-    await wait(2 * DAY);
-    expect(news()).toEqual(like(/no data for 7 d/));
+    await wait(45 * MINUTE);
+    expect(news()).toEqual(like(/no data for 4 h/));
     await report('room', 23 * HOUR);
     expect(news()).toEqual([]);
     await report('room', 2 * HOUR);
@@ -80,7 +81,7 @@ describe('a sensor that keeps dropping out', () => {
     expect(news()).toEqual([]);
   });
 
-  it("keeps its notice of a silent day through the site's own downtime", async () => {
+  it("keeps its notice of a long silence through the site's own downtime", async () => {
     await wait(2 * HOUR);
     site.report = { lastRanMs: site.clock.wallMs(), upMs: 150 * S };
     for (const name of ['gateway-2', 'gateway-1']) await site.kill(name);
@@ -91,7 +92,7 @@ describe('a sensor that keeps dropping out', () => {
     expect(news()).toEqual([]);
     site.report = {};
     await wait(25 * HOUR);
-    expect(news()).toEqual(like(/no data for 24 h/));
+    expect(news()).toEqual(like(/no data for 4 h/));
   });
 
   it('is shown as such', async () => {
@@ -118,11 +119,14 @@ describe('a sensor that keeps dropping out', () => {
   });
 });
 
+/** The second night is reported as a dropout, and again as a long silence. */
+const EVERY_NIGHT = ['firing', 'resolved', ...Array(7).fill('firing')];
+
 it.each(
   firstOf([
-    ['a cold room', WARM, cold, ['firing', 'resolved', 'firing']],
-    ['a cold room with a power meter', WARM, () => ({ ...cold(), power: 80 }), ['firing', 'resolved', 'firing']],
-    ['a tank with a pump', 'tank_level < 1', () => ({ tank_level: 50, power: 80 }), ['firing', 'resolved', 'firing']],
+    ['a cold room', WARM, cold, EVERY_NIGHT],
+    ['a cold room with a power meter', WARM, () => ({ ...cold(), power: 80 }), EVERY_NIGHT],
+    ['a tank with a pump', 'tank_level < 1', () => ({ tank_level: 50, power: 80 }), EVERY_NIGHT],
     ['an inverter', 'power > 9000', () => ({ power: 80 + readings++ }), ['firing', 'resolved', 'firing', 'resolved']],
     [
       'an inverter with a thermometer',
@@ -138,8 +142,8 @@ it.each(
     await wait(10 * HOUR);
   }
   expect(site.states).toEqual(states);
-  await wait(states.length === 3 ? 15 * HOUR : 7 * HOUR);
-  expect(site.states.slice(states.length)).toEqual(['firing']);
+  await wait(7 * HOUR);
+  expect(site.states.slice(states.length)).toEqual(states === EVERY_NIGHT ? [] : ['firing']);
 });
 
 it.each([
@@ -216,14 +220,14 @@ describe('sensors that go quiet together', () => {
 describe('a 15-minute sensor that crosses its limit every hour', () => {
   const send = (forMs, next) => report('room', forMs, () => ({ temperature: next() }), 15 * MINUTE);
   beforeEach(async () => {
-    await site.add({ when: WARM });
+    await site.add({ when: WARM, repeatMs: 0 });
     await send(DAY, () => (++readings % 4 ? 7 : 9));
     await send(6 * HOUR, () => (++readings % 4 ? 7.9 : 9));
     await send(HOUR, () => 7);
     expect(news()).toEqual(like(/above/, /back at/, /is flapping/));
   });
 
-  it.each([[[9, 9, 9, 9, 9, 9, 9]], [[30]], [[9, 10]]])('reports the breach %j', async (values) => {
+  it.each([[[9, 9]], [[9, 9, 9, 9, 9, 9, 9]], [[30]], [[9, 10]]])('reports the breach %j', async (values) => {
     for (const value of values) await send(15 * MINUTE, () => value);
     expect(news()).toEqual(like(/still firing/));
   });

@@ -13,7 +13,7 @@ const FILES = existsSync(FOLDER) ? readdirSync(FOLDER).filter((name) => name.end
 
 it.runIf(FILES.length > 0)('finds recordings (needs ../shared/traces)', () => expect(FILES).not.toEqual([]));
 
-it.each(FILES)('reports every long gap of %s, in few messages', async (file) => {
+it.each(FILES)('reports every silence of 4 hours in %s, in few messages', async (file) => {
   const sensors = Object.entries<[number, object][]>(
     JSON.parse(gunzipSync(readFileSync(join(FOLDER, file))).toString()),
   );
@@ -48,19 +48,20 @@ it.each(FILES)('reports every long gap of %s, in few messages', async (file) => 
     site.send(device, { ...values });
   }
 
-  const unreported = [];
+  const unreported = new Set();
   let [months, long] = [0, 0];
   for (const [device, rows] of sensors) {
     const times = rows.flatMap(([atS, values]) => ('temperature' in values ? atS * 1_000 : []));
     const gaps = times.slice(1).map((ms, at) => ms - times[at]);
-    const ceilingMs = Math.max(4 * HOUR, 3.5 * gaps.toSorted((a, b) => a - b)[gaps.length >> 1]);
     months += (times.at(-1) - times[0]) / (30 * DAY);
     for (const [at, gapMs] of gaps.entries()) {
-      if (gapMs <= ceilingMs) continue;
+      if (gapMs < 4 * HOUR) continue;
       long++;
-      for (const byMs of [times[at] + ceilingMs, times[at + 1] - 1]) {
+      // A message about an earlier silence does not count.
+      for (const byMs of [times[at] + 4 * HOUR, times[at + 1]]) {
         const last = phone.findLast(({ sentMs, devices }) => sentMs <= byMs && devices.includes(device));
-        if (last?.state !== 'firing' || !last.isMissing) unreported.push(`${device} ${new Date(byMs).toISOString()}`);
+        if (last?.state !== 'firing' || !last.isMissing || last.sentMs < times[at])
+          unreported.add(`${device} ${new Date(times[at]).toISOString()}`);
       }
     }
   }
@@ -68,14 +69,15 @@ it.each(FILES)('reports every long gap of %s, in few messages', async (file) => 
     ({ sentMs }) => sentMs > Date.parse('2017-03-17T12:00Z') && sentMs < Date.parse('2017-03-19T00:00Z'),
   );
   console.info(
-    `${file}: ${long} long gaps, ${phone.length} messages (${pushed.mock.calls.length} on a phone), ${(phone.length / months).toFixed(2)} per sensor-month`,
+    `${file}: ${long} long gaps (${unreported.size} unreported), ${phone.length} messages (${pushed.mock.calls.length} on a phone, ${phone.filter((each) => each.reminder).length} reminders), ${(phone.length / months).toFixed(2)} per sensor-month`,
   );
-  expect(unreported).toEqual([]);
-  expect(phone.length / months).toBeLessThanOrEqual(4);
+  expect([...unreported]).toEqual([]);
+  expect((phone.length - long) / months).toBeLessThanOrEqual(4);
   expect(pushed.mock.calls.length).toBeLessThanOrEqual(phone.length);
   expect(phone.filter(({ summary }) => /stuck|failed/.test(summary))).toEqual([]);
   expect(site.errors).toEqual([]);
   if (file !== 'flat.json.gz') return;
   expect(night[0].count).toBeGreaterThan(10);
-  expect(night.length).toBeLessThanOrEqual(4);
+  // The shared outage and its end, and four other silences of 4 hours.
+  expect(night.length).toBeLessThanOrEqual(6);
 });

@@ -55,7 +55,13 @@ async function run() {
   await site.label('room', { label: 'Cold room' });
   const contacts = ['ada', 'xia'];
   await site.add({ name: 'room', label: 'Cold room is too warm', when: 'temperature > 5', device: 'room', contacts });
-  await site.add({ name: 'leak', when: 'soil_temperature > 5 and leak == true', repeatMs: MINUTE, contacts });
+  await site.add({
+    name: 'leak',
+    when: 'soil_temperature > 5 and leak == true',
+    device: 'bed',
+    repeatMs: MINUTE,
+    contacts,
+  });
   await site.add({ name: 'all', when: 'dew_point > -15', contacts });
   await site.add({ name: 'nodes', when: 'node down', contacts: ['ada'] });
   await report({ temperature: 10 }, ['room']);

@@ -55,7 +55,8 @@ async function live(given: object, { when = 'any temperature > 60', days = DAYS 
   await passUntil(startWallMs + days * DAY_MS);
   expect(site.errors).toEqual([]);
   expect(site.summaries.filter((summary) => summary.includes('stuck'))).toEqual([]);
-  const perSensorMonth = site.sent.length / fleet.count / (days / 30);
+  // Each long gap needs a message, so the rate counts only the others.
+  const perSensorMonth = Math.max(0, site.sent.length - longGaps.size) / fleet.count / (days / 30);
   return { sent: site.sent, faults, longGaps: longGaps.size, perSensorMonth };
 }
 

@@ -16,7 +16,7 @@ const machines = { 'gateway-1': 'node-1', 'broker-1': 'node-1', 'gateway-2': 'no
 
 /** A notifier over a scripted survey. The contact's rule `faults` is firing for the automation `covered`. */
 export function bench({ labels = {}, reword }: { labels?: Record<string, string>; reword?: () => string } = {}) {
-  const records = new Map([[`${PROBLEMS_PREFIX}contact`, { value: '{"name":"owner"}' }]]);
+  const records = new Map<string, { value?: string }>();
   const sent: Event['notification'][] = [];
   const state = { nowMs: 0, reports: {} as Reports, fullInDays: undefined as number | undefined };
   const rule = { name: 'faults', condition: { kind: 'automation fault' }, silences: [] };
@@ -50,11 +50,11 @@ export function bench({ labels = {}, reword }: { labels?: Record<string, string>
   const site = {
     config: { site: 'home', machines },
     clock: { wallMs: () => state.nowMs },
-    settings: { state: 'current', current: { notify: 'owner' } },
     devices: { labels: { load: () => {} } },
   };
   const service = { state: engine.mirror, naming: engine.directory };
-  const notifications = { host: engine, notify: engine.notify, contacts: { targetsTo: () => ['contact/owner'] } };
+  const contacts = { siteContact: 'owner', toldContact: 'owner', targetsTo: () => ['contact/owner'] };
+  const notifications = { host: engine, notify: engine.notify, contacts };
   const notifier = new Notifier(site as never, service as never, notifications as never, survey as never);
   /** Lets time pass while these findings are reported, and resolves with the messages sent meanwhile. */
   async function pass(minutes: number, reports: Reports | Reported[] = []): Promise<string[]> {

@@ -69,7 +69,7 @@ describeWithNtfy("the site's contact", () => {
       priority: 3,
     });
 
-    await node.cli('site set --notify default');
+    await node.cli('site set --notify nobody');
     await publish(node, '{broken');
     await pass(4);
     expect(await unread()).toEqual([]);

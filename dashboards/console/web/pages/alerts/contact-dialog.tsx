@@ -1,6 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
-import { SETTINGS } from '../../../../../core/operations/settings.ts';
 import type { AlertContact } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import type { ContactAddress, ServicesView } from '../../../../../core/protocol/alerts/contact-services.ts';
 import { NTFY_SERVER, newNtfyTopic, shownServer } from '../../../../../core/webhooks/index.ts';
@@ -10,7 +9,7 @@ import { Dialog, ErrorMessage, FormDialog, Segmented, TextField, UsedBy } from '
 import { useGateway } from '../../hooks.ts';
 import { FieldError, nameFor } from '../../input.ts';
 import { useIsOperator, useSession } from '../../session.ts';
-import { Tick, useServiceFields } from './contact-services.tsx';
+import { useServiceFields } from './contact-services.tsx';
 import { DestinationFields, destinationsOf, NO_DESTINATIONS } from './destinations.tsx';
 import { NtfyTopic } from './ntfy-topic.tsx';
 
@@ -62,7 +61,6 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
   const [form, setForm] = useState({ name: '', user: '', server: services.ntfy, to, userKey: '' });
   const [other, setOther] = useState(NO_DESTINATIONS);
   const isFirst = isOperator && contacts.length === 0;
-  const [hearsProblems, setHearsProblems] = useState(isFirst);
   const [site, replace] = [useServiceFields(services), useRef(known !== undefined)];
   const isReady = { ntfy: true, pushover: services.hasPushover, email: services.hasMail, other: isOperator };
   // Shows the site's email or Pushover settings until a contact uses that service. This dialog saves a contact only after a test message
@@ -109,7 +107,6 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
       ? gateway(ALERTS.addContact, { body })
       : gateway(ALERTS.setOwnContact, { body: { address: address() } }));
     replace.current = true;
-    if (hearsProblems && !user) await gateway(SETTINGS.set, { body: { notify: name } });
     reload();
     props.onSaved?.(name);
   };
@@ -119,11 +116,9 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
       <FormDialog {...dialog} submitLabel="It arrived" onSubmit={save}>
         <p role="status">A test is on its way. Did it arrive?</p>
         {isFirst && !form.user.trim() && (
-          <Tick
-            label="Also send the site’s problems, such as a full disk"
-            checked={hearsProblems}
-            onChange={setHearsProblems}
-          />
+          <p class="hint">
+            The first contact also hears of the site’s problems, such as a full disk. Settings can change that.
+          </p>
         )}
         {!isOperator && <p class="hint">An operator chooses which alarms notify you.</p>}
         <button type="button" class="quiet" onClick={() => setStep('help')}>

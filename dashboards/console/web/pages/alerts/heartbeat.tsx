@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
+import { HEARTBEAT_MS } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import type { HeartbeatView } from '../../../../../core/protocol/alerts/heartbeat.ts';
 import { gateway } from '../../api.ts';
 import { Ago, Badge, Card, ErrorMessage, FormDialog, TextField } from '../../components/index.ts';
@@ -69,8 +70,8 @@ function State({ host, intervalMs, lastCallMs, failure, paused }: HeartbeatView)
 
 export function HeartbeatDialog({ onSaved, onClose }: { onSaved: () => void; onClose: () => void }) {
   const [url, setUrl] = useState('');
-  const [every, setEvery] = useState('1 minute');
-  const [idle, setIdle] = useState('15 minutes');
+  const [every, setEvery] = useState(exactDuration(HEARTBEAT_MS.interval));
+  const [idle, setIdle] = useState(exactDuration(HEARTBEAT_MS.idle));
   const save = async (): Promise<void> => {
     const body = {
       url: url.trim(),

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { ACK_FOR_MS, SCOPES_TEXT } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import { ACK_FOR_MS, NOBODY, repeatMsOf, SCOPES_TEXT } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { SelectField, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
@@ -14,11 +14,13 @@ const SEVERITIES = [
   ['info', 'Information'],
 ] as const;
 
+const repeatText = (ms: number): string => (ms === 0 ? 'never' : exactDuration(ms));
+
 /**
  * The rule form's fields for severity, contacts, reminders and escalation. The hook also returns `read`, which builds their part of the
- * request.
+ * request. `direct` names the rule's own destinations.
  */
-export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBeScoped: boolean) {
+export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBeScoped: boolean, direct: string) {
   const known = useAlerts().data?.contacts ?? [];
   const names = known.map(({ name }) => name);
   const [severity, setSeverity] = useState(rule?.severity);
@@ -26,31 +28,36 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBe
   const [byScope, setByScope] = useState(rule?.notifiesScopes);
   const notifiesScopes = byScope && mayBeScoped;
   const responsible = notifiesScopes ? SCOPES_TEXT : '';
-  const first = known.find(({ isDefault }) => isDefault) ?? known.find(({ staff }) => !staff);
   const isReachable = (name: string): boolean => known.some((each) => each.name === name && !each.hasLeft);
-  const contacts = picked ?? (rule ? rule.contacts : first && [first.name]);
+  const contacts = picked ?? rule?.contacts;
   const wordOf = (list: string): string =>
     list
       .split(',')
       .map((name) => (known.some((each) => each.name === name && each.isMine) ? 'me' : name))
       .join(' and ');
-  const told = contacts?.join() ?? '';
-  const tell = (others: string) => (
-    <SelectField
-      label="Tell"
-      value={told}
-      options={[...new Set([...names, told, ''])].map((list) => [
-        list,
-        wordOf(list) || others || responsible || 'nobody',
-      ])}
-      onChange={(list) => setContacts(list.split(',').filter(Boolean))}
-    />
-  );
-  const [repeat, setRepeat] = useState(rule?.repeatMs ? exactDuration(rule.repeatMs) : '');
+  const [repeat, setRepeat] = useState(rule?.repeatMs === undefined ? '' : repeatText(rule.repeatMs));
+  const shownSeverity = severity ?? (isWarning ? 'warning' : 'critical');
   const ackForMs = rule === undefined ? ACK_FOR_MS : rule.ackForMs;
   const [ackFor, setAckFor] = useState<string>();
   const [steps, setSteps] = useState(
     rule?.escalations?.map(({ contact, afterMs }) => ({ contact, after: exactDuration(afterMs) })),
+  );
+  const [told, others] = [contacts?.join() ?? '', direct || responsible];
+  const isLeftToSite = !others && !steps?.length;
+  const siteWord = (isLeftToSite && wordOf(known.find(({ isDefault }) => isDefault)?.name ?? '')) || '';
+  const unnamed =
+    others ||
+    (!isLeftToSite ? 'no one at first' : siteWord ? `${siteWord} (the site’s contact)` : 'the site’s contact');
+  const tell = (
+    <SelectField
+      label="Tell"
+      value={told}
+      options={[...new Set(['', ...names, told, ...(isLeftToSite ? [NOBODY] : [])])].map((list) => [
+        list,
+        wordOf(list) || unnamed,
+      ])}
+      onChange={(list) => setContacts(list.split(',').filter(Boolean))}
+    />
   );
   const rows = [...(steps ?? []), ...(names.length > 0 ? [{ contact: '', after: '15 minutes' }] : [])];
   const options = ['', ...names].map((name) => [name, name || 'nobody'] as const);
@@ -58,20 +65,22 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBe
     severity,
     contacts,
     notifiesScopes,
-    repeatMs: optional(durationMsOf, 'Remind every', repeat),
+    repeatMs: /^\s*(?:never|off|0)\s*$/i.test(repeat) ? 0 : optional(durationMsOf, 'Remind every', repeat),
     ackForMs: ackFor === undefined ? undefined : (optional(durationMsOf, 'Acknowledgement lasts', ackFor) ?? 0),
     escalations: steps?.map(({ contact, after }) => ({ contact, afterMs: durationMsOf('After', after) })),
   });
   const fields = (
     <>
       <div class="field-row">
-        <SelectField
-          label="Severity"
-          value={severity ?? (isWarning ? 'warning' : 'critical')}
-          options={SEVERITIES}
-          onChange={setSeverity}
+        <SelectField label="Severity" value={shownSeverity} options={SEVERITIES} onChange={setSeverity} />
+        <TextField
+          label="Remind every"
+          name="repeatMs"
+          placeholder={repeatText(repeatMsOf({ severity: shownSeverity }))}
+          hint="A duration, or never."
+          value={repeat}
+          onInput={setRepeat}
         />
-        <TextField label="Remind every" name="repeatMs" placeholder="never" value={repeat} onInput={setRepeat} />
       </div>
       <TextField
         label="Acknowledgement lasts"
@@ -80,7 +89,12 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBe
         value={ackFor ?? (ackForMs ? exactDuration(ackForMs) : '')}
         onInput={setAckFor}
       />
-      <Checklist label="Notify at once" all={names} checked={contacts ?? []} onChange={setContacts} />
+      <Checklist
+        label="Notify at once"
+        all={names}
+        checked={contacts?.filter((name) => names.includes(name)) ?? []}
+        onChange={setContacts}
+      />
       {mayBeScoped && <Tick label={`Notify ${SCOPES_TEXT}`} checked={!!byScope} onChange={setByScope} />}
       {notifiesScopes && (
         <p class="hint">These are the users who may see only some devices. Each hears of their own.</p>
@@ -104,7 +118,9 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBe
     fields,
     tell,
     read,
-    who: [wordOf(contacts?.filter(isReachable).join() ?? ''), responsible].filter(Boolean).join(' and '),
+    who: [told ? wordOf(contacts?.filter(isReachable).join() ?? '') : siteWord, responsible]
+      .filter(Boolean)
+      .join(' and '),
     later:
       steps
         ?.filter(({ contact }) => isReachable(contact))

@@ -1,8 +1,8 @@
 import { useRef, useState } from 'preact/hooks';
-import { shortWaitWarning, silenceText } from '../../../../../core/liveness/words.ts';
+import { isKnownLimit, shortWaitWarning, silenceText } from '../../../../../core/liveness/words.ts';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { selectionText } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import { selectionText, silentForMs } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { selects } from '../../../../../core/protocol/devices/selector.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { asWritten, COMPARISON } from '../../../../../core/units/conditions.ts';
@@ -23,7 +23,6 @@ import { usePolicy } from './policy.tsx';
 import { DURATIONS, Sentence } from './sentence.tsx';
 import {
   firstCondition,
-  firstDuration,
   labelFor,
   mainSubject,
   obviousSensor,
@@ -57,8 +56,6 @@ export const KINDS: Record<Example, [label: string, hint: string]> = {
   'readings dropped': ['Readings are dropped', 'A broker or gateway drops readings.'],
   'store unreachable': ['The store is unreachable', 'A gateway cannot write to its store.'],
 };
-/** The gateway's default duration of a `silent` rule. */
-const SILENT_FOR_MS = 300_000;
 const MARGIN = 'Ends when back by';
 const THRESHOLD: Example = 'any temperature < 2';
 const isAboutSites = (example: string): boolean => example.startsWith('site ');
@@ -95,7 +92,12 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const [kept, setKept] = useState(labels);
   const [destinations, setDestinations] = useState(NO_DESTINATIONS);
   const isAboutDevices = [THRESHOLD, 'battery low', 'silent', 'anomaly'].includes(kind);
-  const policy = usePolicy(rule, kind === 'battery low' || kind === 'site alert', isAboutDevices || isAboutSites(kind));
+  const direct = [
+    ...kept,
+    ...destinationsOf(destinations).map((each) => (each.channel === 'email' ? each.to.join(', ') : 'the webhook')),
+  ];
+  const isWarning = kind === 'battery low' || kind === 'site alert';
+  const policy = usePolicy(rule, isWarning, isAboutDevices || isAboutSites(kind), direct.join(' and '));
   // In a rule about sites, `form.devices` holds site names. With no rows, `idsOf` cannot mistake one for a device's label.
   const rows = isAboutSites(kind) ? [] : (devices ?? []);
   const kinds = Object.entries(KINDS).filter(([example]) => !isAboutSites(example) || hasSites || example === kind);
@@ -121,9 +123,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     if (before !== after) setMargin('');
     set({
       ...(before !== after && { until: '' }),
-      ...(when === SILENT &&
-        form.when !== SILENT &&
-        (initial || 'for' in edits) && { for: firstDuration(when, covered) }),
+      ...(when === SILENT && form.when !== SILENT && { for: '' }),
       ...change,
     });
   };
@@ -195,10 +195,6 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     onSaved();
   };
   const places = useLocations(rule?.locations);
-  const direct = [
-    ...kept,
-    ...destinationsOf(destinations).map((each) => (each.channel === 'email' ? each.to.join(', ') : 'the webhook')),
-  ];
   const who = [policy.who, ...direct, ...policy.later].filter(Boolean).join(' and ');
   const worded = (text: string): string => sentenceOf(text, covered) ?? asWritten(text, unitSystem());
   const nameOf = (device: string): string =>
@@ -225,7 +221,10 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   };
   const watched = covered.filter((row) => !row.isAway && selects(selector, row.id, factsIn(row)));
   const [slowest, silence] = [slowestOf(watched), watched.length === 1 && watched[0]?.silence];
-  const waitMs = form.when === SILENT ? (draft?.forMs ?? SILENT_FOR_MS) : undefined;
+  const limitsMs = rows.flatMap(({ id, silence }) =>
+    chosen.includes(id) && isKnownLimit(silence) ? silence.limitMs : [],
+  );
+  const waitMs = form.when === SILENT ? (draft?.forMs ?? silentForMs(limitsMs)) : undefined;
   const tooShort = slowest && waitMs !== undefined && shortWaitWarning(slowest.name, slowest.silence, waitMs);
   // A rule on a state or a battery may wait longer than the limit that was learned from the device's measurements.
   const heardMs = silence && (silence.source !== 'learned' || /[<>]/.test(form.when)) ? silence.limitMs : undefined;
@@ -237,7 +236,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       onSubmit={save}
       onClose={onClose}
     >
-      {policy.tell(direct.join(' and '))}
+      {policy.tell}
       {isAboutDevices && deviceSearch}
       {devices && isSentence(form.when) && (
         <Sentence when={form.when} devices={chosen} duration={form.for} rows={rows} onChange={reword} />
@@ -250,7 +249,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
           {draft && isSentence(form.when) && (
             <b>
               Tell {who || 'nobody'} when {event}
-              {!!draft.forMs && ` for ${DURATIONS[form.for] ?? form.for}`}
+              {!!(waitMs ?? draft.forMs) && ` for ${DURATIONS[form.for] ?? (form.for || exactDuration(waitMs ?? 0))}`}
               {draft.until && `, until ${worded(draft.until)}`}.
             </b>
           )}
@@ -370,7 +369,7 @@ function suggested(edits: Partial<Form>, about: About | undefined, rows: readonl
   const covered = rowsFor(idsOf(devices, rows), rows);
   const subject = about?.metric ? subjectFor(about.metric) : mainSubject(rows.find(({ id }) => id === devices));
   const { when = firstCondition(subject, covered) } = edits;
-  return { ...formOf(undefined), when, devices, for: isSentence(when) ? firstDuration(when, covered) : '' };
+  return { ...formOf(undefined), when, devices };
 }
 
 function formOf(

@@ -137,8 +137,8 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
         )}
         <Picker
           label="For"
-          value={duration || (when === SILENT ? '5 min' : '0')}
-          options={Object.entries(DURATIONS).slice(when === SILENT ? 1 : 0)}
+          value={duration || (when === SILENT ? '' : '0')}
+          options={Object.entries(DURATIONS).with(0, when === SILENT ? ['', 'the default time'] : ['0', DURATIONS[0]!])}
           onChange={(next) => onChange({ for: next })}
         />
       </div>

@@ -1,10 +1,11 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertSilenceRequest } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { WEEKDAYS } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import { SILENCE_FOR_MS, WEEKDAYS } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField, useDeviceRows } from '../../components/index.ts';
 import { useLocations } from '../../components/locations.tsx';
+import { exactDuration } from '../../format.ts';
 import { durationMsOf } from '../../input.ts';
 import { Checklist } from './pickers.tsx';
 import { termsOf, WhereField } from './where-field.tsx';
@@ -17,7 +18,7 @@ const KINDS = [
 const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 
 export function SilenceDialog(props: { rule: string; device?: string; onSaved: () => void; onClose: () => void }) {
-  const [duration, setDuration] = useState('1 hour');
+  const [duration, setDuration] = useState(exactDuration(SILENCE_FOR_MS));
   const [device, setDevice] = useState(props.device ?? '');
   const [[location, setLocation], places] = [useState(''), useLocations()];
   const [where, setWhere] = useState('');

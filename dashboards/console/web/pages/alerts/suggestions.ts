@@ -1,11 +1,10 @@
 import { isKnownLimit } from '../../../../../core/liveness/words.ts';
-import { COMPARISON, stateIndex, unquoted } from '../../../../../core/units/conditions.ts';
+import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
 import { OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
-import { exactDuration } from '../../format.ts';
 import { rowsFor, sentenceOf, wordingOf } from './wording.ts';
 
-/* Suggests default values for the form of a new alert rule, such as the device, the metric and the condition. */
+/* Suggests what a new alert rule is about, and its label. A setting that the user leaves alone gets the gateway's default. */
 
 export const SILENT = 'silent';
 
@@ -34,19 +33,6 @@ export function firstCondition(subject: string, rows: readonly DeviceRow[]): str
   const { words } = wordingOf(unquoted(subject), rows);
   if (words) return `${subject} == ${!/^(?:open|unlocked|unplugged|disconnected)$/i.test(words[0]!)}`;
   return `${subject} ${rows.some(({ values }) => typeof values[unquoted(subject)] === 'string') ? '==' : '>'} `;
-}
-
-/**
- * The suggested delay before an alert fires. A reading may cross its limit, or a door may be open, briefly without harm, but an alert for a
- * leak or smoke must fire at once. An empty string selects the gateway's default.
- */
-export function firstDuration(when: string, rows: readonly DeviceRow[]): string {
-  const limitMs = slowestOf(rows)?.silence?.limitMs;
-  if (when === SILENT) return limitMs ? exactDuration(limitMs) : '1 h';
-  const [, subject = '', operator, value = ''] = COMPARISON.exec(when) ?? [];
-  if (operator === undefined) return '';
-  const isOpen = operator === '==' && wordingOf(unquoted(subject), rows).words?.[stateIndex(value)] === 'open';
-  return /[<>]/.test(operator) || isOpen ? '10 min' : '0';
 }
 
 /** The device with the longest known silence limit. */

@@ -8,6 +8,7 @@ import {
   type SettingsChange,
   type SettingsView,
 } from '../../../../../core/operations/settings.ts';
+import { NOBODY } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField, UnitsField } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
@@ -18,7 +19,8 @@ type Edits = Partial<Record<SettingName, string>> & Pick<SettingsView['saved'], 
 const HINTS: Record<SettingName, string> = {
   timeZone: 'For schedules, daily totals and backups. A schedule for 06:00 then runs at 06:00 in this zone.',
   units: 'For notifications and reports, and for users and boards that have not chosen. Readings are stored as before.',
-  notify: 'Hears of every problem, such as a filling disk or a failed backup. Add contacts on the Alerts page.',
+  notify:
+    'Hears of every problem, such as a filling disk, and of alarms that name no one. Add contacts on the Alerts page.',
   retentionDays: 'The number of days to keep every reading, or "forever".',
   publicUrl: 'The address at which people open this console, such as https://farm.example/lattice.',
   trustedProxies: 'The IP addresses of your reverse proxies, separated by commas.',
@@ -50,12 +52,13 @@ export function SettingsForm({ view, onSaved, onClose }: { view: SettingsView; o
     if (name === 'units')
       return <UnitsField key={name} {...props} value={value === 'us' ? value : 'metric'} onChange={edit} />;
     if (name === 'notify') {
-      const names = [...new Set(['', ...contacts.map((contact) => contact.name), value])];
+      const names = [...new Set([...contacts.map((contact) => contact.name), NOBODY, value || NOBODY])];
       return (
         <SelectField
           key={name}
           {...props}
-          options={names.map((each) => [each, each || 'Nobody'] as const)}
+          value={value || NOBODY}
+          options={names.map((each) => [each, each === NOBODY ? 'Nobody' : each] as const)}
           onChange={edit}
         />
       );
@@ -91,7 +94,7 @@ function changeOf(edits: Edits): SettingsChange {
   return {
     timeZone,
     units,
-    notify: notify === '' ? null : notify,
+    notify,
     retentionDays:
       days === ''
         ? null

@@ -98,7 +98,7 @@ describe('a dead sensor', () => {
   );
 
   it('is reported once across a failover, a restart and the loss of the quorum', async () => {
-    await site.add({ when: WARM });
+    await site.add({ when: WARM, repeatMs: 0 });
     await report('freezer');
     await site.kill('gateway-1');
     await site.kill('gateway-2');
@@ -133,7 +133,7 @@ describe('a dead sensor', () => {
   });
 
   it('shares one message with those that die with it, without the passers-by', async () => {
-    await site.add({ when: WARM });
+    await site.add({ when: WARM, repeatMs: 0 });
     await report('car', 6 * S);
     await report('a b c d');
     await report('c d', 20 * S);

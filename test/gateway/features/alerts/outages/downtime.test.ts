@@ -50,6 +50,7 @@ describe('downtimeOf', () => {
 });
 
 describe('downtimeEvents', () => {
+  const notifications = { contacts: { named: (targets: string[]) => targets.filter((each) => each !== 'site') } };
   const keys = { siteKey: 'a-site-key-for-tests' };
   const rule = (name: string, when: string, ...hosts: string[]): Rule => {
     const secret = encryptDestinations(
@@ -82,7 +83,7 @@ describe('downtimeEvents', () => {
     [undefined, ['site:', 'nodes:mqtt,to/0', 'thaw:to/1,contact/o']],
   ])('tells each destination once of an outage of %s ms', (downMs, expected) => {
     const downtime: Downtime = { fromMs: STOP_MS, toMs: START_MS, downMs, summary: '' };
-    const events = downtimeEvents(downtime, { site: 'home', rules, keys });
+    const events = downtimeEvents(downtime, { site: 'home', rules, keys, notifications });
     expect(events.map(({ notification, targets }) => `${notification.rule}:${targets}`)).toEqual(expected);
   });
 });

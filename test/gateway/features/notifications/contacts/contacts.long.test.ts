@@ -94,7 +94,7 @@ it("gives ntfy contacts the server's new login, and leaves them at their server"
   await cli('alert contact test phone');
   const headers = { authorization: basicAuthHeader('farm', 'secret') };
   expect(mock.requests.at(-1)).toMatchObject({ path: `/${topic}`, headers });
-  const mine = expect.objectContaining({ name: 'phone', isMine: true, isDefault: true });
+  const mine = expect.objectContaining({ name: 'phone', isMine: true });
   expect(await site.node.json('alert contact list')).toContainEqual(mine);
 });
 
@@ -183,7 +183,7 @@ it("sets up a shop's manager, a rule for all managers and the silence of a shop"
   await publish({ chill: 1 }, 'case-1', 'case-2');
   for (const at of [1, 2]) await soon(() => cli(`device set case-${at} --location Shop-${at}`));
   expect(await cli('alert add cases --notify-scopes --when', 'chill > 5')).toMatch(
-    /notifies: MQTT, the people responsible for the device\..*Try it with/s,
+    /notifies: MQTT, the people responsible for the device, again every 4h\..*Try it with/s,
   );
   await expect(cli('alert contact add ivy --ntfy --user ivy')).rejects.toThrow('There is no user ivy.');
   await cli(`user add ivy --role staff --location shop-1 --password ${PASSWORD}`);
@@ -205,10 +205,11 @@ it("sets up a shop's manager, a rule for all managers and the silence of a shop"
   await publish({ chill: 9 }, 'case-2');
   await soon(() => expect(bodiesAt(owner.topic).join()).toContain('case-2'));
   expect(bodiesAt(topic).join()).not.toContain('case-2');
-  await cli('site set --notify default');
+  await cli('site set --notify nobody');
 
   expect(await cli('alert edit cases --for 1m')).toContain('the people responsible');
   expect(await cli('alert edit cases --no-notify-scopes')).toContain('To reach a person');
+  await cli('site set --notify default');
   await cli('alert remove cases');
 });
 
@@ -226,7 +227,8 @@ it("notifies another contact in place of a removed operator's phone", async () =
   expect(bodiesAt(topic).join()).not.toContain('crypt');
   await expect(cli('status')).rejects.toThrow('The contact abe gets no alerts');
   await cli('alert remove leak');
-  await cli('site set --notify default');
+  // The first contact's mail server has stopped.
+  await cli('site set --notify nobody');
 });
 
 it('sends staff only their own alerts, and nothing once they are removed', async () => {
