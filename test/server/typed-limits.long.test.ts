@@ -84,3 +84,17 @@ it('keeps the meaning of a stored rule that is edited or written back', async ()
     when: 'temperature > 30 or temperature < 0',
   });
 });
+
+it('takes units in exports, records and formulas, and leaves other conditions alone', async () => {
+  const exported = 'data export --device fridge --metric temperature --every 1d --format csv --above';
+  await expect(cli(exported, '41')).rejects.toThrow('needs a unit');
+  await cli(exported, '41F');
+  const month = new Date().toISOString().slice(0, 7);
+  const { sections } = await json(`data report --device fridge --metric temperature --month ${month} --max 5C`);
+  expect(sections[0].limits).toMatchObject([{ value: 41 }]);
+  const { settings } = await json('metric add fridge warm --formula', 'temperature > 41F ? 1 : 0');
+  expect(settings.formula).toBe('temperature > 5 ? 1 : 0');
+  await cli('metric set fridge temperature --sent-in °F');
+  for (const when of ['silent', 'battery low', 'disk > 80%', 'door == open', 'any temperature > 41F', 'rain > 0'])
+    await cli('alert add other --replace --when', when);
+});
