@@ -296,12 +296,13 @@ export function meaningOf(
 /** Like `meaningOf`, for a metric that is read as a meter. A power becomes a net meter in kWh, and any other measurement a total. */
 export function meterMeaningOf(name: string, facts: MetricFacts): Omit<Column, 'field' | 'metric' | 'era'> {
   const own = meaningOf(name, facts);
-  const kwPerUnit = KW_PER_UNIT.get(own.unit);
+  // A power whose unit is unknown is still no total. Its energy has no unit, and so no cost.
+  const kwPerUnit = KW_PER_UNIT.get(own.unit || (metricOf(name)?.symbol ?? ''));
   if (own.kind !== 'measurement') return own;
   return {
     ...own,
     isGuess: false,
-    ...(kwPerUnit ? { unit: 'kWh', kind: 'net', kwPerUnit } : { kind: counterKindOf(name) }),
+    ...(kwPerUnit ? { unit: own.unit && 'kWh', kind: 'net', kwPerUnit } : { kind: counterKindOf(name) }),
   };
 }
 
@@ -314,7 +315,8 @@ function columnsOf(request: ExportRequest, site: Describer, device: string, fiel
     if (!isNamed && (isByNameOnly || !isSelected(request.metric, name))) return [];
     return (site.erasOf?.(device, name) ?? [undefined]).flatMap((era) => {
       const plain = meaningOf(name, era?.facts ?? site.describe(device, name));
-      const hasConsumption = site.hasRole?.(device, name) || (isNamed && KW_PER_UNIT.has(plain.unit));
+      const hasConsumption =
+        site.hasRole?.(device, name) || (isNamed && KW_PER_UNIT.has(plain.unit || (metricOf(name)?.symbol ?? '')));
       const asked = request.kind ?? (request.counter === false ? 'measurement' : undefined);
       const isMeter = request.every && !asked && (request.counter || (request.onlyCounters && hasConsumption));
       const own = isMeter ? meterMeaningOf(name, plain) : plain;
@@ -387,6 +389,10 @@ async function* counterRows(
     const cells = [null, null, null, null, amount, unit, [...notes].join(' '), ...flows, null, ...cost];
     yield [fromMs, device, metric, ...cells.map((cell) => (typeof cell === 'number' ? rounded(cell) : cell))];
   }
+  if (unit === '' && metricOf(field)?.symbol && warnings.length < WARNINGS_MAX)
+    warnings.push(
+      `The unit of ${JSON.stringify(metric)} of ${JSON.stringify(device)} is unknown, so it has no cost. Confirm it on the console's Home page, or see \`lattice metric units\`.`,
+    );
   if ((isHidden || isDoubtful) && warnings.length < WARNINGS_MAX) warnings.push(kindWarning(series, isHidden));
 }
 

@@ -1,7 +1,7 @@
 export { matchesPattern } from '../protocol/index.ts';
 export type { Summary } from './aggregate.ts';
 export { type Days, encodeSteps, joinDays } from './consumption/day-steps.ts';
-export { type Calibration, type ConsumptionQuery, consumptionOf } from './consumption/index.ts';
+export { type Calibration, type ConsumptionQuery, consumptionOf, intendedScale } from './consumption/index.ts';
 export {
   asTaken,
   catchUp,

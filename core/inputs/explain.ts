@@ -11,6 +11,7 @@ import {
   storedMetrics,
   unitInName,
 } from '../protocol/index.ts';
+import { guessesUnits, isGuessDoubtful } from '../units/assumed.ts';
 import type { RuledMessage } from './added-rules.ts';
 import type { InputsConfig } from './config.ts';
 import { asObject, tryParse } from './decoder.ts';
@@ -82,7 +83,7 @@ function faultOf({ code, message }: LatticeError): DecodeFault {
 }
 
 function deviceResult(
-  { site, device, reading, availability, meta, error }: DeviceUpdate,
+  { site, device, input, reading, availability, meta, error }: DeviceUpdate,
   receivedMs: number,
 ): ExplainedDevice {
   const state = { site, device, availability, meta, error: error && faultOf(error) };
@@ -92,7 +93,11 @@ function deviceResult(
   const fields = Object.entries(point.fields).map(
     ([name, value]) => [name, typeof value === 'string' ? value : Number(value)] as const,
   );
-  const units = fields.map(([name]) => [name, metricOf(name)?.symbol ?? unitInName(name)]).filter(([, unit]) => unit);
+  const isUnknown = (name: string): boolean =>
+    guessesUnits(input) && !reading.convertedFrom?.[name] && isGuessDoubtful(name, reading.metrics, input);
+  const units = fields
+    .map(([name]) => [name, !isUnknown(name) && (metricOf(name)?.symbol ?? unitInName(name))])
+    .filter(([, unit]) => unit);
   return {
     ...state,
     // biome-ignore lint/style/noRestrictedGlobals: formats a timestamp, and reads no clock

@@ -88,6 +88,7 @@ function createDecoder(
       if (rule === undefined) return observation;
       // A codec's own options, such as its units, also hold for a device that has a narrower rule.
       const codecRule = codecRuleOf(ofTopic) ?? rule;
+      observation.rule = codecRule.topic;
       return refine(rule, codecRule === rule ? observation : refine(codecRule, observation, access), access);
     };
     const decode = (found: InputRoute): Observation[] => {
@@ -115,7 +116,9 @@ function createDecoder(
         ...scopeOf(input, key),
       };
       if (input === 'rule')
-        return decodeByRule(found.rule, routed, access, fieldsOf).map((report) => observe(report, input));
+        return decodeByRule(found.rule, routed, access, fieldsOf).map((report) =>
+          observe({ ...report, rule: found.rule.topic }, input),
+        );
       if (input === 'influxdb') return decodeInfluxPoints(routed).map((report) => observe(report, input));
       const { decode: read, switching } = descriptorOf(input);
       return read(routed).flatMap((report) => {

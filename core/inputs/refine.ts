@@ -1,4 +1,6 @@
 import { convertUnit, type FieldRole, metricOf, type Observation } from '../protocol/index.ts';
+import { guessesUnits, isThousandfold } from '../units/assumed.ts';
+import { isBareBattery } from '../units/battery-scale.ts';
 import type { InputRule, InputsConfig } from './config.ts';
 import type { Access } from './declarations.ts';
 import { leavesOf } from './fields.ts';
@@ -37,7 +39,12 @@ export function refine(rule: InputRule, observation: Observation, access: Access
     const sent = own(units, source);
     const isConverted = sent !== undefined && typeof value === 'number' && optionOf(rule.units, source) === undefined;
     const converted = isConverted ? convertUnit(source, value, sent) : undefined;
-    const unit = converted === undefined ? (sent ?? metricOf(source)?.symbol) : metricOf(source)?.symbol;
+    // A guess is not passed on as a stated unit. Only a safe one follows its field to a name that implies none.
+    const isRenamed = metricOf(optionOf(rule.rename, source) ?? source) === undefined;
+    const isKnown =
+      !guessesUnits(observation.input) || (isRenamed && !isThousandfold(source) && !isBareBattery(source));
+    const assumed = isKnown || converted !== undefined ? metricOf(source)?.symbol : undefined;
+    const unit = converted === undefined ? (sent ?? assumed) : assumed;
     const [field] = transform(rule, '', { source, value: converted ?? value, unit }, issues);
     if (field === undefined) continue;
     const wanted = field.name ?? source;

@@ -32,6 +32,7 @@ import {
   storedName,
   timeKeysOf,
 } from '../protocol/index.ts';
+import { isThousandfold } from '../units/assumed.ts';
 import { unpack } from './codec/unpack.ts';
 import { BINARY_FORMATS, type InputRule } from './config.ts';
 import type { Access } from './declarations.ts';
@@ -339,6 +340,8 @@ export function transform(
   const field = { source, value, name, isText, label, isSuperseded, unit: option(rule.units) ?? unit };
   const [scale, offset] = [option(rule.scale), option(rule.offset)];
   if ((scale === undefined && offset === undefined) || parseValue(value) === null) return [field];
+  // A rule that scales a current, a power or an energy has brought it to the metric's unit.
+  if (isThousandfold(name)) field.unit ??= metricOf(name)?.symbol;
   // Leave a probe's error value, such as -127, unchanged: with an offset added, it would pass for a reading.
   if (isProbeMarker(name, parseValue(value), field.unit) && !rescalesMarker(scale)) return [field];
   const raw = Number(parseValue(value));

@@ -44,8 +44,12 @@ export interface DeviceSnapshot {
   address?: string;
   /** For a device behind a bridge, commands for the address `from` go to `to`, its id. `named` has its present name. */
   route?: { from: string; to: string; named: string };
-  /** Units by metric name, only for metrics that are not in the built-in metric table. */
+  /** Units by metric name, for metrics that are not in the built-in metric table. Any metric whose unit is unknown has ''. */
   units?: Record<string, string>;
+  /** The metrics whose unit nobody has stated or confirmed, including the unknown ones. */
+  guessedUnits?: string[];
+  /** The topic of the input rule that last read the device's messages. */
+  rule?: string | undefined;
   /** Display labels by metric: the user's label, or else the device's own name for a metric that is stored under another name. */
   labels?: Record<string, string>;
   /** By metric, the words shown for true and false, such as `open/closed`. The user's setting overrides the device's declaration. */

@@ -11,8 +11,14 @@ const metricViewSchema = z.object({
   value: value.describe('The latest value; null if it is unavailable.'),
   raw: value.describe('The latest value before calibration and the range check.'),
   unit: z.string().optional(),
-  markedUnit: z.string().optional().describe('`Δ°C` for a difference of temperatures, `?°C` if it may be one.'),
-  isUnitAssumed: z.boolean().optional().describe("Only the metric's name implies its unit."),
+  markedUnit: z
+    .string()
+    .optional()
+    .describe('`Δ°C` for a difference of temperatures, `?°C` if it may be one, and `?` for an unknown unit.'),
+  isUnitAssumed: z
+    .boolean()
+    .optional()
+    .describe("Only the metric's name implies its unit. Without `unit`, that guess is too doubtful to use."),
   settings: metricSettingSchema,
   sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
   outOfRange: z.int().describe('Values that were outside the valid range, error values, or flagged as invalid.'),
@@ -34,6 +40,7 @@ const setRequestSchema = z.strictObject({
   min: min.nullable(),
   max: max.nullable(),
   unit: unit.nullable(),
+  sentIn: metricSettingSchema.shape.sentIn.nullable(),
   label: label.nullable(),
   states: states.nullable(),
   counter: counter.nullable(),
@@ -53,6 +60,22 @@ const addRequestSchema = namedSchema.extend({
 });
 export type AddRequest = z.output<typeof addRequestSchema>;
 
+const all = z
+  .boolean()
+  .optional()
+  .describe("`sentIn` and `label` also hold for every other device of this one's model or input rule, now and later.");
+const unknownUnitSchema = z.object({
+  device: z.string().describe('One of the devices.'),
+  name: z.string().describe('Its label, or else its name.'),
+  metric: z.string(),
+  value,
+  model: z.string().optional(),
+  rule: z.string().optional().describe("The input rule's topic, for devices without a model."),
+  devices: z.int().describe('How many devices of that model or rule lack the unit.'),
+  choices: z.array(z.string()).describe('The likely units.'),
+});
+export type UnknownUnit = z.output<typeof unknownUnitSchema>;
+
 const limit = typedLimit.nullish();
 const change = { ...ofDevice, isSelfAudited: true, response: metricChangedSchema } as const;
 
@@ -63,13 +86,21 @@ export const METRIC_SETTINGS = {
     query: z.object({ device: meshName.optional() }),
     response: z.array(metricViewSchema),
   }),
+  unknownUnits: operation(
+    'GET /unknown-units',
+    'List the metrics whose unit must be confirmed, by model or input rule.',
+    {
+      console: true,
+      response: z.array(unknownUnitSchema),
+    },
+  ),
   set: operation(
     'POST /devices/:site/:device/metrics',
     "Change a metric's calibration, valid range, kind, unit or label. An absent option is kept, and null clears one.",
     {
       ...change,
       audit: 'metric.set',
-      body: setRequestSchema.extend({ formula, maxAgeMs, offset: limit, min: limit, max: limit, storedUnits }),
+      body: setRequestSchema.extend({ formula, maxAgeMs, offset: limit, min: limit, max: limit, storedUnits, all }),
     },
   ),
   add: operation(

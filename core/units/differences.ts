@@ -20,10 +20,11 @@ const KEEPS_WEIGHT = ['min', 'max', 'avg', 'clamp', 'round', 'floor', 'ceil'];
 
 /**
  * A metric's unit, to pass to `displayUnit`. °C gets the prefix `Δ` if the metric's formula or name shows that it is a temperature
- * difference, and `?` if it could be either a temperature or a difference.
+ * difference, and `?` if it could be either a temperature or a difference. A known metric whose unit is unknown gets `?` alone.
  */
 export function markedUnit(metric: string, device: Device = {}): string | undefined {
   const unit = unitOf(metric, device);
+  if (unit === '' && metricOf(metric)?.symbol) return MARKS.unclear;
   const weight = CELSIUS.test(unit ?? '') ? weightOf(metric, device, new Map()) : 1;
   return weight === 1 ? unit : (weight === 0 ? MARKS.difference : MARKS.unclear) + unit;
 }
@@ -37,8 +38,8 @@ export function markedUnits(device: Device, metrics?: string[]): { markedUnits?:
 }
 
 function unitOf(metric: string, { units = {}, settings }: Device): string | undefined {
-  const stated = Object.hasOwn(units, metric) ? units[metric] : undefined;
-  return metricIn(metric, stated)?.symbol ?? settings?.[metric]?.unit ?? stated;
+  const given = settings?.[metric]?.unit ?? (Object.hasOwn(units, metric) ? units[metric] : undefined);
+  return given === '' ? given : (metricIn(metric, given)?.symbol ?? given);
 }
 
 function weightOf(metric: string, device: Device, known: Map<string, Weight>): Weight {

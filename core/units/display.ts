@@ -53,8 +53,10 @@ export interface DisplayUnit extends Conversion {
 /**
  * Returns the conversions between a metric's stored unit and the unit shown in `system`. The stored unit is fixed for a built-in metric,
  * and is otherwise `unit`. In both cases, a `unit` of `Δ°C` is converted as a temperature difference, and `?°C` is not converted.
+ * `?` alone stands for an unknown unit.
  */
 export function displayUnit(system: UnitSystem, metric: string, unit = ''): DisplayUnit {
+  if (unit === MARKS.unclear) return displayUnit(system, '');
   const row = metricIn(metric, unit);
   const mark = Object.values(MARKS).find((each) => unit.startsWith(each) && CELSIUS.test(unit.slice(1)));
   const stored = row?.symbol ?? unit.slice(mark?.length);

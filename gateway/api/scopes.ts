@@ -47,6 +47,8 @@ export function visibleEntry(entry: DeviceEntry, sees: Sees): DeviceEntry | unde
       ['metrics', 'units', 'labels', 'states', 'roles', 'kinds', 'settings', 'raw', 'outOfRange'],
       has,
     ),
+    ...(entry.guessedUnits && { guessedUnits: entry.guessedUnits.filter(has) }),
+    ...(entry.rule && { rule: undefined }),
     ...(entry.overdue && { overdue: entry.overdue.filter(has) }),
     ...(entry.issues && { issues: entry.issues.filter(({ field }) => has(field)) }),
   };

@@ -7,6 +7,7 @@ import { BOARD_RECORDS } from './boards/boards.ts';
 import { METER_LIST } from './energy/collection.ts';
 import { FLEET_TOKENS, PI_REQUESTS } from './enrolment/collection.ts';
 import { MEMBERS } from './hub/collection.ts';
+import { CONFIRMED_UNITS } from './metrics/confirmations.ts';
 import { NOTE_RECORDS } from './notes/notes.ts';
 import { CONTACT_SERVICES, CONTACTS } from './notifications/index.ts';
 import { INSTALL_TOKENS } from './pi/tokens.ts';
@@ -31,6 +32,7 @@ export const COLLECTIONS: readonly Declaration[] = [
   NOTE_RECORDS,
   PRICE_LIST,
   METER_LIST,
+  CONFIRMED_UNITS,
   MAIL_LIST,
   SIGN_ON,
   SESSIONS,

@@ -121,7 +121,7 @@ export class MetricSettings {
   copyCalibrations(from: string, to: string, untilMs = Number.POSITIVE_INFINITY): void {
     const { shared } = this.#options;
     for (const { leaf, value } of [...(shared.state.doc(METRIC_COLLECTION, from)?.leaves() ?? [])]) {
-      if (!/^=(?:scale|offset)\./.test(leaf)) continue;
+      if (!/^=(?:scale|offset|sentIn)\./.test(leaf)) continue;
       const place = { collection: METRIC_COLLECTION, key: to, leaf };
       const [versions, own] = [
         versionsOf(value).filter(([ms]) => ms < untilMs),

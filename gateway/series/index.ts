@@ -1,5 +1,5 @@
+export { type BatteryScale, isBareBattery, mayBeBattery, nextScale } from '../../core/units/battery-scale.ts';
 export { FLAGS, liveValue, NONE, ReadingBatch, rawValue } from './batch.ts';
-export { type BatteryScale, isBareBattery, mayBeBattery, nextScale } from './battery-scale.ts';
 export { correctedMsOf, deviceClockOf, takenMsOf } from './device-clock.ts';
 export { decodedFields, interned, Reshape, type Stage } from './reshape.ts';
 export { Column, DeviceRow, Layout, Shape, type StoredFields } from './rows.ts';

@@ -11,6 +11,7 @@ import {
   SIMULATOR,
   valuesOf,
 } from '../../core/protocol/index.ts';
+import { guessesUnits } from '../../core/units/assumed.ts';
 import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
@@ -19,7 +20,6 @@ import {
   type DeviceRegistry,
   type Discovery,
   keepFirstUnits,
-  passesUnitsOn,
 } from '../devices/registry/index.ts';
 import type { DeviceNames, EditLog } from '../edits/index.ts';
 import type { EditFilter } from '../pipeline/edit-filter.ts';
@@ -94,7 +94,7 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       devices.remove(site, device);
     },
     noteUpdate: (
-      { site, device, ownName, input, address, route, isOnlyIfKnown, label, meta, availability, reading },
+      { site, device, ownName, input, rule, address, route, isOnlyIfKnown, label, meta, availability, reading },
       { shard, receivedMs, account: marked = '' },
     ) => {
       if (isOnlyIfKnown && !(devices.state ? devices.state.devices.get(site, device) : registry.find(site, device)))
@@ -141,9 +141,10 @@ export function liveStateSink(parts: Parts): IntakeOptions['registry'] {
       const issues = settings
         ? all?.filter((issue) => reading.issues?.includes(issue) || !isCorrecting(settings.get(issue.field)))
         : all;
-      const convertedFrom = reading.convertedFrom && passesUnitsOn(input) ? reading.convertedFrom : undefined;
-      if (issues ?? convertedFrom ?? reading.units ?? reading.labels ?? reading.roles ?? reading.states)
-        devices.state?.noteFields(site, device, { ...reading, convertedFrom, issues }, receivedMs);
+      const convertedFrom = reading.convertedFrom && guessesUnits(input) ? reading.convertedFrom : undefined;
+      const ruled = rule === undefined ? undefined : { rule, metrics: reading.metrics };
+      if (issues ?? ruled ?? convertedFrom ?? reading.units ?? reading.labels ?? reading.roles ?? reading.states)
+        devices.state?.noteFields(site, device, { ...reading, convertedFrom, issues, ruled }, receivedMs);
     },
     fieldsOf: (key) => devices.state?.budget.metricsOf(key) ?? [],
     noteBatch: (batch, from, to) => registry.noteBatch(batch, from, to),

@@ -26,7 +26,7 @@ it('gives consumption for a unit in a name, and alerts only of the battery that 
   await publish(node, 'mesh/v1/home/water/state', { history, battery: 3.94 });
   await publish(node, 'mesh/v1/home/full/state', { batteryLevel: 3, batteryLow: 0 });
   await publish(node, 'mesh/v1/home/flat/state', { batteryLevel: 1, batteryLow: 1 });
-  await shows(node, 'water', { units: { total_m3: 'm³', battery: 'V' } });
+  await shows(node, 'water', { units: { total_m3: 'm³', battery: '' } });
   await eventually(async () =>
     expect(await node.cli('data consumption --device water --every 1d')).toMatch(/total_m3 \(m³\).*Total +2\n/s),
   );
@@ -40,14 +40,16 @@ it('says which units are guessed from a name, until they are corrected or confir
   const json = { from: 'n', current: 83.5, voltage: 4, power: '2 kW', depth_cm: 3, humidity: 40 };
   await publish(node, 'msh/!a1b2c3d4', json);
   await eventually(async () =>
-    expect(await node.cli('device show n')).toContain('from the name: current in A, depth_cm in cm, voltage in V.'),
+    expect(await node.cli('device show n')).toContain(
+      'Unknown units: current. Units guessed from the name: depth_cm in cm, voltage in V.',
+    ),
   );
   await expect(node.cli('metric set n current --sent-in V')).rejects.toThrow('cannot be converted');
   for (const step of ['current --sent-in mA', 'voltage --sent-in V', 'depth_cm --sent-in mm'])
     await node.cli(`metric set n ${step}`);
   await publish(node, 'msh/!0badcafe', json);
   await shows(node, 'n', { metrics: { current: 0.0835, voltage: 4 }, units: { depth_cm: 'mm' } });
-  expect(await node.cli('device show n')).not.toMatch(/guessed|!/);
+  expect(await node.cli('device show n')).not.toMatch(/guessed|Unknown|!/);
 });
 
 it('keeps a field in its first unit', async () => {

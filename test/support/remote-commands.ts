@@ -27,6 +27,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['input source plug/level', /has a codec/, 2],
   ['input remove plug/level', /Removed the rule/],
   ['metric list', /METRIC +VALUE|No metrics yet/],
+  ['metric units', /LIKELY UNITS|No unit needs/],
   ['metric set plug level --offset -1', /No device named plug has reported/, 1],
   ['metric add plug twice --formula 2*level', /No device named plug has reported/, 1],
   ['metric remove plug twice', /No device named plug has reported/, 1],

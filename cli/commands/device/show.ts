@@ -84,12 +84,15 @@ export function deviceShow(name: string, options: ListOptions): Promise<number> 
   );
 }
 
-/** A note on the units that only a name implies. */
+/** Notes on the units that nobody has stated. */
 async function assumedUnitNotes(options: ListOptions, device: string): Promise<string[]> {
   const views = await callSite(options, METRIC_SETTINGS.list, { query: { device } }).catch(() => []);
-  const assumed = views.filter(({ isUnitAssumed }) => isUnitAssumed).map(({ metric, unit }) => `${metric} in ${unit}`);
+  const open = views.filter(({ isUnitAssumed }) => isUnitAssumed);
+  const unknown = open.flatMap(({ metric, unit }) => (unit ? [] : metric)).join(', ');
+  const guessed = open.flatMap(({ metric, unit }) => (unit ? `${metric} in ${unit}` : [])).join(', ');
+  const notes = [unknown && `Unknown units: ${unknown}.`, guessed && `Units guessed from the name: ${guessed}.`];
   const step = pasteableText(`To correct or confirm one: lattice metric set ${device} METRIC --sent-in UNIT`);
-  return assumed.length > 0 ? [`${oneLine(`Units guessed from the name: ${assumed.join(', ')}.`, 500)}\n${step}`] : [];
+  return open.length > 0 ? [`${oneLine(notes.join(' ').trim(), 500)}\n${step}`] : [];
 }
 
 /** A note if the device has values that no alert sees. */

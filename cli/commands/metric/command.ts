@@ -19,6 +19,10 @@ export function addMetricCommands(program: Command): void {
     .description('list metrics with their latest and raw values and their settings')
     .details('\nExamples:\n  $ lattice metric list\n  $ lattice metric list cellar')
     .run(async (options, device) => (await load()).listMetrics(device, options));
+  meshOptions(metric.command('units'))
+    .description('list the metrics whose unit is unknown until you confirm it')
+    .details('\nExamples:\n  $ lattice metric units\n  $ lattice metric set plug energy --sent-in Wh --all')
+    .run(async (options) => (await load()).listUnknownUnits(options));
   meshOptions(metric.command('set <device> <metric>'))
     .description('calibrate a metric, or set its valid range, kind, unit or label')
     .option('--scale <factor>', 'multiply the raw value', number)
@@ -27,6 +31,7 @@ export function addMetricCommands(program: Command): void {
     .option('--max <number>', 'treat a higher corrected value as unavailable', amount)
     .option('--unit <unit>', 'unit of the corrected value, if the device states none or a wrong one')
     .option('--sent-in <unit>', 'unit that the device sends without saying so; sets the scale and offset')
+    .option('--all', 'with --sent-in: also for every other device of its model or input rule, now and later')
     .option('--label <text>', 'name to show in the console and Home Assistant')
     .option('--states <on/off>', 'words to show for true (1) and false (0), such as open/closed')
     .addOption(kindOption('what the numbers mean, for consumption').conflicts('counter'))

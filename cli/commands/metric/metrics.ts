@@ -11,7 +11,6 @@ import {
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
-import { sentIn } from '../../../core/units/assumed.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { settingText } from '../../views/metric-setting.ts';
@@ -34,10 +33,24 @@ export async function listMetrics(device: string | undefined, options: Options):
   return printResult(options.json, views, text);
 }
 
+export async function listUnknownUnits(options: Options): Promise<number> {
+  const all = await callSite(options, METRIC_SETTINGS.unknownUnits);
+  const rows = all.map(({ device, metric, value, choices, model, rule, devices }) =>
+    [device, metric, value ?? '-', choices.join(', '), model ?? rule ?? '-', devices].map((cell) =>
+      oneLine(String(cell)),
+    ),
+  );
+  const text = `${table(['DEVICE', 'METRIC', 'VALUE', 'LIKELY UNITS', 'MODEL OR RULE', 'DEVICES'], rows)}
+
+To confirm one: lattice metric set DEVICE METRIC --sent-in UNIT. Add --all for every device of its model or rule.`;
+  return printResult(options.json, all, all.length === 0 ? 'No unit needs to be confirmed.' : text);
+}
+
 export function setMetric(device: string, metric: string, options: Options): Promise<number> {
-  const converting = typeof options['sentIn'] === 'string' && sentIn(metric, options['sentIn']);
-  const given = SETTABLE.filter((name) => options[name] !== undefined).map((name) => [name, options[name]]);
-  return change(device, { metric, ...converting, ...Object.fromEntries(given) }, options);
+  const given = [...SETTABLE, 'sentIn', 'all']
+    .filter((name) => options[name] !== undefined)
+    .map((name) => [name, options[name]]);
+  return change(device, { metric, ...Object.fromEntries(given) }, options);
 }
 
 export async function clearMetric(device: string, metric: string, options: Options): Promise<number> {

@@ -13,7 +13,7 @@ import type { Tail } from './tail.ts';
 import { type Consumption, countTotals, type TotalOptions, type TotalPages, usagesOf } from './totals.ts';
 import { WINDOW } from './window.ts';
 
-export type { Calibration, Consumption, OnShare } from './totals.ts';
+export { type Calibration, type Consumption, intendedScale, type OnShare } from './totals.ts';
 
 /** Readings per page. Each becomes several objects, which in a larger page would outlive V8's young generation and triple the CPU time. */
 const PAGE_READINGS = 400;

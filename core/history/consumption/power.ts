@@ -6,7 +6,7 @@
 import { bucketStart, DAY_MS, HOUR_MS, MINUTE_MS } from '../../time/index.ts';
 import { GAP_MS_MIN, GAP_PAUSES } from '../means/holds.ts';
 import type { Usage } from './counter.ts';
-import { type Calibration, calibrationAt, calibrationOf, type TotalPages } from './totals.ts';
+import { type Calibration, calibrationAt, calibrationOf, intendedScale, type TotalPages } from './totals.ts';
 import type { Note } from './window.ts';
 
 const PAUSE_MS_MAX = 25 * HOUR_MS;
@@ -46,7 +46,7 @@ export async function* energiesOf(
   const steps: Usage[] = [];
   const present = calibrations.at(-1)?.scale ?? 1;
   const add = (fromMs: number, toMs: number, kw: number, note?: Note): void => {
-    const factor = Math.abs((calibrationAt(calibrations, fromMs)?.scale ?? 1) / present);
+    const factor = Math.abs(intendedScale(calibrations, calibrationAt(calibrations, fromMs)) / present);
     if (fromMs < toMs) steps.push({ fromMs, toMs, amount: (kw * (toMs - fromMs)) / HOUR_MS / factor, factor, note });
   };
   for await (const page of pages) {
@@ -54,7 +54,8 @@ export async function* energiesOf(
       // The present scale's sign applies to the past too, as for a counter, so that a scale of -1 corrects a reversed clamp.
       const own =
         calibrationOf(calibrations, raw, last) ?? calibrationAt(calibrations, timeMs + Math.max(0, widthMs - 1));
-      const toKw = Math.sign((own?.scale ?? 1) * present) * kwPerUnit;
+      const scale = own?.scale ?? 1;
+      const toKw = Math.sign(scale * present) * kwPerUnit * Math.abs(intendedScale(calibrations, own) / scale);
       const { tail } = end;
       if (tail) {
         const [untilMs, note] = holdOf(tail, timeMs);

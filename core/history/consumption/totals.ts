@@ -112,6 +112,16 @@ export async function* countTotals(
 export const calibrationAt = (all: readonly Calibration[], timeMs: number): Calibration | undefined =>
   all.length === 0 ? undefined : all.findLast(({ fromMs }) => fromMs <= timeMs);
 
+/**
+ * The scale that readings under the calibration `own` should have had. A confirmed unit tells what the device has always sent, so it also
+ * holds for the readings before it. Any other calibration leaves the past unchanged.
+ */
+export function intendedScale(all: readonly Calibration[], own: Calibration | undefined): number {
+  const isOpen = own?.sentIn !== undefined || own?.scale === undefined;
+  const confirmed = isOpen && all.findLast(({ sentIn, fromMs }) => sentIn && fromMs >= (own?.fromMs ?? -Infinity));
+  return (confirmed || own)?.scale ?? 1;
+}
+
 /** Finds the calibration that turned `raw` into `value`. The timestamp cannot tell, since a backfill is calibrated on arrival. */
 export function calibrationOf(
   all: readonly Calibration[],
@@ -154,7 +164,8 @@ export async function* usagesOf(
       const calibration = calibrationAt(all, summary.timeMs);
       // Skip a rollup during which the calibration changed, since it mixes values of both calibrations.
       if (widthMs > 0 && calibration !== calibrationAt(all, summary.timeMs + widthMs - 1)) continue;
-      const { scale = 1, offset = 0 } = calibrationOf(all, raw, last) ?? calibration ?? {};
+      const own = calibrationOf(all, raw, last) ?? calibration;
+      const { scale = 1, offset = 0 } = own ?? {};
       if ((calibrationAt(all, lastMs)?.formula ?? calibration?.formula) !== calibration?.formula) {
         if (tail) return;
         for (const _ of counter.end()) await pause?.();
@@ -162,7 +173,7 @@ export async function* usagesOf(
         emit({ fromMs: lastMs, toMs: summary.timeMs, amount: 0, note: 'jump' });
       }
       // `factor` converts the consumption back to the scale that applied to this reading, so that recalibrating leaves the past unchanged.
-      const factor = Math.abs(scale / present);
+      const factor = Math.abs(intendedScale(all, own) / present);
       for (const { timeMs, value, note } of samplesOf(
         summary,
         isNet ? (previous ?? summary.min + summary.max - last) : undefined,

@@ -35,7 +35,7 @@ export const NOTES: Record<string, string> = {
   'other-meter': 'the price names a meter that is not a main or export meter here',
   'unknown-kind':
     "the readings do not rise like a meter's; if each is the use in an interval, set that as the metric's kind",
-  'wrong-unit': "a meter's unit does not fit",
+  'wrong-unit': "a meter's unit is unknown or does not fit",
   'unmetered-source': 'what generates the export has no meter',
   'no-export-meter': 'too high if any solar power is exported',
   'runs-backwards': 'an export meter also ran backwards, which is not counted',

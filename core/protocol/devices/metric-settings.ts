@@ -12,6 +12,9 @@ export const metricSettingSchema = z
     min: z.number().describe('A lower value is unavailable.'),
     max: z.number().describe('A higher value is unavailable.'),
     unit: text.max(32, 'must be at most 32 characters'),
+    sentIn: text
+      .max(32, 'must be at most 32 characters')
+      .describe('The unit that the device sends without stating it. It sets the scale and offset, or the unit.'),
     label: text,
     states: text
       .regex(/^([^/]+)\/(?!\1$)[^/]+$/, 'must be two different words, such as open/closed')

@@ -146,6 +146,7 @@ function updateOf(
       site,
       device,
       input,
+      rule: observation.rule,
       label,
       address,
       route,

@@ -143,7 +143,7 @@ export class Fields {
       this.#reading.convertedFrom ??= {};
       this.#reading.convertedFrom[stored] = unit;
       // Without its unit, a battery at 3.5% would be taken for volts.
-      if (unit !== '%' || value >= 5 || Number.isInteger(value) || metricOf(name) !== METRICS.battery) return;
+      if (unit !== '%' || value >= 15 || Number.isInteger(value) || metricOf(name) !== METRICS.battery) return;
     }
     this.#reading.units ??= {};
     const standard = isConvertible(unit) ? unit : standardUnit(unit);

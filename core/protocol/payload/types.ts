@@ -82,6 +82,8 @@ export interface Observation extends Sample {
   site?: string | undefined;
   /** The decoder's name. */
   input: string;
+  /** The topic of the input rule that read or refined the message. */
+  rule?: string | undefined;
   basis?: Basis | undefined;
   /** The message is a copy of an earlier one, and is only counted. */
   isRepeat?: true;
@@ -178,6 +180,7 @@ export interface DeviceUpdate {
   device: string;
   /** The decoder's name; undefined on Lattice's own topics. */
   input?: string | undefined;
+  rule?: Observation['rule'];
   basis?: Basis | undefined;
   /** The device's original name, if its id differs. */
   label?: string | undefined;

@@ -254,8 +254,8 @@ export class DeviceTable {
     units,
   }: Pick<DeviceSnapshot, 'device' | 'silence' | 'overdue' | 'units'>): void {
     const device = this.#devices.get(id);
-    // Messages lack the units that gateways infer, and a battery's inferred volts may be withdrawn.
-    const kept = Object.entries(device?.units ?? {}).filter(([metric]) => !/bat/i.test(metric));
+    // Messages lack the units that gateways infer, and a battery's inferred volts or a doubt may be withdrawn.
+    const kept = Object.entries(device?.units ?? {}).filter(([metric, unit]) => unit !== '' && !/bat/i.test(metric));
     const merged = { ...Object.fromEntries(kept), ...units };
     if (device && JSON.stringify(device.units ?? {}) !== JSON.stringify(merged))
       [device.units, device.revision] = [merged, ++this.#revision];

@@ -16,7 +16,7 @@ import {
 import { migrateFreshness } from '../../../migrations/freshness.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
-import type { BatteryScale } from '../../series/index.ts';
+import { type BatteryScale, isBareBattery } from '../../series/index.ts';
 import { type Arrival, type DeviceEntry, type LiveDevice, withInferred } from '../registry/index.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
 import { type Freshness, freshnessOf, type SavedDevice, savedArrivals } from './freshness.ts';
@@ -34,6 +34,7 @@ import {
   ISSUES_LEAF,
   LABEL_PREFIX,
   META_LEAF,
+  MISFIT_PREFIX,
   metricLeaf,
   metricOf,
   OUT_OF_RANGE_PREFIX,
@@ -41,6 +42,7 @@ import {
   REPORTING_LEAF,
   ROLE_PREFIX,
   ROUTE_LEAF,
+  RULE_LEAF,
   SEEN_LEAF,
   SENT_UNIT_PREFIX,
   STATES_PREFIX,
@@ -226,10 +228,6 @@ export class SharedDevices {
     return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(UNIT_PREFIX + metric)?.value as string | undefined;
   }
 
-  isConverted(site: string, device: string, metric: string): boolean {
-    return this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(SENT_UNIT_PREFIX + metric)?.value !== undefined;
-  }
-
   /** A value of the type that an unavailable metric last had; a number if it has had none. */
   placeholder(site: string, device: string, metric: string): MetricValue {
     const type = this.#state.doc(DEVICES, `${site}/${device}`)?.leaf(TYPE_PREFIX + metric)?.value;
@@ -280,6 +278,7 @@ export class SharedDevices {
 
 function entryOf(doc: Doc, settings: MetricSettings): DeviceEntry | undefined {
   const metrics: DeviceEntry['metrics'] = {};
+  const [stated, misfits]: [string[], string[]] = [[], []];
   let isThere = false;
   for (const { leaf, value } of doc.leaves()) {
     // Ignores the sensor-to-field name map: a message from before the device's removal may have restored it, so it does not prove
@@ -288,17 +287,20 @@ function entryOf(doc: Doc, settings: MetricSettings): DeviceEntry | undefined {
     isThere = true;
     const metric = metricOf(leaf);
     if (metric !== undefined && (value === null || isMetricValue(value))) metrics[metric] = value;
+    else if (leaf.startsWith(SENT_UNIT_PREFIX)) stated.push(leaf.slice(SENT_UNIT_PREFIX.length));
+    else if (leaf.startsWith(MISFIT_PREFIX)) misfits.push(leaf.slice(MISFIT_PREFIX.length));
   }
   if (!isThere) return undefined;
   const availability = doc.leaf(AVAILABILITY_LEAF)?.value;
-  return withInferred({
+  const entry: DeviceEntry = {
     ...nameOf(doc),
     availability: availability === 'online' || availability === 'offline' ? availability : undefined,
     meta: metaOf(doc.leaf(META_LEAF)?.value),
     lastSeenMs: seenMsOf(doc),
     metrics,
     ...notesOf(doc, metrics, settings.latest(doc.key)?.settings),
-  });
+  };
+  return withInferred(entry, { stated, misfits });
 }
 
 function notesOf(
@@ -320,6 +322,7 @@ function notesOf(
     }
     if (typeof value !== 'string') continue;
     if (leaf === INPUT_LEAF) notes.input = value;
+    else if (leaf === RULE_LEAF) notes.rule = value;
     else if (leaf === ADDRESS_LEAF) notes.address = value;
     else if (leaf === ROUTE_LEAF) notes.route = JSON.parse(value);
     else if (leaf.startsWith(UNIT_PREFIX)) notes.units = { ...notes.units, [leaf.slice(UNIT_PREFIX.length)]: value };
@@ -340,7 +343,9 @@ function notesOf(
   const all = rolesOf(metrics, roles);
   if (settings !== undefined && settings.size > 0) notes.settings = Object.fromEntries(settings);
   for (const [metric, { unit, label, states }] of settings ?? []) {
-    if (unit !== undefined && knownMetric(metric) === undefined) notes.units = { ...notes.units, [metric]: unit };
+    // A battery keeps the unit that was confirmed, since it may be in percent or in volts.
+    if (unit !== undefined && (knownMetric(metric) === undefined || isBareBattery(metric)))
+      notes.units = { ...notes.units, [metric]: unit };
     if (label !== undefined) notes.labels = { ...notes.labels, [metric]: label };
     if (states !== undefined) notes.states = { ...notes.states, [metric]: states };
   }

@@ -6,6 +6,7 @@ import {
   metricLeaf,
   OUT_OF_RANGE_PREFIX,
   ROLE_PREFIX,
+  RULE_LEAF,
   SENT_UNIT_PREFIX,
   STATES_PREFIX,
   UNIT_PREFIX,
@@ -20,11 +21,14 @@ const PENDING_MAX = 10_000;
 const AHEAD_MS_MAX = 5_000;
 const issuesSchema = countedIssueSchema.array();
 
-export type FieldNote = Pick<NormalReading, 'units' | 'convertedFrom' | 'labels' | 'roles' | 'states' | 'issues'>;
+export type FieldNote = Pick<NormalReading, 'units' | 'convertedFrom' | 'labels' | 'roles' | 'states' | 'issues'> & {
+  /** The input rule's topic, and the values that it read. */
+  ruled?: { rule: string; metrics: object } | undefined;
+};
 
 interface Leaves {
   get: (key: string, leaf: string) => unknown;
-  set: (key: string, leaf: string, value: StateValue) => void;
+  set: (key: string, leaf: string, value: StateValue | undefined) => void;
   /** Whether another gateway wrote the value, or this one before it restarted. */
   isInherited: (key: string, leaf: string) => boolean;
 }
@@ -32,6 +36,7 @@ interface Leaves {
 interface Pending {
   units: Record<string, string>;
   sent?: Record<string, string>;
+  ruled?: FieldNote['ruled'];
   labels: Record<string, string>;
   roles: Record<string, string>;
   states: Record<string, string>;
@@ -53,7 +58,11 @@ export class FieldNotes {
   }
 
   /** `key`: site/device. */
-  note(key: string, { units, convertedFrom, labels, roles, states, issues = [] }: FieldNote, lastMs: number): void {
+  note(
+    key: string,
+    { units, convertedFrom, labels, roles, states, issues = [], ruled }: FieldNote,
+    lastMs: number,
+  ): void {
     const pending: Pending = this.#pending.get(key) ?? {
       units: {},
       labels: {},
@@ -64,6 +73,7 @@ export class FieldNotes {
     this.#pending.set(key, pending);
     Object.assign(pending.units, units);
     if (convertedFrom) pending.sent = Object.assign(pending.sent ?? {}, convertedFrom);
+    if (ruled) pending.ruled = ruled;
     Object.assign(pending.labels, labels);
     Object.assign(pending.roles, roles);
     Object.assign(pending.states, states);
@@ -100,7 +110,8 @@ export class FieldNotes {
     for (const [key, counts] of this.#outOfRange)
       for (const [field, issue] of counts) this.#leaves.set(key, OUT_OF_RANGE_PREFIX + field, issue);
     this.#outOfRange.clear();
-    for (const [key, { units, sent = {}, labels, roles, states, issues }] of this.#pending) {
+    for (const [key, { units, sent = {}, labels, roles, states, issues, ruled }] of this.#pending) {
+      if (ruled) this.#noteRule(key, ruled, sent);
       this.#describe(key, UNIT_PREFIX, units);
       this.#describe(key, SENT_UNIT_PREFIX, sent);
       this.#describe(key, LABEL_PREFIX, labels);
@@ -118,6 +129,16 @@ export class FieldNotes {
    */
   #includes({ lastMs }: CountedIssue, atMs: number): boolean {
     return atMs <= lastMs && lastMs <= this.#nowMs() + AHEAD_MS_MAX;
+  }
+
+  /** Saves the device's rule, and withdraws the units that its rule no longer states. */
+  #noteRule(key: string, { rule, metrics }: NonNullable<FieldNote['ruled']>, sent: object): void {
+    const { get, set } = this.#leaves;
+    if (get(key, RULE_LEAF) !== rule) set(key, RULE_LEAF, rule);
+    for (const name in metrics) {
+      if (Object.hasOwn(sent, name) || get(key, SENT_UNIT_PREFIX + name) === undefined) continue;
+      for (const prefix of [SENT_UNIT_PREFIX, UNIT_PREFIX]) set(key, prefix + name, undefined);
+    }
   }
 
   /** Writes each metric's unit, label or role, except for metrics that the limit on metric names refused. */

@@ -25,6 +25,7 @@ import {
   FRESHNESS_LEAF,
   INPUT_LEAF,
   META_LEAF,
+  MISFIT_PREFIX,
   metricLeaf,
   PROBE_PREFIX,
   RAW_PREFIX,
@@ -291,6 +292,15 @@ export class FleetState {
   noteOutOfRange(key: string, metric: string, raw: number, seenMs: number, reason?: string): void {
     this.#fieldNotes.noteOutOfRange(key, metric, raw, seenMs, reason);
     this.#lastValues.flushSoon();
+  }
+
+  /** Writes the pending units and labels to the devices' entries. */
+  saveFields(): void {
+    this.#fieldNotes.flush();
+  }
+
+  noteMisfit(key: string, metric: string): void {
+    this.#set(key, MISFIT_PREFIX + metric, true);
   }
 
   /** The number of payload fields since startup that could not be stored as they were sent. */

@@ -171,7 +171,7 @@ export class LastValues {
     const { read, write } = this.#options;
     const known = read?.(key, BATTERY_PREFIX + name) as BatteryScale | undefined;
     const scale = nextScale(nextScale(known, name, read?.(key, metricLeaf(name))), name, value);
-    const isObvious = known === undefined && scale === 'percent' && value >= PLAIN_PERCENT;
+    const isObvious = known === undefined && nextScale(undefined, name, value) === 'percent' && value >= PLAIN_PERCENT;
     if (scale !== known && !isObvious) write(key, BATTERY_PREFIX + name, scale);
   }
 

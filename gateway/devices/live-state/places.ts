@@ -28,6 +28,10 @@ export const DECODER_LEAVES: readonly string[] = [NAMES_LEAF, `=${CLOCK}`, `=${H
 export const UNIT_PREFIX = '=u.';
 /** The unit that a known metric was sent in, before its conversion. */
 export const SENT_UNIT_PREFIX = '=su.';
+/** Set for a metric whose values did not fit another's in the guessed units. */
+export const MISFIT_PREFIX = '=misfit.';
+/** The topic of the input rule that reads the device. */
+export const RULE_LEAF = '=rule';
 export const LABEL_PREFIX = '=l.';
 export const STATES_PREFIX = '=st.';
 export const ROLE_PREFIX = '=r.';

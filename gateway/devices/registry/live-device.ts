@@ -18,7 +18,7 @@ import { type STATED, sendsOnChange } from './quantity.ts';
 export interface DeviceEntry extends DeviceSnapshot {
   /** Whether each battery metric is a percentage or a voltage, where its latest value alone would be ambiguous. */
   batteries?: Record<string, BatteryScale>;
-  [STATED]?: Required<Pick<DeviceSnapshot, 'units' | 'roles'>>;
+  [STATED]?: Required<Pick<DeviceSnapshot, 'units' | 'roles' | 'kinds'>>;
 }
 
 /** Metrics that arrive together, and when they last did. */

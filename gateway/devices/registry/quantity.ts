@@ -130,9 +130,9 @@ export function namedUnit(field: string, { settings }: FieldNotes): string | und
   return Math.abs(own(settings, field)?.scale ?? 1) === 1 ? unitInName(field) : undefined;
 }
 
-/** A field's unit, except a battery's inferred volts, which its next value may disprove. */
+/** A field's unit, unless it is unknown or a battery's inferred one, which its next value may disprove. */
 export function fixedUnit(field: string, notes: FieldNotes): string | undefined {
-  return own(notes[STATED] && isBareBattery(field) ? notes[STATED].units : notes.units, field);
+  return own(notes[STATED] && isBareBattery(field) ? notes[STATED].units : notes.units, field) || undefined;
 }
 
 /** Whether a field is a battery's, and neither its name, its unit nor its firmware says what its numbers mean. */
@@ -144,7 +144,8 @@ export function isUnscaledBattery(field: string, notes: FieldNotes): boolean {
 export function isInVolts(field: string, value: unknown, notes: FieldNotes = {}): boolean {
   if (typeof value !== 'number' || !isUnscaledBattery(field, notes)) return false;
   const scale = nextScale(own(notes.batteries, field), field, value);
-  return scale !== undefined && scale !== 'percent';
+  // From 15 on, a fraction may as well be a percentage.
+  return scale !== undefined && scale !== 'percent' && (value < 15 || value > 500);
 }
 
 function classify(
@@ -211,9 +212,6 @@ export function isHeldState(field: string, value: MetricValue | null, notes: Fie
   if (typeof value === 'string' || own(notes.roles, field) === 'state') return true;
   return (value === 0 || value === 1) && TWO_STATES.test(wordsOf(field));
 }
-
-/** Whether a decoder passes on the numbers that a device sends, without knowing their units. */
-export const passesUnitsOn = (input = 'lattice'): boolean => UNITLESS_INPUT.test(input) && input !== 'esphome';
 
 export function sendsOnChange(input = ''): boolean {
   return ON_CHANGE_INPUT.test(input);

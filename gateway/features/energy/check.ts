@@ -1,6 +1,8 @@
 import { LatticeError, phrase } from '../../../core/errors/index.ts';
 import { suitsRole, unitsOfRole } from '../../../core/history/energy/candidates.ts';
 import { type Meter, meaningOf, meterMeaningOf } from '../../../core/history/index.ts';
+import { metricOf } from '../../../core/protocol/index.ts';
+import { isSumOfFlows, sumRefusal } from '../../devices/registry/index.ts';
 import { factsOf, fieldsOf } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
@@ -13,8 +15,11 @@ export async function checkMeter(site: Site, { device, metric, role }: Meter, gi
     const hint = stored[0] ? `Its metrics include: ${stored.slice(0, 20).join(', ')}.` : site.devices.warning([device]);
     if (!stored.includes(metric)) throw new LatticeError('USAGE', `${device} has no counter ${metric}. ${hint}`.trim());
   }
+  const entry = view.device(device);
+  if (entry && isSumOfFlows(metric, entry)) throw new LatticeError('USAGE', sumRefusal(device, metric));
   const own = meaningOf(metric, factsOf(metric, view.device(device), view.setting(device, metric)));
-  const unit = givenUnit ?? own.unit;
+  // A known metric may get its role before its unit is confirmed.
+  const unit = givenUnit ?? (own.unit || (metricOf(metric)?.symbol ?? ''));
   if (!suitsRole(unit, role)) {
     const found = givenUnit ? `not ${unit}` : `but ${device}:${metric} has ${unit || 'none'}`;
     const advice = unit ? '' : phrase` Add --unit with the unit of its readings.`;

@@ -2,6 +2,7 @@ import { deviceMetaSchema } from '../../../core/protocol/index.ts';
 import { fieldsOf, storedMetric } from '../../history/index.ts';
 import { Calibration, FormulaStage, FormulaTasks, forEachOutOfRange } from '../../metrics/index.ts';
 import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
+import { Confirmations } from './confirmations.ts';
 import { InvalidValues } from './invalid-values.ts';
 import { metricRoutes } from './routes.ts';
 import { SiteFormulas } from './site-formulas.ts';
@@ -27,7 +28,6 @@ function start(parts: Site): RunningMetrics {
     device: devices.entry,
     devices: devices.entries,
     statedUnit: (device, metric) => state.devices.statedUnit(site, device, metric),
-    isConverted: (device, metric) => state.devices.isConverted(site, device, metric),
     storedFields: (device) => fieldsOf({ site, store, clock: admin.clock }, device),
     imported: () => importedAmong(parts),
     storedMetric: (...name) => storedMetric({ site, store, clock: admin.clock }, ...name),
@@ -63,10 +63,14 @@ function start(parts: Site): RunningMetrics {
     lastValue: (ofSite, device, metric) => registry.find(ofSite, device)?.lastValue(metric),
   });
   readings.stages.push(new Calibration(() => settings), invalid, new FormulaStage(() => state));
+  const confirmations = new Confirmations(parts);
   return {
     metrics,
-    routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas }, admin, parts),
-    observe: (batch, from, to) => forEachOutOfRange(batch, from, to, (...value) => state.noteOutOfRange(...value)),
+    routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas, confirmations }, admin, parts),
+    observe(batch, from, to) {
+      forEachOutOfRange(batch, from, to, (...value) => state.noteOutOfRange(...value));
+      confirmations.observe(batch, from, to);
+    },
     async onEdit(event) {
       if (event.kind === 'remove') await settings.removeDevice(event.site, event.device);
       else if (event.kind === 'move') {
@@ -82,6 +86,9 @@ function start(parts: Site): RunningMetrics {
             ([value, , ms]) => value !== latest && event.isDeleted(metric, value, ms),
           );
     },
-    stop: () => tasks.stop(),
+    stop() {
+      confirmations.stop();
+      return tasks.stop();
+    },
   };
 }

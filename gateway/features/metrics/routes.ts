@@ -6,13 +6,14 @@ import { router } from '../../api/router.ts';
 import { writeBack } from '../../api/write-back.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { type Site, TypedLimits } from '../../wiring/index.ts';
+import type { Confirmations } from './confirmations.ts';
 import type { SiteFormulas } from './site-formulas.ts';
 import { type Audit, refuse, type SiteMetrics } from './site-metrics.ts';
 
 export function metricRoutes(
   app: FastifyInstance,
   deviceOf: (params: { site: string; device: string }) => string,
-  { metrics, formulas }: { metrics: SiteMetrics; formulas: SiteFormulas },
+  { metrics, formulas, confirmations }: { metrics: SiteMetrics; formulas: SiteFormulas; confirmations: Confirmations },
   parts: AuditParts,
   site: Pick<Site, 'settings' | 'devices'>,
 ): void {
@@ -31,6 +32,7 @@ export function metricRoutes(
     const others = metrics.list(device, sees).filter((view) => !names.has(view.device));
     return others.map((view) => formulas.explain(view)).concat(imported ?? []);
   });
+  route(METRIC_SETTINGS.unknownUnits, () => confirmations.unknown());
   const metric = writeBack({
     view: METRIC_SETTINGS.set.response,
     stored({ metric }, { params }) {
@@ -57,7 +59,7 @@ export function metricRoutes(
   });
   route(
     METRIC_SETTINGS.set,
-    async ({ params, user, body: { formula, maxAgeMs, storedUnits, offset, min, max, ...rest } }, request) => {
+    async ({ params, user, body: { formula, maxAgeMs, storedUnits, all, offset, min, max, ...rest } }, request) => {
       const body: SetRequest = rest;
       const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits, body.unit);
       for (const [key, typed] of Object.entries({ offset, min, max }) as ['offset', typeof offset][]) {
@@ -77,8 +79,19 @@ export function metricRoutes(
         if (Object.keys(body).length === 1) return added;
       } else if (maxAgeMs !== undefined) refuse('maxAgeMs needs a formula.');
       body.metric = await metrics.storedNameOf(deviceOf(params), body.metric);
+      const { metric, sentIn, label } = body;
+      if (all && !sentIn) refuse('Only the unit that a device sends can be set for all devices like it.');
+      const group = all ? confirmations.groupOf(deviceOf(params)) : undefined;
       const changed = await metrics.set(deviceOf(params), body, (change) =>
-        auditedRequest(parts, request, { ...params, ...(body as Act['details']) }, change),
+        auditedRequest(
+          parts,
+          request,
+          { ...params, ...(body as Act['details']), ...(group as Act['details']) },
+          async () => {
+            if (group && sentIn) await confirmations.confirm({ ...group, metric, sentIn, label: label ?? undefined });
+            return change();
+          },
+        ),
       );
       return formulas.withReaders(changed, body);
     },

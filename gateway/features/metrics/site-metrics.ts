@@ -17,7 +17,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { sentIn } from '../../../core/units/assumed.ts';
 import { markedUnits } from '../../../core/units/index.ts';
-import { asExported, type DeviceEntry, passesUnitsOn } from '../../devices/registry/index.ts';
+import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 
 export interface SiteMetricsOptions {
@@ -28,8 +28,6 @@ export interface SiteMetricsOptions {
   devices: () => DeviceEntry[];
   /** The unit that the device states for a metric. */
   statedUnit: (device: string, metric: string) => string | undefined;
-  /** Whether a known metric has arrived with a unit. */
-  isConverted?: (device: string, metric: string) => boolean;
   /** The device's stored fields, imported ones too, and whether each is numeric. */
   storedFields?: (device: string) => Promise<Map<string, boolean>>;
   /** The devices that have only stored history. */
@@ -42,8 +40,6 @@ export type Audit = <T>(change: () => Promise<T>) => Promise<T>;
 
 /** A list of all metrics looks up this many imported devices in the store, and has only the settings of the others. */
 const IMPORTED_MAX = 100;
-/** The units of the quantities that devices often send in another. */
-const OFTEN_OTHER = /^(?:°C|[AVW]|kWh|hPa|m\/s|mm(?:\/h)?)$/;
 const LATE = 'A gateway did not confirm the change in time; until it has it, it uses the earlier settings.';
 
 /** Lists the metrics of the site's devices, and checks and makes changes to their settings. */
@@ -99,10 +95,12 @@ export class SiteMetrics {
   }
 
   /** Throws USAGE, and as `view` does. */
-  async set(device: string, { metric, ...change }: SetRequest, audit: Audit): Promise<MetricChanged> {
+  async set(device: string, { metric, ...given }: SetRequest, audit: Audit): Promise<MetricChanged> {
     const live = this.#options.device(device);
     const stored = live && metricsOf(live).includes(metric) ? undefined : await this.#withStored(device);
-    checkChange(this.view(device, metric, stored), change);
+    const view = this.view(device, metric, stored);
+    const change = withSentIn(view, given);
+    checkChange(view, change);
     if (!live && (change.kind ?? change.counter ?? change.unit) === undefined && (change.scale || change.offset))
       refuse(`${device} has only imported history, which a calibration does not change.`);
     const [unit, stated] = [change.unit, this.#options.statedUnit(device, metric)];
@@ -169,22 +167,6 @@ export class SiteMetrics {
       .sort((one, other) => (one.device < other.device ? -1 : 1));
   }
 
-  #isUnitAssumed(entry: DeviceEntry, metric: string, { unit, scale, offset, formula }: MetricSetting): boolean {
-    if ((unit ?? scale ?? offset ?? formula) !== undefined) return false;
-    const stated = asExported(entry).units ?? {};
-    if (metricOf(metric) === undefined)
-      return Object.hasOwn(entry.units ?? {}, metric) && !Object.hasOwn(stated, metric);
-    // A sender on Lattice's topics that describes itself or states other units, as a weather station does, uses the metric table's.
-    const isOwn = (entry.input ?? 'lattice') === 'lattice';
-    if (
-      isOwn
-        ? (entry.meta?.manufacturer ?? 'unknown') !== 'unknown' || Object.keys(stated).length > 0
-        : !passesUnitsOn(entry.input)
-    )
-      return false;
-    return OFTEN_OTHER.test(metricOf(metric)?.symbol ?? '') && !this.#options.isConverted?.(entry.device, metric);
-  }
-
   #view(entry: DeviceEntry, metric: string): MetricView {
     const own = <T>(record: Record<string, T> = {}): T | undefined =>
       Object.hasOwn(record, metric) ? record[metric] : undefined;
@@ -201,10 +183,12 @@ export class SiteMetrics {
       value,
       raw: value === null || isRescaled(settings) ? (raw ?? value) : value,
       unit:
-        (isNumeric && (metricIn(metric, own(entry.units))?.symbol ?? (!isUncorrected && own(entry.units)))) ||
+        (isNumeric &&
+          own(entry.units) !== '' &&
+          (metricIn(metric, own(entry.units))?.symbol ?? (!isUncorrected && own(entry.units)))) ||
         undefined,
       markedUnit: own(markedUnits(entry, [metric]).markedUnits),
-      ...(typeof value === 'number' && this.#isUnitAssumed(entry, metric, settings) && { isUnitAssumed: true }),
+      ...(entry.guessedUnits?.includes(metric) && { isUnitAssumed: true }),
       settings,
       sinceMs,
       ...(!this.#options.device(entry.device) && { imported: true, unit: settings.unit ?? metricOf(metric)?.symbol }),
@@ -215,6 +199,19 @@ export class SiteMetrics {
 
 function metricsOf({ metrics, settings }: DeviceEntry): string[] {
   return Object.keys({ ...metrics, ...settings }).sort();
+}
+
+/** Turns `sentIn` into the settings that convert from it. It is kept only where it replaces a guess, since it then holds for the past too. */
+function withSentIn({ metric, settings, isUnitAssumed }: MetricView, change: MetricChange): MetricChange {
+  if (change.sentIn)
+    return {
+      ...sentIn(metric, change.sentIn),
+      ...change,
+      sentIn: isUnitAssumed || settings.sentIn ? change.sentIn : null,
+    };
+  return settings.sentIn && (change.scale !== undefined || change.unit !== undefined)
+    ? { ...change, sentIn: null }
+    : change;
 }
 
 function checkChange({ metric, value, settings }: MetricView, change: MetricChange): void {
@@ -241,7 +238,7 @@ export function checkUnit(metric: string, unit: string, stated: string | undefin
     refuse(
       `${metric} is stored in ${known}. To count its energy, run \`lattice meter set DEVICE:METRIC ROLE\` without --unit.`,
     );
-  if (metricOf(metric) === undefined) return;
+  if (metricIn(metric, unit) === undefined) return;
   const { scale, offset } = convert ? sentIn(metric, unit) : {};
   const conversion = `--scale ${scale}${offset ? ` --offset ${offset}` : ''}`;
   refuse(

@@ -15,7 +15,7 @@ import {
 } from '../../../core/history/index.ts';
 import type { Meter } from '../../../core/history/meters.ts';
 import { deviceKey, metricOf, unitInName } from '../../../core/protocol/index.ts';
-import { asExported } from '../../devices/registry/index.ts';
+import { asExported, isSumOfFlows, sumRefusal } from '../../devices/registry/index.ts';
 import { factsOf, isStoredNumber, storedMetric } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 
@@ -77,7 +77,10 @@ async function find(
   if (typeof entry?.metrics[metric] !== 'number' && !(await isStoredNumber({ ...config, clock }, device, metric)))
     refuse(`${device} has no ${noun} ${metric}. ${devices.warning([device])}`.trim());
   const setting = state.settings.latest(deviceKey(config.site, device))?.settings.get(metric);
-  const own = meaningOf(metric, factsOf(metric, entry, setting));
+  const facts = factsOf(metric, entry, setting);
+  // A known metric's price is for the unit that it will have once that is confirmed.
+  const own = meaningOf(metric, { ...facts, unit: facts.unit || (metricOf(metric)?.symbol ?? facts.unit) });
+  if (noun === 'counter' && entry && isSumOfFlows(metric, entry)) refuse(sumRefusal(device, metric));
   const counted = meterMeaningOf(metric, own);
   const stated = factsOf(metric, entry && asExported(entry), setting).unit;
   return {

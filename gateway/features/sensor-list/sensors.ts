@@ -1,4 +1,5 @@
 import type { Era } from '../../../core/history/index.ts';
+import { intendedScale } from '../../../core/history/index.ts';
 import { type DeviceLabel, fnv1a, metricOf } from '../../../core/protocol/index.ts';
 import type { Span } from '../../../core/time/index.ts';
 import { tagOf } from '../../admin/index.ts';
@@ -56,7 +57,7 @@ export function sensorsOf(
   const sensors = [...new Set([...live, ...stored])].sort().map((metric) => {
     const value = own(entry?.metrics, metric) ?? undefined;
     const isState = isHeldState(metric, analog.includes(metric) ? Number.NaN : (value ?? 0), entry);
-    const found = isState ? undefined : quantityOf(metric, entry);
+    const found = isState || own(entry?.units, metric) === '' ? undefined : quantityOf(metric, entry);
     // Unit conversions are linear, so converting two values gives the scale and shift. A battery in volts has no conversion.
     const [now, low = 50, high = 100] = [Number(value ?? 50), 50, 100].map((each) => found?.convert(each));
     const door = isState && DOOR.test(metric) ? (metric === 'contact' ? metric : 'door') : '-';
@@ -94,8 +95,8 @@ export function sensorsOf(
 export function withRescaled(sensor: Sensor, eras: Pick<Era, 'fromMs' | 'calibrations'>[]): Sensor {
   const rescaled = eras.flatMap(({ fromMs: startMs, calibrations: all }) =>
     all.flatMap(({ fromMs: toMs }, at): Span[] => {
-      const { fromMs = startMs, scale = 1 } = all[at - 1] ?? {};
-      const isSame = Math.abs(scale) === Math.abs(all.at(-1)?.scale ?? 1);
+      const { fromMs = startMs } = all[at - 1] ?? {};
+      const isSame = Math.abs(intendedScale(all, all[at - 1])) === Math.abs(all.at(-1)?.scale ?? 1);
       return isSame || toMs <= startMs ? [] : [[Math.max(fromMs, startMs), toMs]];
     }),
   );

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { Sandbox } from '../../../core/inputs/codec/sandbox.ts';
 import { createInputs, explainMessage, inputsSchema } from '../../../core/inputs/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { isGuessDoubtful, unitChoices } from '../../../core/units/assumed.ts';
 
 /*
  * Runs the uplink examples of a checkout of https://github.com/actility/device-catalog: `npm run check:codecs -- FOLDER`. A driver matches
@@ -16,6 +17,7 @@ if (folder === undefined) throw new Error('Usage: npm run check:codecs -- FOLDER
 const TOPIC = 'application/a/device/0102030405060708/event/up';
 const read = (...path: string[]) => JSON.parse(readFileSync(join(...path), 'utf8'));
 const sandbox = new Sandbox(systemClock);
+const [numeric, unknown] = [new Set<string>(), new Set<string>()];
 
 function examplesOf(driver: string) {
   if (existsSync(join(driver, 'examples.json'))) return read(driver, 'examples.json');
@@ -37,7 +39,7 @@ function matches(actual: unknown, expected: unknown): boolean {
   );
 }
 
-function faultOf(source: string, name: string, examples): string | undefined {
+function faultOf(driver: string, source: string, name: string, examples): string | undefined {
   const program = { format: 'codec', source, name } as const;
   const inputsConfig = inputsSchema.parse({ rules: [{ topic: TOPIC, format: 'refine', codec: source, file: name }] });
   const decoding = { site: 'home', timeZone: 'UTC', inputsConfig, inputs: createInputs(inputsConfig) };
@@ -56,6 +58,13 @@ function faultOf(source: string, name: string, examples): string | undefined {
       { topic: TOPIC, payload, account: '', receivedMs: timeMs, isTrial: true },
       decoding,
     );
+    for (const { fields = {}, units = {} } of devices)
+      for (const [field, value] of Object.entries(fields)) {
+        if (typeof value !== 'number') continue;
+        numeric.add(`${driver} ${field}`);
+        if (!units[field] && unitChoices(field).length > 1 && isGuessDoubtful(field, fields, 'rule'))
+          unknown.add(`${driver} ${field}`);
+      }
     const isOnlyError =
       /^err(?:ors?)?$/i.test(Object.keys(dataOf(output) ?? {}).join()) && error?.code === 'CODEC_FAILED';
     const isRefusal = result?.errors?.length > 0 || isOnlyError;
@@ -72,9 +81,11 @@ for (const path of globSync('vendors/*/drivers/*/driver.yaml', { cwd: folder }).
   const main = existsSync(join(driver, 'package.json')) ? read(driver, 'package.json').main : undefined;
   const file = [main, 'index.js', 'main.js'].find((each) => each && existsSync(join(driver, each)));
   if (examples.length === 0 || file === undefined) continue;
-  const fault = faultOf(readFileSync(join(driver, file), 'utf8'), file, examples);
+  const fault = faultOf(driver, readFileSync(join(driver, file), 'utf8'), file, examples);
   total++;
   if (fault === undefined) matching++;
   else console.log(`${join(path, '..')} ${fault}`);
 }
 console.log(`${matching} of ${total} drivers match.`);
+const asking = new Set([...unknown].map((each) => each.split(' ')[0])).size;
+console.log(`${unknown.size} of ${numeric.size} numeric fields, in ${asking} drivers, need their unit confirmed.`);

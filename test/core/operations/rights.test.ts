@@ -112,6 +112,7 @@ GET /inputs/sources operator console
 POST /inputs/add operator console input.add
 POST /inputs/remove operator console input.remove
 GET /device-metrics reader console
+GET /unknown-units reader console
 POST /devices/:site/:device/metrics operator console metric.set
 POST /devices/:site/:device/metrics/add operator console metric.add
 POST /devices/:site/:device/metrics/remove operator console metric.remove

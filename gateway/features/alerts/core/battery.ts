@@ -40,6 +40,7 @@ const CELLS = [
   { from: 10, to: 15, low: 11.8, good: 12.4 },
 ];
 const LITHIUM_ION = { low: 3.4, good: 3.6 };
+const LITHIUM = { low: 3.1, good: 3.3 };
 /** The decoders whose plain `voltage` or `vdd` field may be a battery's, each with the lowest voltage that is taken for a battery's. */
 const BARE_VOLTS_MIN = { ttn: 1.9, chirpstack: 1.9, zigbee2mqtt: 1.9, rtl_433: 0.5 };
 const BARE_VOLTS_MAX = 4.5;
@@ -66,7 +67,9 @@ function gauge(kind: Gauge['kind'], ofNumber: (value: number, isBoolean: boolean
 function classify(field: string, notes: Notes): Gauge | undefined {
   const lowFlag = gauge('flag', (value) => (value === 0 ? 100 : 0));
   const ofVolts = (volts: number): number | undefined => {
-    const cell = isLithiumIon(field, notes) ? LITHIUM_ION : CELLS.find(({ from, to }) => volts >= from && volts < to);
+    const byRange = CELLS.find(({ from, to }) => volts >= from && volts < to);
+    const isLithium = own(notes.batteries, field) === 'lithium' && byRange === CELLS[1];
+    const cell = isLithiumIon(field, notes) ? LITHIUM_ION : isLithium ? LITHIUM : byRange;
     return cell && (volts <= cell.low ? 0 : volts < cell.good ? BATTERY_LOW.limit : 100);
   };
   const [label = '', unit] = [own(notes.labels, field), fixedUnit(field, notes)];

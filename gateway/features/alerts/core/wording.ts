@@ -20,6 +20,7 @@ export function metricLabel(metric: string, entry: FieldTexts): string {
 
 /** The symbol of the unit in which a field is compared; empty if there is none. */
 export function unitOf(input: Input | undefined, metric: string, entry: FieldTexts): string {
+  if (own(entry?.units, metric) === '') return '';
   if (input?.metric === 'battery' && input.isQuantity && countsBars(metric, entry)) return '';
   if (input?.isQuantity && !isBatteryLow(input)) return own(TABLE, input.metric)?.symbol ?? '';
   const unit = own(entry?.units, metric);

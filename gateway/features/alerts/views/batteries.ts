@@ -18,7 +18,7 @@ export function batteryOf(entry: DeviceEntry, sees: Sees = () => true): Battery 
     const gauge = sees(device, metric) ? gaugeOf(metric, entry) : undefined;
     const charge = value === null ? undefined : gauge?.charge(value);
     if (charge === undefined) return [];
-    const isPercent = gauge?.kind === 'percent' && charge === value;
+    const isPercent = gauge?.kind === 'percent' && charge === value && entry.units?.[metric] !== '';
     return { metric, charge, isPercent, isLow: charge < BATTERY_LOW.limit };
   });
   // Picks a field that shows a low battery first, and then prefers a percentage, since it is more informative than a flag.

@@ -5,7 +5,7 @@ import { ITEMS, TIME_MS_MAX } from '../../../../core/hub/state.ts';
 import { isProbe } from '../../../../core/protocol/index.ts';
 import { inSlices } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isHeldState, isInVolts } from '../../../devices/registry/quantity.ts';
+import { isHeldState } from '../../../devices/registry/quantity.ts';
 import { factsOf } from '../../../history/index.ts';
 import type { Site } from '../../../wiring/index.ts';
 import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
@@ -98,7 +98,6 @@ function describe(parts: Site, entry: DeviceEntry): object {
     label: set?.label ?? meta?.name,
     location: set?.location ?? meta?.area,
     types: each((metric, value) => metric in entry.metrics && (value === null ? 'unavailable' : typeof value)) ?? {},
-    units: each((metric, value) => isInVolts(metric, value, entry) && 'V', entry.units),
     roles: each(
       (metric, value) => typeof value === 'number' && isHeldState(metric, value, entry) && 'state',
       entry.roles,

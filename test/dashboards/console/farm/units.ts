@@ -100,6 +100,24 @@ export default (farm: Farm): void => {
       await shows(page, '#metrics', /^(?!.*guessed).*unit "°C"/s);
     });
 
+    it('asks on Home for a unit that is unknown', async () => {
+      const cleared = { metric: 'temperature', unit: null, scale: null, offset: null };
+      undo(() => farm.call(METRIC_SETTINGS.set, { params, body: cleared }));
+      const unknown = { device: 'cold-room', name: 'Cold room', metric: 'temperature', value: 4, devices: 1 };
+      const page = await farm.open('/devices');
+      // The farm's devices are shared with other tests, so none of them gets an implausible value.
+      await page.route('**/unknown-units*', (route) => route.fulfill({ json: [{ ...unknown, choices: ['°C', 'K'] }] }));
+      await page.goto(new URL('/', page.url()).href);
+      await shows(page, '#unknown-units', /Temperature of Cold room: 4/);
+      await press(page, 'Choose unit');
+      await page.getByLabel('The device sends').selectOption('°C');
+      await farm.check(page, 'units-unknown');
+      await press(page, 'Confirm');
+      await expect
+        .poll(() => farm.call(METRIC_SETTINGS.list, { query: { device: 'cold-room' } }), POLL)
+        .toContainEqual(expect.objectContaining({ settings: expect.objectContaining({ sentIn: '°C' }) }));
+    });
+
     it("shows a board and its link in the board's units, or else in the site's", async () => {
       const item = { kind: 'chart', device: 'cold-room', metric: 'temperature' } as const;
       const board = await farm.call(BOARDS.add, { body: { name: 'Dock', item } });

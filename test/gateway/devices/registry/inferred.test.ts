@@ -37,6 +37,32 @@ it.each<[number, string, Partial<DeviceEntry>?]>([
   expect(displayUnit('metric', 'battery', unit).text(battery)).toBe(text);
 });
 
+it.each<[string, number, string, Partial<DeviceEntry>?]>([
+  ['battery', 3.6, '3.60'],
+  ['battery', 12.8, '12.80'],
+  ['battery', 25.6, '25.60'],
+  ['battery', 25.6, '26 %', { batteries: { battery: 'percent' } }],
+  ['battery', 3.6, '3.60 V', { units: { battery: 'V' }, settings: { battery: { unit: 'V' } } }],
+  ['voltage', 3_600, '3,600'],
+  ['current', 12, '12.00 A'],
+  ['current', 12, '12', { input: 'rule' }],
+  ['inside.power', 1.5, '1.50', { input: 'chirpstack' }],
+  ['power', 1.5, '1.5 W', { input: 'tasmota' }],
+])('shows a %s of %d as %s', (metric, value, text, more) => {
+  const unit = markedUnit(metric, entry({ [metric]: value }, more));
+  expect(displayUnit('metric', metric, unit).text(value)).toBe(text);
+});
+
+it('exports an unknown unit and a sum of flows as before, so that their series continue', () => {
+  const meter = entry(
+    { energy: 4, energy_import: 1, energy_export: 3 },
+    { input: 'rule', roles: { energy: 'counter' } },
+  );
+  expect(meter).toMatchObject({ units: { energy: '' }, kinds: { energy: 'measurement' } });
+  const { units, roles, kinds } = asExported(meter);
+  expect([units, roles, kinds]).toEqual([{}, { energy: 'counter' }, {}]);
+});
+
 it('still reads a percentage from a battery that looked like volts', () => {
   expect(gaugeOf('battery', entry({ battery: 3.94 }))?.charge(15)).toBe(15);
 });

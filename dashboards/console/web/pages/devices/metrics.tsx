@@ -2,7 +2,6 @@ import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { statedKindOf } from '../../../../../core/protocol/devices/number-kinds.ts';
-import { sentIn } from '../../../../../core/units/assumed.ts';
 import type { Conversion } from '../../../../../core/units/display.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time, UsedBy } from '../../components/index.ts';
@@ -176,7 +175,7 @@ export function MetricsCard({ params, name, metrics, states, imported, onSaved }
 
 function valueText(view: MetricView, states?: string): string {
   const [{ metric, value }, { field, symbol }] = [view, displayOf(view)];
-  const guess = view.isUnitAssumed ? ` (${view.unit} is guessed from the name)` : '';
+  const guess = view.isUnitAssumed ? ` (${view.unit ? `${view.unit} is guessed from the name` : 'unit unknown'})` : '';
   return typeof value === 'number' ? `${field(value)} ${symbol}${guess}` : withUnit(metric, value, '', states);
 }
 
@@ -198,6 +197,7 @@ function conversionOf(view: MetricView, option: string): Conversion | undefined 
 function settingsText(view: MetricView): string {
   const texts = Object.entries(view.settings).map(([option, value]) => {
     const unit = conversionOf(view, option);
+    if (option === 'sentIn') return `sent in ${value}`;
     if (option === 'maxAgeMs') return `inputs at most ${exactDuration(Number(value))} old`;
     return `${option} ${unit ? `${unit.field(Number(value))} ${unit.symbol}`.trimEnd() : JSON.stringify(value)}`;
   });
@@ -216,13 +216,13 @@ function AdjustDialog(props: {
   const [kind, setKind] = useState<(typeof KINDS)[number][0]>();
   const isShown = (option: Option): boolean => {
     if (props.isImported && !['label', 'unit', 'states'].includes(option)) return false;
-    if (option === 'sentIn') return props.view.isUnitAssumed === true;
+    if (option === 'sentIn') return props.view.isUnitAssumed === true || settings.sentIn !== undefined;
     if (option === 'label' || settings[option] !== undefined) return true;
     if (option === 'states') return !unit && [0, 1].includes(Number(value));
     return typeof (value ?? 0) === 'number' && (option !== 'unit' || unit === undefined);
   };
   const fields = FIELDS.filter(([option]) => isShown(option)).map(([option, name, hint]) => {
-    const [conversion, saved] = [conversionOf(props.view, option), option === 'sentIn' ? '' : settings[option]];
+    const [conversion, saved] = [conversionOf(props.view, option), settings[option]];
     const label = conversion?.symbol ? `${name} (${conversion.symbol})` : name;
     const initial = String(typeof saved === 'number' && conversion ? conversion.field(saved) : (saved ?? ''));
     return { option, label, hint, conversion, initial };
@@ -233,8 +233,7 @@ function AdjustDialog(props: {
       ({ option, label, conversion, initial }): [Option | 'kind', string | number | null][] => {
         const text = edited[option]?.trim();
         if (text === undefined || text === initial) return [];
-        if (option === 'sentIn') return Object.entries(sentIn(metric, text)) as [Option, string | number | null][];
-        if (text === '' || option === 'label' || option === 'unit' || option === 'states')
+        if (text === '' || option === 'sentIn' || option === 'label' || option === 'unit' || option === 'states')
           return [[option, text || null]];
         const typed = numberOf(label, text, conversion?.symbol);
         return [[option, conversion?.store(typed, settings[option]) ?? typed]];

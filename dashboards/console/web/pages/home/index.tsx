@@ -21,6 +21,7 @@ import { Attention, FirstDevice, OVERVIEW_URL } from '../overview/index.tsx';
 import { SetupChecklist } from './checklist.tsx';
 import { Locations, NO_LOCATION } from './locations.tsx';
 import { DeviceTile } from './tile.tsx';
+import { UnknownUnits } from './unknown-units.tsx';
 
 const ALERTS_MAX = 1_000;
 const TILE_WIDTH_MIN = 250;
@@ -91,6 +92,7 @@ export function HomePage() {
       {overview && place === undefined && <Attention overview={overview} />}
       {connected && <SiteAttention {...connected} />}
       {overview && <SetupChecklist site={overview.site} />}
+      {overview && place === undefined && <UnknownUnits site={overview.site} />}
       {isEmpty && <OtherSites />}
       {isEmpty && <FirstDevice />}
       {isFleet && <Locations offset={offset} onTurn={turnTo} />}

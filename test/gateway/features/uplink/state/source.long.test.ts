@@ -45,7 +45,7 @@ it("shows a site's devices and health at the hub, until the site is silent", asy
   await shows({
     site: { health: 'ok', sent: 1, stored: 1, backlog: 0 },
     problems: [],
-    devices: [{ label: 'Cold room', location: 'Cellar', state: 'online', metrics, units: { battery: 'V' } }],
+    devices: [{ label: 'Cold room', location: 'Cellar', state: 'online', metrics, units: { battery: '' } }],
   });
   expect(await hub.call(DEVICES.list)).toEqual([]);
   expect(hubLines([await hub.call(GATEWAY.status), await shop.call(GATEWAY.status)]).join()).toMatch(
