@@ -39,7 +39,7 @@ it.each([
   expect([rule.when, rule.until]).toEqual([when, until]);
 });
 
-it.each(['', 'cold', '5 °F', '1,500', '1,5,5', '1.000,5', '0x10', '1e999', 'true'])(
+it.each(['', 'cold', '5 kg', '1,500', '1,5,5', '1.000,5', '0x10', '1e999', 'true'])(
   'never guesses a number in %j',
   (max) => {
     expect(conditionFor(ruleWith('temperature > @max').condition, 'a', having({ max }))).toBeUndefined();
