@@ -174,17 +174,19 @@ function* copyProblems(brokers: SiteFacts['brokers']): Generator<Problem> {
   }
 }
 
+type Tally = { points: number; numbered: number };
+
 /** How many of the readings that the gateways wrote are not among those that the store counts. */
 export function storeShortfall(
   { account, delivery }: Pick<SiteFacts, 'delivery'> & { account: ReadingAccount },
-  store: { storeCount?: number | undefined; storePoints?: number; storeDeleted?: { points: number; numbered: number } },
+  store: { storeCount?: number | undefined; storePoints?: number; storeDeleted?: Tally; storeExpired?: Tally },
 ): number {
   const { stored: counted = 0, overwritten = 0 } = delivery?.counts ?? {};
   const points = counted - (delivery?.storedRetries ?? 0);
-  const deleted = store.storeDeleted ?? { points: 0, numbered: 0 };
+  const gone = (kind: keyof Tally): number => (store.storeDeleted?.[kind] ?? 0) + (store.storeExpired?.[kind] ?? 0);
   const shortfall = Math.max(
-    account.stored - account.unnumbered - (store.storeCount ?? store.storePoints ?? 0) - deleted.numbered,
-    points - (store.storePoints ?? points) - deleted.points,
+    account.stored - account.unnumbered - (store.storeCount ?? store.storePoints ?? 0) - gone('numbered'),
+    points - (store.storePoints ?? points) - gone('points'),
   );
   return Math.max(0, shortfall - overwritten);
 }

@@ -4,7 +4,9 @@ export const storeCountSchema = z.object({
   points: z.number(),
   numbered: z.number(),
   deleted: z.object({ points: z.number(), numbered: z.number() }).optional(),
-  /** Whether the store's retention may have deleted some readings, in which case a low count does not prove a loss. */
+  /** The readings that the retention has deleted, and those as old that were deleted on purpose. Imprecise by itself, but not when added to the others. */
+  expired: z.object({ points: z.number(), numbered: z.number() }).optional(),
+  /** Whether the store's retention may have deleted readings that were not counted, in which case a low count does not prove a loss. */
   mayHaveExpired: z.boolean(),
   mayCountTwice: z.literal(true).optional(),
 });

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
 import { LatticeError } from '../errors/index.ts';
 import { isMeshName, MEASUREMENTS, ROLLUP_PARTS, type RollupLevel, rollupField } from '../protocol/index.ts';
-import { HOUR_MS, minus } from '../time/index.ts';
+import { DAY_MS, HOUR_MS, minus, type Span } from '../time/index.ts';
 import { agreedDays, type Days, type DaysQuery, readDays } from './days.ts';
 import { outputOf } from './descriptors.ts';
 import { type Answer, HttpClient, unreachableAt } from './http-client.ts';
@@ -24,18 +24,34 @@ import { type StoreDeps, withoutLogin } from './target.ts';
 /** The number of readings that were deleted on purpose, with a sequence number and in all. */
 export const COUNT_DELETED = `SELECT sum("numbered"), sum("readings") FROM "${MEASUREMENTS.deletion}"`;
 
+const ALL_TIME: Span = [-Infinity, Infinity];
+
+function whereIn(span: Span, condition: string | undefined): string {
+  const times = span.flatMap((ms, end) => (Number.isFinite(ms) ? `time ${end ? '<' : '>='} ${ms}ms` : []));
+  const all = [...times, ...(condition ? [`(${condition})`] : [])];
+  return all.length > 0 ? ` WHERE ${all.join(' AND ')}` : '';
+}
+
 /**
  * Counts the readings that a gateway wrote (field `tq`), and those with a sequence number (field `seq`). It uses the counts in `days`, and
  * queries only the time that `days` does not cover.
  */
-export async function countReadings(days: Days, query: (text: string) => Promise<Series[]>, condition?: string) {
+export async function countReadings(
+  days: Days,
+  query: (text: string) => Promise<Series[]>,
+  condition?: string,
+  [fromMs, toMs] = ALL_TIME,
+) {
   const counts = { numbered: 0, points: 0 };
-  const found: (typeof counts)[] = [...days.summaries];
-  for (const span of minus([[Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]], days.spans)) {
-    const times = span.flatMap((ms, end) => (Number.isFinite(ms) ? `time ${end ? '<' : '>='} ${ms}ms` : []));
-    const where = [...times, ...(condition ? [`(${condition})`] : [])].join(' AND ');
+  const [first, end] = [Math.ceil(fromMs / DAY_MS), Math.floor(toMs / DAY_MS)];
+  const found: (typeof counts)[] = days.summaries.filter(({ day }) => !(day < first || day >= end));
+  const summarized = minus(days.spans, [
+    [-Infinity, first * DAY_MS],
+    [end * DAY_MS, Infinity],
+  ]);
+  for (const span of minus([[fromMs, toMs]], summarized)) {
     const [series] = await query(
-      `SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"${where && ` WHERE ${where}`}`,
+      `SELECT count("seq"), count("tq") FROM "${MEASUREMENTS.reading}"${whereIn(span, condition)}`,
     );
     found.push({ numbered: Number(series?.values[0]?.[1] ?? 0), points: Number(series?.values[0]?.[2] ?? 0) });
   }
@@ -160,13 +176,13 @@ export class InfluxQlReader implements EngineReader {
     return agreedDays(await Promise.all(clients.map(ask)));
   }
 
-  async countReadings(omitsSite?: (site: string) => boolean): Promise<ReadingCount> {
+  async countReadings(omitsSite?: (site: string) => boolean, span = ALL_TIME): Promise<ReadingCount> {
     const sites = omitsSite && (await this.#otherSites(omitsSite));
     const condition = sites?.map((site) => `"site" = '${site}'`).join(' OR ');
-    const where = condition ? ` WHERE ${condition}` : '';
+    const where = whereIn(span, condition);
     const days = await this.days();
     if (sites) days.summaries = days.summaries.filter(({ site }) => sites.includes(site));
-    const counts = await countReadings(days, (text) => this.query(text), condition);
+    const counts = await countReadings(days, (text) => this.query(text), condition, span);
     const [, numbered, points] = (hasPolicies(this.#target) && (await this.#numbers(COUNT_DELETED + where))[0]) || [];
     return points === undefined ? counts : { ...counts, deleted: { points, numbered: numbered ?? 0 } };
   }

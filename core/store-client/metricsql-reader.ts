@@ -185,12 +185,12 @@ export class MetricsQlReader implements EngineReader {
     return this.#list('/api/v1/series', this.selector([metric], tags), exportedSchema.shape.metric);
   }
 
-  async countReadings(omitsSite?: (site: string) => boolean): Promise<ReadingCount> {
-    if (omitsSite === undefined) return this.#countReadings({});
+  async countReadings(omitsSite?: (site: string) => boolean, span: Span = [0, Infinity]): Promise<ReadingCount> {
+    if (omitsSite === undefined) return this.#countReadings({}, span);
     const sum: ReadingCount = { points: 0, numbered: 0 };
     for (const site of await this.labelValues('site', MEASUREMENTS.reading, {})) {
       if (omitsSite(site)) continue;
-      const { points, numbered, oldestMs, mayCountTwice } = await this.#countReadings({ site });
+      const { points, numbered, oldestMs, mayCountTwice } = await this.#countReadings({ site }, span);
       sum.points += points;
       sum.numbered += numbered;
       if (oldestMs !== undefined) sum.oldestMs = Math.min(oldestMs, sum.oldestMs ?? oldestMs);
@@ -199,13 +199,13 @@ export class MetricsQlReader implements EngineReader {
     return sum;
   }
 
-  async #countReadings(tags: Record<string, string>): Promise<ReadingCount> {
+  async #countReadings(tags: Record<string, string>, [fromMs, toMs]: Span): Promise<ReadingCount> {
     // End the query two days ahead, the latest timestamp that VictoriaMetrics accepts. Its window must not start before 1970, or
     // it matches nothing.
-    const endMs = Math.round(this.#clock.wallMs()) + 2 * DAY_MS;
+    const endMs = Math.min(toMs - 1, Math.round(this.#clock.wallMs()) + 2 * DAY_MS);
     const [all, seq] = ['tq', 'seq'].map((field) => this.selector([`${MEASUREMENTS.reading}_${field}`], tags));
     const overAll = async (aggregate: string, rollup: string, selector = ''): Promise<number | undefined> => {
-      const query = `${aggregate}(${rollup}_over_time(${selector}[${endMs - DAY_MS}ms]))`;
+      const query = `${aggregate}(${rollup}_over_time(${selector}[${endMs - Math.max(DAY_MS, fromMs - 1)}ms]))`;
       const [series] = await this.#query('/api/v1/query', { query, time: seconds(endMs) });
       return series?.value && Number(series.value[1]);
     };
@@ -216,9 +216,13 @@ export class MetricsQlReader implements EngineReader {
       return { points, numbered, oldestMs, ...(!dedup && { mayCountTwice: true }) };
     }
     const distinct = async (selector = ''): Promise<number> => {
-      const lines = await this.export(selector, 0, endMs);
+      const lines = await this.export(selector, Math.max(0, fromMs), endMs);
+      const within = (times: number[]): number[] => times.filter((ms) => ms >= fromMs && ms < toMs);
       const series = [...Map.groupBy(lines, ({ metric }) => JSON.stringify(metric)).values()];
-      return series.reduce((sum, parts) => sum + new Set(parts.flatMap(({ timestamps }) => timestamps)).size, 0);
+      return series.reduce(
+        (sum, parts) => sum + new Set(parts.flatMap(({ timestamps }) => within(timestamps))).size,
+        0,
+      );
     };
     return { points: await distinct(all), numbered: await distinct(seq), oldestMs };
   }

@@ -1,5 +1,6 @@
 import { LatticeError } from '../errors/index.ts';
 import type { RollupLevel } from '../protocol/index.ts';
+import type { Span } from '../time/index.ts';
 import type { Days, DaysQuery } from './days.ts';
 import { outputOf } from './descriptors.ts';
 import type { Answer, HttpTarget } from './http-client.ts';
@@ -55,9 +56,9 @@ export interface EngineReader {
   values(range: MetricRange): Promise<number[]>;
   /**
    * Counts the stored readings, except those of the sites that `omitsSite` selects. A hub uses the count to detect lost readings of its
-   * own, so it omits its connected sites, whose readings would inflate the count.
+   * own, so it omits its connected sites, whose readings would inflate the count. `span` limits it to a time.
    */
-  countReadings(omitsSite?: (site: string) => boolean): Promise<ReadingCount>;
+  countReadings(omitsSite?: (site: string) => boolean, span?: Span): Promise<ReadingCount>;
   /** Reads the store's summaries of past UTC days, such as the number of readings per day. Only Lattice's embedded store has them. */
   days?(query?: Omit<DaysQuery, 'db'>): Promise<Days>;
   /** The retention of raw readings: Infinity if unlimited, undefined if unknown. */

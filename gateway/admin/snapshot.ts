@@ -25,7 +25,7 @@ const SITE_FILES = [
 ] as const;
 
 /** KV keys that a backup omits: they describe the current members, terms and progress, and a restored cluster creates its own. */
-export const CLUSTER_KEYS = /^lattice\/(disks\/|fences\/|gateways[/-]|rollups\/|fleet\/(shards|addresses\/))/;
+export const CLUSTER_KEYS = /^lattice\/(disks\/|expired$|fences\/|gateways[/-]|rollups\/|fleet\/(shards|addresses\/))/;
 const RETAINED_TIMEOUT_MS = 600_000;
 
 /** The records of a site snapshot. Every `data` field is Base64. */

@@ -8,5 +8,5 @@ export { RequestAudit } from './request-audit.ts';
 export { type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';
 export { fillFieldMetrics, fillStatisticsMetrics } from './statistics-metrics.ts';
-export { countStore, storeRoutes } from './store.ts';
+export { countStore, type Expired, type Expiry, storeRoutes, withDeleted } from './store.ts';
 export { refuseMasked, writeBack } from './write-back.ts';

@@ -15,16 +15,35 @@ import { router } from './router.ts';
 /** How far around now to search for readings of synthetic test devices: longer than a test's timeout plus the expected clock skew. */
 const PROBE_WINDOW_MS = 15 * 60_000;
 
+/** The stored readings before a time, which a retention has deleted or soon will: all, and those with a sequence number. */
+export type Expired = { beforeMs: number; points: number; numbered: number };
+export type Expiry = { readonly current: Expired | undefined; advance(): Promise<void> };
+
+export const withDeleted = ({ points, numbered, deleted }: Omit<StoreCount, 'mayHaveExpired'>) => ({
+  points: points + (deleted?.points ?? 0),
+  numbered: numbered + (deleted?.numbered ?? 0),
+});
+
 /** Counts the store's readings, which may scan all of it. */
 export async function countStore(
   { store, dataDir }: { store: StoreConfig; dataDir: string },
   clock: Clock,
   omitsSite: ((site: string) => boolean) | undefined,
+  counted?: Expired,
 ): Promise<StoreCount> {
   const reader = createReader(store, { clock });
   // An unknown retention counts as unlimited, so that it never excuses a loss.
-  const [{ oldestMs = Number.POSITIVE_INFINITY, ...counts }, retentionMs = Number.POSITIVE_INFINITY] =
-    await Promise.all([reader.countReadings(omitsSite), reader.retentionMs()]).finally(() => reader.close());
+  const [{ oldestMs = Number.POSITIVE_INFINITY, ...counts }, old, retentionMs = Number.POSITIVE_INFINITY] =
+    await Promise.all([
+      reader.countReadings(omitsSite, counted && [counted.beforeMs, Infinity]),
+      counted && reader.countReadings(omitsSite, [-Infinity, counted.beforeMs]),
+      reader.retentionMs(),
+    ]).finally(() => reader.close());
+  if (counted && old) {
+    const [points, numbered] = [counts.points + old.points, counts.numbered + old.numbered];
+    const expired = { points: counted.points - old.points, numbered: counted.numbered - old.numbered };
+    return { ...counts, points, numbered, expired, mayHaveExpired: counted.beforeMs < clock.wallMs() - retentionMs };
+  }
   if (hasPolicies(store)) return { ...counts, mayHaveExpired: Number.isFinite(retentionMs) };
   // Readings may have expired only if the site, or its oldest reading, is nearly as old as the retention period.
   const sinceMs = Math.min(oldestMs, statSync(dataDir).birthtimeMs);
@@ -37,6 +56,7 @@ export function storeRoutes(
   { site, store, dataDir }: { site: string; store: StoreConfig; dataDir: string },
   clock: Clock,
   remoteSites?: () => ((site: string) => boolean) | undefined,
+  expiry?: Expiry,
 ): void {
   const withReader = async <T>(ask: (reader: EngineReader) => Promise<T>): Promise<T> => {
     const reader = createReader(store, { clock });
@@ -46,9 +66,12 @@ export function storeRoutes(
   let counting: Promise<StoreCount> | undefined;
   const route = router(app);
   route(DELIVERY.storeCount, () => {
-    counting ??= countStore({ store, dataDir }, clock, remoteSites?.()).finally(() => {
-      counting = undefined;
-    });
+    const count = () => countStore({ store, dataDir }, clock, remoteSites?.(), expiry?.current);
+    counting ??= Promise.resolve(expiry?.advance())
+      .then(count)
+      .finally(() => {
+        counting = undefined;
+      });
     return counting;
   });
   route(DELIVERY.storeProbes, ({ query }) => {

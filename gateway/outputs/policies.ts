@@ -1,5 +1,9 @@
+import { LatticeError } from '../../core/errors/index.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { policyDurationMs, quoteIdentifier } from '../../core/store-client/index.ts';
 import type { QuerySeries, TimeSeriesStore } from './types.ts';
+
+const NAMED_MAX = 3;
 
 /** A retention policy. A `keepMs` of Infinity means unlimited. */
 export interface Policy {
@@ -33,6 +37,35 @@ export async function settlePolicy(
   await store.query(found === undefined ? `CREATE ${what} REPLICATION 1` : `ALTER ${what}${shard}`, signal);
   return true;
 }
+
+/** Some of the measurements that other programs have written to a retention policy, or without one, to the default policy. */
+export async function othersIn(
+  store: Pick<TimeSeriesStore, 'query'>,
+  signal: AbortSignal,
+  policy?: string,
+): Promise<string[]> {
+  const names = (await store.query('SHOW MEASUREMENTS', signal)).flatMap(({ values }) =>
+    values.map(([name]) => String(name)),
+  );
+  const isOwn = (name: string): boolean =>
+    name.startsWith('lattice_') || Object.values<string>(MEASUREMENTS).includes(name);
+  const found: string[] = [];
+  for (const name of names.filter((each) => !isOwn(each))) {
+    const source = [...(policy ? [policy] : []), name].map(quoteIdentifier).join('.');
+    if (found.length < NAMED_MAX && (await store.query(`SELECT * FROM ${source} LIMIT 1`, signal)).length > 0)
+      found.push(name);
+  }
+  return found;
+}
+
+export const sharedRefusal = (others: string[]): LatticeError =>
+  new LatticeError(
+    'REFUSED_FOR_SAFETY',
+    `A retention would also delete other programs' data in this database, such as ${others.join(', ')}.`,
+    {
+      remedy: 'Give the site a database of its own, or set the retention in InfluxDB yourself.',
+    },
+  );
 
 function policiesIn(answer: readonly QuerySeries[]): Policy[] {
   return answer.flatMap(({ columns, values }) => {

@@ -81,7 +81,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     backups: cluster.leaderTasks?.backups,
     timeZone: () => site.decoding.timeZone,
   });
-  storeRoutes(app, config, admin.clock, () => site.connected?.directory && site.connected.has);
+  storeRoutes(app, config, admin.clock, () => site.connected?.directory && site.connected.has, site.expiry);
   for (const each of features.with('routes')) each.routes(app);
   secureApp(app, tls, site.log);
   try {

@@ -237,6 +237,7 @@ export class LeaderTasks {
       retention,
       readRetentionDays: async (signal) => settings.view(await settings.read({ signal })).settings.retentionDays,
       isRolledUp: this.#rollsUp,
+      isExternal: !outputOf(config.store).isEmbedded,
       timeTrust,
     });
     return [

@@ -8,7 +8,7 @@ import type { DecodeOptions } from '../../core/protocol/index.ts';
 import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { editDevices, LabelMirror } from '../admin/index.ts';
-import { type AdminApi, adminAccess, RequestAudit } from '../api/index.ts';
+import { type AdminApi, adminAccess, type Expiry, RequestAudit } from '../api/index.ts';
 import type { Collections, Declaration } from '../collections/index.ts';
 import { brokersOf, type GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
@@ -82,6 +82,8 @@ export class Site {
   connected: ConnectedSites | undefined;
   /** Set by the automations feature as it starts. Undefined without consensus. */
   switches: Switches | undefined;
+  /** Counts the readings that a retention deletes. Set by the problems feature as it starts. */
+  expiry: Expiry | undefined;
   readonly #accounts: ReturnType<typeof followAccounts>;
   readonly #outputs: readonly TimeSeriesStore[];
 

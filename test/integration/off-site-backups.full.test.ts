@@ -44,9 +44,9 @@ describeWithPeers('backups off the site', ['rclone', 'ssh-keyscan'], () => {
       });
     await node.up();
     await writeReading(node, 20);
-    expect(await json('backups')).toEqual({});
+    expect(await json('backups')).not.toHaveProperty('lacksCopy');
     await writeReading(node, 40);
-    expect(await json('backups')).toEqual({ lacksCopy: true });
+    expect(await json('backups')).toMatchObject({ lacksCopy: true });
     for (const command of ['backups --folder', 'backup --snapshot'])
       expect((await run(`${command} /media/lattice-test-gone`)).stderr).toContain('not mounted');
     expect(existsSync('/media/lattice-test-gone')).toBe(false);

@@ -92,7 +92,9 @@ export interface MeshStatus {
   storeLacksAcknowledged?: number;
   /** Readings that the gateways wrote but the store lacks. */
   storeLacks?: number;
-  /** A retention policy expires readings, so a lower count does not indicate a loss. */
+  /** Readings that the retention has deleted. */
+  storeExpired?: { points: number; numbered: number };
+  /** Readings may have expired that no gateway has counted yet, so a lower count does not indicate a loss. */
   storeLetsGo?: true;
   externalStore?: StoreEndpoint;
   /** The store keeps a resent reading twice and is too large to count exactly, so a small loss could be hidden. */
@@ -195,6 +197,7 @@ async function withReportedLoss(dataDir: string, mesh: MeshStatus): Promise<Mesh
 type StoreAnswer = Pick<
   MeshStatus,
   | 'storeDeleted'
+  | 'storeExpired'
   | 'storePoints'
   | 'storeLacksAcknowledged'
   | 'storeCount'
@@ -298,11 +301,13 @@ async function countStored(endpoints: Endpoints): Promise<StoreAnswer> {
 
 /**
  * Counts this site's readings in the embedded store. A hub's store also holds readings of connected sites, which only a gateway can
- * exclude, so a hub asks a gateway. If that fails and the store is too large to scan, it returns the store's estimate, marked as inexact.
+ * exclude, so a hub asks a gateway, as does a site with a retention. If that fails and the store is too large to scan, it returns the store's estimate, marked as inexact.
  */
 async function askEmbeddedStore(endpoints: Endpoints, parts: MeshStatus): Promise<StoreAnswer> {
-  if (parts.gateways.every(({ sites }) => sites === undefined)) return askStore(endpoints);
+  const direct = parts.gateways.some((each) => each.sites ?? each.countsExpiry) ? undefined : await askStore(endpoints);
+  if (direct && !direct.storeLetsGo) return direct;
   const own = await askExternalStore(endpoints, parts);
+  if (direct && (own.storeError || own.storePoints === undefined)) return direct;
   return own.storeError && (await largeStore(endpoints))?.canScan === false ? askStore(endpoints) : own;
 }
 
@@ -330,6 +335,7 @@ async function askExternalStore(endpoints: Endpoints, parts: MeshStatus): Promis
       storeCount: answer.numbered,
       storePoints: answer.points,
       ...(answer.deleted && { storeDeleted: answer.deleted }),
+      ...(answer.expired && { storeExpired: answer.expired }),
       ...(answer.mayHaveExpired && { storeLetsGo: true }),
       ...(answer.mayCountTwice && { storeMayCountTwice: true }),
     };
@@ -430,9 +436,11 @@ function storeLines(mesh: MeshStatus): string[] {
   const inexact = where
     ? 'may count resent readings twice; run it with -dedup.minScrapeInterval=1ms'
     : 'is too large to scan: the count may include resent, deleted and expired readings, and hide a loss of as many';
+  const expired = mesh.storeExpired?.points ?? 0;
   const advice = storeLacks > storeLacksAcknowledged ? lackOf(mesh) : 'acknowledged';
   return [
-    `Store    ${count(storePoints)} readings${where}${mesh.storeLetsGo ? '; retention applies' : ''}`,
+    `Store    ${count(storePoints)} readings${where}${mesh.storeLetsGo ? '; not checked until a gateway has counted the expired ones' : ''}`,
+    ...(expired > 0 ? [`Store    ${count(expired)} readings have expired`] : []),
     ...(mesh.storeDeleted ? [`Store    ${count(mesh.storeDeleted.points)} readings were deleted on purpose`] : []),
     ...(mesh.storeMayCountTwice ? [`Store    ${inexact}`] : []),
     ...(storeLacks > 0 ? [`Store    is missing ${count(storeLacks)} readings that were written to it: ${advice}`] : []),

@@ -104,6 +104,8 @@ export const gatewayStatusSchema = z.object({
     )
     .optional(),
   refusals: refusalsSchema,
+  /** The site has counted readings for a retention, so only `GET /v1/store/count` can account for the store's. */
+  countsExpiry: z.literal(true).optional(),
   /** What the owner should do about backups. It is no problem. `GET /backups` explains the fields. */
   backups: z.object({ asksForCopy: z.boolean(), needsSheet: z.boolean(), lacksRoom: z.boolean() }).partial().optional(),
   /** The use of limits that a large fleet can reach. `advice` says what happens at the limit, and what to do. */

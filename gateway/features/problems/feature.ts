@@ -4,7 +4,7 @@ import { OnDemandTimer } from '../../../core/time/index.ts';
 import type { Feature, Running } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { notifications } from '../notifications/feature.ts';
-import { CHECK_MS, DiskWatch, Notifier, Survey, SuspectCheck } from './index.ts';
+import { CHECK_MS, DiskWatch, ExpiryCount, Notifier, Survey, SuspectCheck } from './index.ts';
 
 /**
  * Notifies the site's contact of the problems that make `lattice status` fail, and of a filling disk. The periodic check runs only while
@@ -23,6 +23,9 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     const notifier = new Notifier(site, service, outbox, survey);
     const suspects = new SuspectCheck(site, survey);
     suspects.start();
+    const expiry = new ExpiryCount(site, survey);
+    site.expiry = expiry;
+    expiry.start();
     let isStopped = false;
     const isNeeded = (): boolean => (notifier.contact ?? notifier.toldContact) !== undefined;
     // A contact may become the site's when its user's account changes, of which no event tells.
@@ -41,6 +44,9 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     wake();
     return {
       disk,
+      observe: (batch, from, to) => expiry.observe(batch, from, to),
+      status: () => ({ countsExpiry: expiry.current && true }),
+      close: () => expiry.stop(),
       findings() {
         const notify = outbox.contacts.siteContact;
         if (notify === undefined || mirror.revision === 0 || mirror.contacts.has(notify)) return [];

@@ -9,6 +9,7 @@ import {
   outputOf,
   readStoreDamage,
 } from '../../../core/store-client/index.ts';
+import { countStore } from '../../api/index.ts';
 import type { Site } from '../../wiring/index.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -60,8 +61,19 @@ export class StoreCheck {
   }
 
   async #count(written: Written): Promise<number> {
-    const { config, store, clock } = this.#site;
+    const { config, store, clock, expiry, connected } = this.#site;
     if (config.admin?.meshDir === undefined || !outputOf(config.store).isEmbedded) return 0;
+    if (expiry?.current) {
+      const count = await countStore(config, clock, connected?.directory && connected.has, expiry.current);
+      const { points: storePoints, numbered: storeCount, deleted, expired } = count;
+      const found = {
+        storePoints,
+        storeCount,
+        ...(deleted && { storeDeleted: deleted }),
+        ...(expired && { storeExpired: expired }),
+      };
+      return count.mayHaveExpired ? 0 : storeShortfall(written, found);
+    }
     const reader = createReader(config.store, { clock });
     if (Number.isFinite(await reader.retentionMs().finally(() => reader.close()))) return 0;
     const { username, password } = loadEndpoints(config.admin.meshDir);

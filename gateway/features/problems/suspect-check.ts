@@ -2,7 +2,7 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { suspectsOf } from '../../../core/protocol/status/delivery.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import type { Timer } from '../../../core/time/index.ts';
-import { countStore } from '../../api/index.ts';
+import { countStore, withDeleted } from '../../api/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import type { Survey } from './survey.ts';
 
@@ -73,7 +73,7 @@ export class SuspectCheck {
     if (own.journals.all.some(({ state }) => state === 'unreachable')) return false;
     const startMs = clock.monotonicMs();
     // Counts the store first, so that the gateways' counts include every reading that it has.
-    const count = await countStore(config, clock, connected?.directory && connected.has);
+    const count = await countStore(config, clock, connected?.directory && connected.has, this.#site.expiry?.current);
     this.#tookMs = clock.monotonicMs() - startMs;
     if (count.mayHaveExpired || count.mayCountTwice) return true;
     const { facts, nodes } = await this.#survey.run(this.#peers);
@@ -82,7 +82,10 @@ export class SuspectCheck {
     const { stored, queued, overwritten } = delivery.counts;
     const lost = Math.max(...nodes.flatMap((node) => [node.storeLacksAcknowledged, node.storeLacksReported ?? 0]));
     const surplus =
-      count.points + (count.deleted?.points ?? 0) + lost - (stored + queued - overwritten - delivery.storedRetries);
+      withDeleted(count).points +
+      (count.expired?.points ?? 0) +
+      lost -
+      (stored + queued - overwritten - delivery.storedRetries);
     const { open, cleared } = suspectsOf(gateways);
     own.clearSuspects(cleared + Math.max(0, Math.min(surplus, open)));
     await this.#survey.shareCleared(this.#peers);

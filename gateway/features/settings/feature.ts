@@ -14,6 +14,7 @@ import { createReader, hasPolicies, outputOf } from '../../../core/store-client/
 import { DAY_MS, OnDemandTimer } from '../../../core/time/index.ts';
 import { VERSION } from '../../../core/version.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router, writeBack } from '../../api/index.ts';
+import { othersIn, sharedRefusal } from '../../outputs/index.ts';
 import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../../settings/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { checklist } from '../checklist/feature.ts';
@@ -61,6 +62,10 @@ function serve(route: Route, site: Site): void {
     if (notify) await site.features.get(notifications)?.service?.contacts.check(notify);
     if (retentionDays && !hasPolicies(config.store))
       throw new LatticeError('USAGE', 'This site uses an external database; set the retention there.');
+    const mayShare = Number(retentionDays) > 0 && !outputOf(config.store).isEmbedded;
+    // If the store is down, the retention job checks this later.
+    const others = mayShare ? await othersIn(store, AbortSignal.timeout(READ_TIMEOUT_MS)).catch(() => []) : [];
+    if (others.length > 0) throw sharedRefusal(others);
     if (retentionDays && config.jobs.retention === 'off')
       throw new LatticeError('USAGE', 'settings.yaml turns retention off (gateway.jobs.retention).');
   };

@@ -2,7 +2,14 @@ import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { RollupOutcome } from '../../../core/store-client/index.ts';
 import { serial } from '../../../core/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, type Span, type TimeTrust } from '../../../core/time/index.ts';
-import { type Policy, type RollupMember, readPolicies, settlePolicy } from '../../outputs/index.ts';
+import {
+  othersIn,
+  type Policy,
+  type RollupMember,
+  readPolicies,
+  settlePolicy,
+  sharedRefusal,
+} from '../../outputs/index.ts';
 import type { Job, JobContext } from '../scheduler/index.ts';
 import { keepMsOf, type RetentionConfig } from './config.ts';
 import { LEVELS } from './levels.ts';
@@ -30,6 +37,8 @@ export interface StoreMaintenanceOptions extends QueryRollupsOptions {
   readRetentionDays(signal: AbortSignal): Promise<number | 'forever' | undefined>;
   /** False when the rollup job is off. */
   isRolledUp: boolean;
+  /** Other programs may write to the database, and their data must not expire by the site's retention. */
+  isExternal?: boolean;
   timeTrust: Pick<TimeTrust, 'doubt'>;
 }
 
@@ -37,6 +46,8 @@ interface Visit {
   member: RollupMember;
   /** The retention policy of the raw readings. */
   readings: Policy | undefined;
+  /** Other programs' measurements in that policy. Checked only if the site has a retention. */
+  others: string[];
   /** The store's result for the rollup request; undefined for a store that does not compute rollups itself. */
   outcome: RollupOutcome | undefined;
 }
@@ -77,6 +88,8 @@ export class StoreMaintenance {
       const { visits, notes, isComplete, keepMs } = await this.#visitAll(context);
       const currentMs = Math.max(...visits.map(({ readings }) => readings?.keepMs ?? 0));
       if (currentMs === 0) return 'the database has no default retention policy';
+      const others = visits.flatMap((visit) => visit.others);
+      if (others.length > 0 && secondsOf(keepMs ?? 0) !== secondsOf(currentMs)) throw sharedRefusal(others);
       if (this.#isTimeDoubtful) return 'waiting, because the time is doubtful';
       const expiresMs = Math.min(keepMs ?? FOR_EVER, currentMs);
       if (isRolledUp && expiresMs < FOR_EVER && visits.some(({ outcome }) => outcome === undefined)) {
@@ -183,13 +196,20 @@ export class StoreMaintenance {
     ownS: readonly number[],
     { signal, progress }: JobContext,
   ): Promise<Visit> {
-    const { database, retention, clock, isRolledUp } = this.#options;
+    const { database, retention, clock, isRolledUp, isExternal } = this.#options;
     const policies = await readPolicies(member, database, signal);
     const settle = (name: string, keepMs: number) => settlePolicy(member, { database, name, keepMs }, policies, signal);
-    if (isRolledUp) for (const { name } of LEVELS) await settle(name, keepMsOf(retention)[name]);
+    const othersOf = async (name: string) => (isExternal ? othersIn(member, signal, name) : []);
+    for (const { name } of isRolledUp ? LEVELS : []) {
+      const isShorter = policies.some((one) => one.name === name && one.keepMs > keepMsOf(retention)[name]);
+      if (!isShorter || (await othersOf(name)).length === 0) await settle(name, keepMsOf(retention)[name]);
+    }
     let readings = policies.find(({ isDefault }) => isDefault);
+    const others = readings && Number.isFinite(wantedMs) ? await othersOf(readings.name) : [];
     if (readings !== undefined) {
-      const keepMs = wantedMs ?? (ownS.includes(secondsOf(readings.keepMs)) ? FOR_EVER : 0);
+      // Ends a retention that Lattice has set, once the setting is gone or another program has begun to write there.
+      const isOwn = ownS.includes(secondsOf(readings.keepMs));
+      const keepMs = (others.length > 0 ? undefined : wantedMs) ?? (isOwn ? FOR_EVER : 0);
       if (keepMs > readings.keepMs && (await settle(readings.name, keepMs))) readings = { ...readings, keepMs };
     }
     const request = () => ({
@@ -198,7 +218,7 @@ export class StoreMaintenance {
       isTimeDoubtful: this.#isTimeDoubtful,
       isExpiringOnly: !isRolledUp,
     });
-    return { member, readings, outcome: await member.rollUp(request, signal, progress) };
+    return { member, readings, others, outcome: await member.rollUp(request, signal, progress) };
   }
 }
 

@@ -91,6 +91,11 @@ for (const [driver, peers, start, retentionMs] of ENGINES) {
         ]);
       await expect.poll(() => reader.countReadings()).toMatchObject({ points: 3, numbered: 2 });
       await expect.poll(() => reader.countReadings(() => false)).toMatchObject({ points: 3, numbered: 2 });
+      expect(await reader.countReadings(undefined, [-Infinity, nowMs])).toMatchObject({ points: 2, numbered: 1 });
+      expect(await reader.countReadings(undefined, [nowMs - 4_001, Infinity])).toMatchObject({
+        points: 2,
+        numbered: 1,
+      });
       expect(await reader.countReadings(() => true)).toMatchObject({ points: 0, numbered: 0 });
     });
 

@@ -147,4 +147,22 @@ describeWithPeers('on InfluxDB', ['influxd'], () => {
     await retention();
     expect(await keptDays()).toBe(FOR_EVER);
   });
+
+  it("never lets another program's data expire", async () => {
+    const server = await startInfluxd();
+    bench = new RollupBench({ driver: 'influx', url: server.url }, server.stop);
+    await bench.store.ensureDatabase();
+    const settings = { readingsDays: 3, isExternal: true };
+    await importAt(DAY);
+    await retention(settings);
+    expect(await keptDays()).toBe(3);
+    await bench.store.write([
+      { measurement: 'cpu', tags: {}, fields: { load: 1 }, timeNs: BigInt(Date.now()) * 1_000_000n },
+    ]);
+    await expect(retention(settings)).rejects.toThrow(/other programs' data.*cpu/);
+    expect(await keptDays()).toBe(FOR_EVER);
+    await setByHand(30);
+    await expect(retention(settings)).rejects.toThrow('cpu');
+    expect(await keptDays()).toBe(30);
+  });
 });
