@@ -81,7 +81,7 @@ it('leads from an empty folder to a sensor, an alert, a fan and a backup', async
   expect(plug()).toContain('Fan ON');
   await follow(/fan:relay +off +off /);
   expect(plug()).toMatch(/Fan ON.*Fan OFF/s);
-  await follow(/1 alert rule/);
+  await follow(/need the recovery key/);
   await follow(/Balanced/);
   expect(steps).toEqual([]);
 

@@ -67,6 +67,7 @@ describeWithPeers('backups off the site', ['rclone', 'ssh-keyscan'], () => {
 
     const input = `${sheet.password}\n${sheet.recoveryKey.toLowerCase()}\n`;
     const stored = join(folder, 'backups', readdirSync(join(folder, 'backups'))[0]!);
+    await patiently(async () => expect(readdirSync(stored).join()).toMatch(/\.revocations(,|$)/));
     const first = readdirSync(stored).filter((name) => name.endsWith('.data'));
     expect(first.filter((name) => name.startsWith('plain'))).toEqual([]);
     await writeReading(node, 1);

@@ -69,6 +69,10 @@ describe.skipIf(!isMounted)(`a node short of space${isMounted ? '' : ' (needs ro
     expect((await run(`store import ${disk}/in.lp`)).stderr).toMatch(/DISK_FULL.*The import stopped/);
     await run('backups --schedule daily');
     await soon(async () =>
+      expect(await run('status')).toMatchObject({ code: 0, stdout: expect.stringContaining('does not fit') }),
+    );
+    await run(`backups --folder ${join(node.dataDir, 'backups')}`);
+    await soon(async () =>
       expect(await run('status')).toMatchObject({ code: 1, stdout: expect.stringContaining('too little space') }),
     );
     await json(node, 'backups --schedule off');

@@ -7,7 +7,7 @@ import { writeFileAtomic } from '../../../core/files/index.ts';
 import { readSecrets } from '../../../core/local-mesh/index.ts';
 import { HUB_KEYS, type HubMember } from '../../../core/operations/hub.ts';
 import type { Board } from '../../../core/protocol/boards.ts';
-import { delay, type Timer } from '../../../core/time/index.ts';
+import { delay, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import { follow, type KeyValue } from '../../cluster/coordination/index.ts';
 import { withFields } from '../../collections/index.ts';
 import {
@@ -16,6 +16,7 @@ import {
   type Logins,
   openRemote,
   type ScheduledBackups,
+  whyUnwritable,
 } from '../../jobs/backups/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { BOARD_RECORDS } from '../boards/boards.ts';
@@ -25,6 +26,7 @@ type Entry = Pick<KeyValue, 'key' | 'value'>;
 const GRANT_PREFIXES = [BOARD_RECORDS.prefix, HUB_KEYS.members];
 /** The pause after a write is long enough for the writes to take at most `share` of the time, as during an import of many devices. */
 const PAUSE = { share: 0.1, retryMs: 60_000 };
+const STOP_WAIT_MS = 3_000;
 
 /** The access that a KV entry grants and a restore keeps. A restore ends every other kind of token. */
 export function grantsIn({ key, value }: Entry): [id: string, title: string][] {
@@ -63,11 +65,11 @@ export class RevocationWriter {
     this.#wake();
   }
 
-  /** Finishes a write that is due. */
+  /** Finishes a write that is due, unless a server is slow. The next start writes again. */
   async stop(): Promise<void> {
     this.#stopped.abort();
     this.#retry?.cancel();
-    await this.#running;
+    if (this.#running) await waitAtMost(this.#site.deps.clock, STOP_WAIT_MS, this.#running);
   }
 
   readonly #wake = (): void => {
@@ -135,7 +137,7 @@ export class RevocationWriter {
   }
 }
 
-/** Resolves with false for a folder without backups, which may be the mount point of an absent drive, or a path of another machine. */
+/** Resolves with false for another user's folder, and for one without backups, which may be the mount point of an absent drive. */
 async function write({ place, key, remote }: Destination, logins: Logins): Promise<boolean> {
   const [name, bytes] = encodeLogins(logins, key);
   if (remote && key) {
@@ -144,6 +146,7 @@ async function write({ place, key, remote }: Destination, logins: Logins): Promi
     return true;
   }
   const hasBackups = (await readdir(place).catch(() => [])).some((each) => /\.(snapshot|backup)$/.test(each));
-  if (hasBackups) await writeFileAtomic(join(place, name), bytes, 0o600);
-  return hasBackups;
+  if (!hasBackups || (await whyUnwritable(place))) return false;
+  await writeFileAtomic(join(place, name), bytes, 0o600);
+  return true;
 }

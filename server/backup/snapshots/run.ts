@@ -82,12 +82,8 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
       ).filter((one) => one !== release);
     const thin = async (last: Manifest, failedMs?: number): Promise<number> => {
       const surplus = retention ? surplusOf(repository, { ...last, held: heldFor(last) }, retention, failedMs) : [];
-      surplus.push(
-        ...beyond(
-          repository.snapshots.filter((one) => !surplus.includes(one)),
-          options.bytesMax,
-        ),
-      );
+      const left = repository.snapshots.filter((one) => !surplus.includes(one));
+      surplus.push(...beyond(left, options.bytesMax).filter((one) => one !== last || failedMs !== undefined));
       const end = endOf(repository, origin, surplus);
       // A failed run has saved no holds, so the next must still find which snapshots the site did not know.
       if (failedMs !== undefined) end.kept = end.kept.filter((id) => known?.includes(id));

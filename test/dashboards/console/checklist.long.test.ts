@@ -114,7 +114,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
 
   it('ticks what commands did, and ends for good after the last step', async () => {
     await run('pub', 'mesh/v1/home/freezer/state', '{"temperature":-20}');
-    await run('alert', 'add', 'unheard', '--when', 'temperature > 90');
+    await run('alert', 'add', 'unheard', '--when', 'temperature > 90 °F');
     expect((await call('POST', '/settings/checklist', {})).body.done.alarm).toBe(false);
     const webhook = ['--webhook', `${consoleUrlOf(node)}/health`];
     await run('alert', 'contact', 'add', 'me', ...webhook);

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { EncryptionKey } from '../../../../core/files/index.ts';
-import { refsOf } from '../../../../server/backup/snapshots/manifest.ts';
+import { bytesOf, refsOf } from '../../../../server/backup/snapshots/manifest.ts';
 import { keptOf } from '../../../../server/backup/snapshots/thinning.ts';
 import { contentsOf } from '../../../store/engine/engine-support.ts';
 import { DAY_MS, MemoryTarget, openSite } from './support.ts';
@@ -168,4 +168,16 @@ it.each([
   expect(monthly.at(-1)!.createdMs / DAY_MS).toBeLessThan(20_700 - 240);
   [...days(30, dayOf), 20_730, 20_731].forEach(take);
   for (const one of monthly) expect(all).toContain(one);
+});
+
+it('removes the oldest snapshots that exceed its share, and skips one that cannot fit', async () => {
+  const [site, target] = [await openSite(), new MemoryTarget()];
+  await site.write('m v=1 1');
+  await site.backUp(target);
+  await site.write('m v=2 2');
+  const twoBytes = bytesOf(refsOf((await site.backUp(target)).manifest));
+  await site.backUp(target, { bytesMax: twoBytes });
+  expect((await target.load()).snapshots.map(({ number }) => number)).not.toContain(1);
+  await expect(site.backUp(target, { bytesMax: 1 })).rejects.toMatchObject({ code: 'DISK_FULL' });
+  expect([...target.files.keys()]).toEqual([]);
 });
