@@ -47,7 +47,8 @@ beforeAll(async () => {
     });
     opened.start();
     artifacts.set(name, opened);
-    return { routes: artifactRoutes(opened) };
+    const wantedBy = () => [1, 2, 3].map((version) => ({ name: 'camera', version }));
+    return { routes: artifactRoutes(opened, undefined, undefined, undefined, wantedBy) };
   });
   file = join(site.data, 'firmware.bin');
   await writeFile(file, FIRMWARE);
@@ -97,7 +98,7 @@ it('refuses an older version, and reports it', async () => {
   expect(stderr).toContain('ARTIFACT_OUTDATED');
 });
 
-it('lets a device read from any gateway, and change nothing', async () => {
+it('lets a target read from any gateway, and change nothing', async () => {
   for (const at of [1, 2, 3]) {
     const url = `${site.gateways.url(nameOf(at))}/artifacts`;
     const response = await fetch(`${url}/releases/camera/newest`, { headers: DEVICE });

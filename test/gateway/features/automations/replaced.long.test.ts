@@ -30,3 +30,23 @@ it.each(
     expect(plugs.map(({ toggles }) => toggles)).toEqual([['ON', 'OFF'], ['ON']]);
   },
 );
+
+it("switches an automation's replaced plug off before its login is revoked", async () => {
+  const { node } = await startSite();
+  const attach = async (name: string) => {
+    const login = await node.json(`device add ${name} --kind tasmota`);
+    const client = await connectToBroker({ ...node.endpoints, ...login }, node.broker(0));
+    onTestFinished(() => client.endAsync(true));
+    return { client, plug: await TasmotaPlug.attach(client, name) };
+  };
+  const [old, spare] = [await attach('heater'), await attach('spare')];
+  await node.cli('pub mesh/v1/home/room/state {"temperature":5}');
+  await eventually(() => node.cli('automation add warm --device room --switch heater --when', 'temperature < 10'));
+  await eventually(async () => {
+    await node.cli('pub mesh/v1/home/room/state {"temperature":5}');
+    expect(old.plug.toggles).toEqual(['ON']);
+  });
+  await node.cli('device merge heater spare --keep old --interleave --yes');
+  await eventually(() => expect(old.client.connected).toBe(false));
+  expect([old.plug.toggles, spare.client.connected]).toEqual([['ON', 'OFF'], true]);
+});
