@@ -387,7 +387,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     for (const plug of ['heater', 'dated', 'unsure']) await page.locator('tbody').getByText(plug).first().waitFor();
     await show('/automations');
     const choose = (label: string) => page.getByLabel('Turn on', { exact: true }).selectOption({ label });
-    const timer = (checked: boolean) => page.getByRole('checkbox', { name: 'turns itself off after 5 min', checked });
+    const timer = (checked: boolean) => page.getByRole('checkbox', { name: 'turns itself off within 5 min', checked });
     for (const name of ['New automation', 'Schedule']) await press(button(name));
     await page.getByLabel('For', { exact: true }).fill('10 min');
     await choose('unsure');

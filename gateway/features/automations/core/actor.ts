@@ -179,7 +179,10 @@ export class Actor {
         : undefined;
     const timer = timerOf();
     const endMs = timer && deadlineMs(given, rule, override);
-    const [known, command] = [this.#relays.get(key), `${isOn} ${serial} ${timer?.ms} ${endMs} ${target.route?.to}`];
+    const [known, command] = [
+      this.#relays.get(key),
+      `${isOn} ${serial} ${timer?.ms} ${endMs} ${rule?.between} ${target.route?.to}`,
+    ];
     // Repeats at least four times per device timer period, so that two repeats in a row can be lost. An `off` for a target without command
     // topics is not repeated once confirmed, since repeated writes could wear out a Modbus unit's memory.
     const repeatMs = timer ? Math.min(REPEAT_MS, timer.ms / 4) : isOn || target.commands ? REPEAT_MS : Number.MAX_VALUE;
@@ -188,7 +191,8 @@ export class Actor {
     if (relay.poll(report, nowMs)) {
       const plain = target.commands?.[onOff(isOn)];
       const released = release && plain && (isOn ? [...release, plain] : [plain, ...release]);
-      const armed = endMs === undefined ? undefined : timerOf(endMs - nowMs);
+      const windowLeftMs = (rule && this.#schedules.get(rule)?.windowLeftMs(wallMs)) ?? Number.POSITIVE_INFINITY;
+      const armed = timer && timerOf(deadlineMs(given, rule, override, nowMs + windowLeftMs) - nowMs);
       commands.push({ target, isOn, ...(plain ? { messages: armed?.on ?? released } : { leaseMs: armed?.ms }) });
     }
     const output = { ...given, release: timer?.release ?? (relay.isSettled ? undefined : release) };

@@ -169,9 +169,14 @@ export function overrideEndMs({ isOn, isOnce, untilMs }: Override, control: Cont
 }
 
 /** The time by which a switch that is on must be off, unless it gets another command. */
-export function deadlineMs(control: Control, rule: Rule | undefined, override: Override | undefined): number {
-  const runEndMs = control.run && rule && Math.max(control.run.untilMs, control.changedMs + rule.minOnMs);
-  const endMs = override?.untilMs ?? runEndMs ?? Number.POSITIVE_INFINITY;
+export function deadlineMs(
+  control: Control,
+  rule: Rule | undefined,
+  override: Override | undefined,
+  windowEndMs = Number.POSITIVE_INFINITY,
+): number {
+  const scheduledMs = Math.min(control.run?.untilMs ?? windowEndMs, windowEndMs);
+  const endMs = override?.untilMs ?? Math.max(scheduledMs, control.changedMs + (rule?.minOnMs ?? 0));
   return Math.min(endMs + (rule?.isPaused === false ? HANDOVER_MS : 0), maxRunEndMs(control, rule));
 }
 

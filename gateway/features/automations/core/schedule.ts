@@ -55,15 +55,27 @@ export class Schedule {
       }
       scan.highest = Math.max(scan.highest, scan.local);
     }
-    const time = scan.local % DAY_MINUTES;
-    const isWithin = ([from, to]: [number, number]): boolean =>
-      from < to ? from <= time && time < to : time >= from || time < to;
     return {
       wallMs,
-      isInWindow: this.#windows.length === 0 || this.#windows.some(isWithin),
+      isInWindow: this.#isInWindow(scan.local),
       startWallMs: wallMs < scan.endMs ? scan.startMs : undefined,
       endWallMs: scan.endMs,
     };
+  }
+
+  /** How much longer the windows allow a run; infinite if that is over an hour, the longest timer of a device. */
+  windowLeftMs(wallMs: number): number {
+    const localMs = wallMs + utcOffsetMs(this.#timeZone, wallMs);
+    const now = Math.floor(localMs / MINUTE_MS);
+    for (let local = now; local <= now + 60; local++) if (!this.#isInWindow(local)) return local * MINUTE_MS - localMs;
+    return Number.POSITIVE_INFINITY;
+  }
+
+  #isInWindow(local: number): boolean {
+    const time = local % DAY_MINUTES;
+    const isWithin = ([from, to]: [number, number]): boolean =>
+      from < to ? from <= time && time < to : time >= from || time < to;
+    return this.#windows.length === 0 || this.#windows.some(isWithin);
   }
 }
 

@@ -12,14 +12,18 @@ import { lattice } from '../../../support/mesh.ts';
 let site: TestSite;
 let node: TestNode;
 beforeAll(async () => {
-  site = await TestSite.start({ at: '2031-05-05T06:01:00Z', settings: { broker: { limits: { packetBytesMax: 1_536 } } } });
+  site = await TestSite.start({
+    at: '2031-05-05T06:01:00Z',
+    settings: { broker: { limits: { packetBytesMax: 1_536 } } },
+  });
   node = site.node;
 });
 afterAll(() => site.destroy());
 
 const pass = (ms: number) => site.clock.advance(ms, { stepMs: 250 });
 const status = async () => (await lattice('status', '--data', node.dataDir)).stdout;
-const listed = async (name: string) => (await node.json('automation list')).automations.find((each) => each.name === name);
+const listed = async (name: string) =>
+  (await node.json('automation list')).automations.find((each) => each.name === name);
 
 async function client(options = {}, heard: string[] = []) {
   const opened = await connect(node, node.endpoints, { keepalive: 0, ...options }, (topic, payload) =>
@@ -39,7 +43,8 @@ async function add(name: string, line: string, ...more: string[]) {
 async function plug(name: string, first: [topic: string, payload: string][]) {
   const link = await client();
   link.on('message', (topic, payload) => {
-    if (topic.endsWith('/rpc')) link.publish(`${name}/status/switch:0`, `{"id":0,"output":${JSON.parse(payload).params.on}}`);
+    if (topic.endsWith('/rpc'))
+      link.publish(`${name}/status/switch:0`, `{"id":0,"output":${JSON.parse(payload).params.on}}`);
     else if (payload.length > 0) link.publish(`stat/${name}/POWER`, `${payload}` === 'OFF' ? 'OFF' : 'ON');
   });
   await link.subscribeAsync([`cmnd/${name}/#`, `${name}/rpc`]);
@@ -136,7 +141,12 @@ it.each([
   await measure(1_500, 'on');
   await eventually(() => expect(heard).toHaveLength(1));
   await vent.endAsync();
-  for (const [co2, state] of [[500, 'off'], [1_500, 'on'], [500, 'off']]) await measure(co2, state);
+  for (const [co2, state] of [
+    [500, 'off'],
+    [1_500, 'on'],
+    [500, 'off'],
+  ])
+    await measure(co2, state);
   await pass(10_000);
   expect(await status()).toContain(`no connected device subscribes to ${name}/set`);
   await open();
@@ -149,16 +159,22 @@ it('waits with a schedule after a power cut, until the time is confirmed', async
   await add('water', '--between 00:00-24:00 --on-enter', 'shadow gauge {"isWatering":true}');
   await node.interrupt();
   const file = join(node.dataDir, globSync('**/automations.json', { cwd: node.dataDir })[0]);
-  await writeMirrored(file, JSON.stringify({ ...JSON.parse(`${readMirrored(file)}`), boot: 'earlier', isStopped: false }));
+  await writeMirrored(
+    file,
+    JSON.stringify({ ...JSON.parse(`${readMirrored(file)}`), boot: 'earlier', isStopped: false }),
+  );
   await node.up();
-  await eventually(async () => expect(await listed('water')).toMatchObject({ state: 'off', reasonFact: { kind: 'noTime' } }));
+  await eventually(async () =>
+    expect(await listed('water')).toMatchObject({ state: 'off', reasonFact: { kind: 'noTime' } }),
+  );
   expect((await listed('water')).problem).toContain('lattice time set --to wall');
   await eventually(() => node.cli('time set --to wall --yes'));
   await eventually(async () => expect((await listed('water')).state).toBe('on'));
 });
 
 it('reports a list of switches that the broker does not take [full]', async () => {
-  for (let at = 0; at < 7; at++) await add(`valve-${at}`, `--between 03:00-03:01 --switch gauge:${`${at}`.padEnd(64, 'x')}`);
+  for (let at = 0; at < 7; at++)
+    await add(`valve-${at}`, `--between 03:00-03:01 --switch gauge:${`${at}`.padEnd(64, 'x')}`);
   await pass(20_000);
   expect(await status()).toContain('The switches could not be registered');
 });

@@ -10,7 +10,10 @@ it("turns a Pi's pump off when the site freezes, and when the shim was killed", 
   const pi = await sitePi(node, 'pi', { gpio: { outputs: { pump: { line: 17 } } } });
   onTestFinished(() => pi.destroy());
   const becomes = (value: number) =>
-    eventually(async () => expect((await pi.gpio.log()).findLast((line) => line.includes('='))).toBe(`17=${value}`), 10_000);
+    eventually(
+      async () => expect((await pi.gpio.log()).findLast((line) => line.includes('='))).toBe(`17=${value}`),
+      10_000,
+    );
   async function frozen(work: () => Promise<unknown>): Promise<void> {
     process.kill(node.pid, 'SIGSTOP');
     await work().finally(() => process.kill(node.pid, 'SIGCONT'));

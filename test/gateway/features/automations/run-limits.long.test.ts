@@ -38,6 +38,17 @@ describe('the default timer', () => {
     expect(site.isOn).toBe(false);
   });
 
+  test('ends with a daily window', async () => {
+    await start();
+    await site.add({ when: undefined, devices: [], between: ['13:00-13:02'] });
+    await site.pass(1_000);
+    site.kill(A);
+    await site.pass(95_000);
+    expect(site.isOn).toBe(true);
+    await site.pass(6_000);
+    expect(site.isOn).toBe(false);
+  });
+
   test('follows the update and the rollback of a shim', async () => {
     await start();
     const run = async (hasLeases?: true) => {
