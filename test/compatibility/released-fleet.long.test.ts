@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
+import { hasNoRecipient } from '../../core/protocol/alerts/alert-selection.ts';
 import type { AlertsView } from '../../core/protocol/index.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { isRunning, lattice, type TestMesh } from '../support/mesh.ts';
@@ -19,6 +20,10 @@ const STATE = /^(active|deliveries|state|reason|reasonFact|reported|warnings|war
 function defined(listed: unknown): object {
   const copy = JSON.parse(JSON.stringify(listed), (key, value) => (STATE.test(key) ? undefined : value));
   for (const automation of copy.automations.automations) delete automation.sinceMs;
+  // The site's contact now also gets the alarms of the rules without recipients.
+  const unheard = copy.alerts.rules.filter(hasNoRecipient).map(({ name }) => name);
+  for (const contact of copy.alerts.contacts)
+    if (contact.isDefault) contact.rules = expect.arrayContaining([...contact.rules, ...unheard]);
   for (const rule of copy.alerts.rules)
     for (const each of [rule, ...rule.silences, ...(rule.recurringSilences ?? [])])
       if (each.device.includes(',')) delete each.device;

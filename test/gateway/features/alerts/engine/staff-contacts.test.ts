@@ -106,7 +106,7 @@ it('reports a long silence without naming a hidden device', async () => {
   expect(xia()).toEqual([expect.stringMatching(/\| An alarm was silenced for a long time. Tell an operator.$/)]);
 });
 
-it("does not offer a removed operator's phone for new rules", async () => {
+it("makes the next phone the site's contact if the first one's operator is removed", async () => {
   for (const name of ['abe', 'bea']) await phoneOf(name, undefined, 'operator');
   site.accounts.records.set('abe', { isRemoved: true });
   expect(
