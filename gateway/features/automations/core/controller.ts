@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AutomationReason, Obstacle } from '../../../../core/protocol/automations/automation-facts.ts';
 import { finalState, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
-import { type Alert, detect, type Observation, type Threshold } from '../../alerts/core/index.ts';
+import { type Alert, detect, type Observation } from '../../alerts/core/index.ts';
 import { type Evaluation, fewInputs, thresholdOf } from './condition.ts';
 import type { Action, Rule, Target } from './rule.ts';
 
@@ -228,6 +228,8 @@ function breachesOf(
   levels: Situation['levels'],
   nowMs: number,
 ): Control['breaches'] {
+  const condition = thresholdOf(rule);
+  if (condition === undefined) return [];
   const longAgoMs = Number.NEGATIVE_INFINITY;
   const before = new Map<string, Alert>();
   for (const { device, sinceMs, isFiring } of breaches)
@@ -239,7 +241,7 @@ function breachesOf(
     forMs: rule.forMs,
     createdAtMs: longAgoMs,
     silences: [],
-    condition: thresholdOf(rule) as Threshold,
+    condition,
   };
   const { alerts } = detect(settings, before, { nowMs, observations, isSettled: true });
   return [...alerts].flatMap(([device, { phase, sinceMs, end }]) =>
