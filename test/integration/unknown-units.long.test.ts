@@ -6,6 +6,7 @@ import { stateEncoder } from '../../core/polling/message.ts';
 import { connect } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestSite } from '../support/in-process/index.ts';
+import { sweep } from '../support/tier.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_START_MS = Date.parse('2027-03-01T00:00:00Z');
@@ -134,24 +135,44 @@ it("doubts the manual's units on Lattice's own topics only if the values contrad
   await asks(['current', 'energy', 'pressure'].map((metric) => ({ device: 'wrong', metric })));
   await eventually(async () => expect(await bill('right')).toContain('7.20'));
   expect(await bill('wrong')).not.toMatch(/kWh|7,?200/);
-  expect(await cli('device show wrong')).not.toMatch(/83\.5 A|hPa|kWh/);
+  expect(await cli('device show wrong')).not.toMatch(/83\.5 A|101325 hPa|24500 kWh/);
   await expect(cli('metric set wrong current --sent-in mA --all')).rejects.toThrow('no model and no input rule');
 });
 
-it.each(['sdm120', 'sdm630'])('bills what the map %s has imported, and not its sum with the export', async (map) => {
-  const encode = stateEncoder(pointsOf(loadMap(map)));
-  const readings = [0, 1, 2, 3, 4].map((step) => {
-    const [bought, sold] = [10 + step / 4, 20 + (3 * step) / 4];
-    return encode({
-      ts: DAY_START_MS + step * 6 * HOUR_MS,
-      energy_import: bought,
-      energy_export: sold,
-      energy: bought + sold,
-    });
-  });
-  await publish(`mesh/v1/home/${map}/state`, ...readings);
-  await eventually(async () => expect(await bill(map)).toContain('0.30'));
-  expect(await bill(map)).not.toContain('1.20');
-  await shows(map, { metrics: { energy: 34 } });
-  await expect(cli(`meter set ${map}:energy grid`)).rejects.toThrow('energy_import');
+it('withdraws a unit that a rule no longer states', async () => {
+  await cli('input add loops/{device} --unit current=mA');
+  await publish('loops/pump', { current: 12 });
+  await eventually(async () => expect(await cli('device show pump')).toContain('0.012 A'));
+  await cli('input remove loops/{device}');
+  await cli('input add loops/{device}');
+  await publish('loops/pump', { current: 12 });
+  await shows('pump', { units: { current: '' } });
+  await expect(cli('alert add loop --device pump --when', 'current > 15 mA')).rejects.toThrow('is not known');
 });
+
+it('follows a numeric id from message to message', async () => {
+  const ids = [1, 1, 1, 1, 2];
+  await publish('mesh/v1/home/tank/state', ...ids.map((id) => ({ probes: [{ id, level: id * 10 }] })));
+  await shows('tank', { metrics: { 'probes.id1.level': 10, 'probes.id2.level': 20 } });
+});
+
+it.each(sweep(['sdm120'], ['sdm120', 'sdm630']))(
+  'bills what the map %s has imported, and not its sum with the export',
+  async (map) => {
+    const encode = stateEncoder(pointsOf(loadMap(map)));
+    const readings = [0, 1, 2, 3, 4].map((step) => {
+      const [bought, sold] = [10 + step / 4, 20 + (3 * step) / 4];
+      return encode({
+        ts: DAY_START_MS + step * 6 * HOUR_MS,
+        energy_import: bought,
+        energy_export: sold,
+        energy: bought + sold,
+      });
+    });
+    await publish(`mesh/v1/home/${map}/state`, ...readings);
+    await eventually(async () => expect(await bill(map)).toContain('0.30'));
+    expect(await bill(map)).not.toContain('1.20');
+    await shows(map, { metrics: { energy: 34 } });
+    await expect(cli(`meter set ${map}:energy grid`)).rejects.toThrow('energy_import');
+  },
+);

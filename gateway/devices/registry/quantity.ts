@@ -120,6 +120,7 @@ export function quantityOf(field: string, notes: FieldNotes = {}): Quantity | un
 export function limitUnitOf(metric: string, notes?: FieldNotes): string | undefined {
   const name = metric.replace(/^any (.*)/, (_, quantity: string) => quantity.toLowerCase());
   const marked = markedUnit(name, name === metric ? notes : undefined);
+  if (name === metric && own(notes?.units, name) === '') return undefined;
   if (marked !== undefined || notes !== undefined) return marked;
   const quantity = quantityOf(name)?.name;
   return unitInName(name) ?? (quantity && METRICS[quantity].symbol);
