@@ -118,7 +118,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     expect((await call('POST', '/settings/checklist', {})).body.done.alarm).toBe(false);
     const webhook = ['--webhook', `${consoleUrlOf(node)}/health`];
     await run('alert', 'contact', 'add', 'me', ...webhook);
-    await run('alert', 'add', 'warm', '--when', 'temperature > 90', ...webhook);
+    await run('alert', 'add', 'warm', '--when', 'temperature > 90 °F', ...webhook);
     await page.reload();
     await press('Choose where');
     await press('Save');
