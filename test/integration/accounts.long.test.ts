@@ -94,9 +94,9 @@ describe('accounts on two nodes', () => {
       console: (await (await get(consoleUrl('/api/devices'))).json()).matched,
       history: (await (await get(queryUrl('SELECT power FROM reading'))).json()).results[0].series[0].values[0][1],
     });
-    // Expect three retained messages: the device's availability, and Home Assistant's discovery and state messages.
+    // Expect four retained messages: the device's availability, and Home Assistant's discovery, state and availability.
     await soon(async () =>
-      expect(await traces()).toEqual({ retained: 3, gateways: [200, 200], console: 1, history: 42 }),
+      expect(await traces()).toEqual({ retained: 4, gateways: [200, 200], console: 1, history: 42 }),
     );
     expect(await json('device show plug')).toMatchObject({
       account: 'registered',
