@@ -69,7 +69,7 @@ function messages(freezer: string): Message[] {
         `tele/${freezer}/SENSOR`,
         {
           Time: iso(ms),
-          'DS18B20-1': probe('0A', at === 30 ? 85 : -18 - (at % 3)),
+          'DS18B20-1': probe('0A', at === 30 ? 84 : -18 - (at % 3)),
           'DS18B20-2': probe('0B', -21),
           TempUnit: 'C',
         },

@@ -181,13 +181,13 @@ describe('a node', () => {
   });
 
   it('previews a spike, and deletes it from the store, the latest values and Home Assistant', async () => {
-    await publish('fridge', 'fridge', 4, 5, 85);
+    await publish('fridge', 'fridge', 4, 5, 84);
     expect((await api('/data/delete', {})).code).toBe('USAGE');
     expect((await api('/data/delete', { device: ['frige'] })).notes).toEqual([expect.stringContaining('fridge')]);
     const selection = ['data', 'delete', '--metric', 'temperature', '--above', '80', '--data', node.dataDir];
     const refused = await lattice(...selection);
     expect(refused).toMatchObject({
-      stdout: expect.stringMatching(/temperature +fridge +1 .* 85/),
+      stdout: expect.stringMatching(/temperature +fridge +1 .* 84/),
       stderr: expect.stringContaining('--yes'),
     });
     const states: string[] = [];
@@ -254,7 +254,7 @@ describe('a node', () => {
 
   it('does not write a deleted reading again after a crash', async () => {
     await publish('shed', 'shed', 1);
-    await publish('shed', 'shed', 85);
+    await publish('shed', 'shed', 84);
     await edit('/data/delete', { device: ['shed'], metric: ['temperature'], above: 80 });
     process.kill(node.pid, 'SIGKILL');
     await Promise.all([client.endAsync(true), node.interrupt()]);
