@@ -69,6 +69,36 @@ it('stores a boiler that passes through 85 °C, and raises its alarm', async () 
   expect([await stored('boiler', 'power'), await stored('boiler', 'accel_x')].flat()).toHaveLength(8);
 });
 
+it('raises the alarm of a fire, even if the sensor saturates at once', async () => {
+  await site.node.cli(`alert add fire --device attic* --webhook ${phone.url} --for 0s --when`, 'temperature > 60');
+  for (const [device, values] of Object.entries({ attic1: [5, 85, 110], attic2: [5, 125, 125] })) {
+    await send(state(device), ...values.map((temperature) => ({ temperature, humidity: 85, power: 85 })));
+    await eventually(async () => expect(await firing(device)).toContain('fire'));
+  }
+  await eventually(async () => expect(await stored('attic2', 'temperature')).toEqual([5, 125, 125]));
+  expect([await stored('attic1', 'humidity'), await stored('attic1', 'power')].flat()).toEqual(Array(6).fill(85));
+});
+
+it.each<[object, object]>([
+  [
+    { TempC_DS: 327.67, energy: 327.67 },
+    { 'TempC_DS~raw': 327.67, energy: 327.67, unavailable: 'TempC_DS' },
+  ],
+  [
+    { temperature: 85, humidity: 85 },
+    { 'temperature~raw': 85, humidity: 85, unavailable: 'temperature' },
+  ],
+  [
+    { temperature: 3, valid: false },
+    { 'temperature~raw': 3, unavailable: 'temperature' },
+  ],
+  [{ temperature: 3, latitude: 0, valid: false }, { temperature: 3 }],
+  [{ temperature: 3, ph: 5, quality: 'bad' }, { temperature: 3 }],
+])('decodes %j as the gateway stores it', async (payload, fields) => {
+  const { devices } = await site.node.json('decode', state('new'), JSON.stringify(payload));
+  expect(devices[0].fields).toMatchObject(fields);
+});
+
 it('does not end an alarm on a Sparkplug value of bad or stale quality', async () => {
   const payload = (double: number, int: number): Uint8Array => {
     const properties = { keys: ['Quality'], values: [{ type: 3, int }] };
@@ -86,6 +116,7 @@ it('does not end an alarm on a Sparkplug value of bad or stale quality', async (
 it.each<[string, (isValid: boolean) => object]>([
   ['temperature', (valid) => ({ temperature: 3, battery: 90, valid })],
   ['temperature', (valid) => ({ temperature: { value: 3, unit: '°C', quality: valid ? 'GOOD' : 'BAD' } })],
+  ['temperature', (valid) => ({ temperature: 3, battery: 90, quality: valid ? 'good' : 'bad' })],
   ['tmp.tC', (is_valid) => ({ tmp: { tC: 3, is_valid } })],
   ['level', (valid) => ({ level: 3, levelValid: Number(valid) })],
 ])('makes %s unavailable while its sender flags it: %#', async (name, payload) => {

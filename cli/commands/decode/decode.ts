@@ -5,6 +5,7 @@ import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { createInputs, draftRule, explainMessage, sampleOf } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { withoutInvalid } from '../../../gateway/features/metrics/invalid-values.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { addedRules } from '../../clients/inputs.ts';
@@ -43,7 +44,7 @@ export async function decode(topic: string, text: string, options: DecodeCommand
   if (!options.config) explainMessage(message, { ...decoding, sharedName: (name) => void names.set(name, undefined) });
   const ask = (device: string) => callSite(options, DEVICES.storedName, { query: { account, device } });
   await Promise.allSettled([...names.keys()].map(async (name) => names.set(name, (await ask(name)).device)));
-  const result = explainMessage(message, { ...decoding, sharedName: (name) => names.get(name) });
+  const result = withoutInvalid(explainMessage(message, { ...decoding, sharedName: (name) => names.get(name) }));
   printResult(options.json, result, explanationText);
   return result.outcome === 'accepted' ? EXIT.ok : EXIT.failed;
 }

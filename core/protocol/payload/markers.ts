@@ -17,8 +17,8 @@ const SENT = [...SENT_AS_CEL, -196.6, -197, -459.67];
 const CONVERTED = SENT.map((value) => ((value - 32) * 5) / 9);
 /** How far a value may differ from a marker and still match, to allow for rounding to a 32-bit float. */
 const TOLERANCE = 2e-4;
-/** No marker lies between these, not even after a conversion from °F, so that most values skip the other checks. */
-const PLAIN = { above: -88, below: 1_800 };
+/** No marker lies between these, so that most values skip the other checks. */
+const PLAIN = { above: -88, below: 3_276 };
 /** A calibration scale below this means that the device sends fractions of a degree, so that -127 is a freezer's -12.7 °C. */
 const SCALE_MIN = 0.5;
 const TEMPERATURE = /(?<!at)temp|tmp|ds18|dallas|(?:probe|(?:^|[._])t[cf]?)[\d._]*$|^t[cf]?\d*[._]/i;
@@ -46,7 +46,7 @@ function isTemperatureName(name: string): boolean {
 
 /** Whether the value means that a probe is unplugged. `unit` is the one that it was sent in. */
 export function isProbeMarker(name: string, value: unknown, unit?: string, isConverted = false): boolean {
-  if (typeof value !== 'number' || (value > PLAIN.above && value < PLAIN.below)) return false;
+  if (typeof value !== 'number' || !(isMarkerNumber(value) || (isConverted && isAmong(value, CONVERTED)))) return false;
   const metric = metricOf(name);
   const zeroCel = unit === undefined ? undefined : convertUnit('temperature', 0, unit);
   const isNamed = metric ? metric.unit === 'Cel' : isTemperatureName(name);

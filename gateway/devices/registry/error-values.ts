@@ -29,6 +29,8 @@ const RANGE_ENDS = new Set(
   [-100, -99.9, -99, -55, -50, -46.85, -45, -40, 125, 127, 127.9, 127.94, 128, 130, 255, 850].map(hundredths),
 );
 const LEAP = { least: 25, airCelMax: 50 };
+/** Most sensors read no higher than this, so in a fire they jump to it and stay there. */
+const SATURATED_CEL = 125;
 /** A step counts as a jump above this share of the value: 21 °C on the way to 85 °C. */
 const JUMP_SHARE = 0.25;
 
@@ -47,13 +49,14 @@ export function measuredBy(field: string, notes: Parameters<typeof quantityOf>[1
 /**
  * A cheap test for the path of every reading: whether a number is, or is close to, a code. It leaves out the open ranges that
  * `isErrorValue` also doubts, such as any temperature below -273 °C, since a sensor that sends hundredths can stay there for days.
+ * It also leaves out a saturated sensor's value, which must be able to start an alarm.
  */
 export function mayBeErrorValue(measured: Measured, value: number): boolean {
   if (value > 0 ? value < 85 : value < -1 && value > -40) return false;
   const [name = '', code] = [measured?.name, hundredths(value)];
   if (name === 'humidity') return value === 0 || CODES[name]!.has(code);
   if (name !== 'temperature') return OTHER_CODES.has(code) || (name === '' && CODES['temperature']!.has(code));
-  return CODES[name]!.has(code) || RANGE_ENDS.has(code) || isNearCode(value);
+  return CODES[name]!.has(code) || (RANGE_ENDS.has(code) && value !== SATURATED_CEL) || isNearCode(value);
 }
 
 const isNearCode = (cel: number): boolean => NEAR_CEL.codes.some((code) => Math.abs(cel - code) <= NEAR_CEL.within);

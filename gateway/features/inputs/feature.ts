@@ -16,6 +16,7 @@ import { auditedRequest, type Route, router, writeBack } from '../../api/index.t
 import { inputProblems } from '../../devices/registry/index.ts';
 import { watchOffDelays } from '../../pipeline/ingest/index.ts';
 import { type Feature, type Site, trialName } from '../../wiring/index.ts';
+import { withoutInvalid } from '../metrics/invalid-values.ts';
 import { SiteInputs } from './site-inputs.ts';
 
 /**
@@ -76,7 +77,7 @@ function serve(route: Route, site: Site): void {
       const options = { ...decoding, sharedName, inputsConfig: withRules(config, addedRules) };
       const result = explainMessage({ ...trial(), ...message, addedRules }, { ...options, inputs: site.inputs.decode });
       for (const each of result.devices) each.device = site.devices.nameOf(each.device, each.site);
-      return result;
+      return withoutInvalid(result);
     },
   });
   const userOf = ({ identity }: FastifyRequest): Identity => identity as Identity;
@@ -110,6 +111,7 @@ function serve(route: Route, site: Site): void {
   route(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
     const inputsConfig = withRules(config, site.readings.intake.addedRules);
     const message = { topic, payload: Buffer.from(payloadBase64, 'base64'), account: '', ...trial() };
-    return explainMessage(message, { ...decoding, inputsConfig, inputs: createInputs(inputsConfig, declarations) });
+    const inputs = createInputs(inputsConfig, declarations);
+    return withoutInvalid(explainMessage(message, { ...decoding, inputsConfig, inputs }));
   });
 }

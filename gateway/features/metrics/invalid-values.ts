@@ -1,7 +1,8 @@
-import { isMarkerNumber, type MetricValue } from '../../../core/protocol/index.ts';
+import type { ExplainedDevice, Explanation } from '../../../core/inputs/index.ts';
+import { isMarkerNumber, isRawField, type MetricValue, rawFieldOf } from '../../../core/protocol/index.ts';
 import { isErrorValue, type Measured, mayBeErrorValue, measuredBy } from '../../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { own, quantityOf, wordsOf } from '../../devices/registry/quantity.ts';
+import { isMeasurement, own, quantityOf, wordsOf } from '../../devices/registry/quantity.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 import {
   Column,
@@ -21,8 +22,11 @@ const BAD_QUALITY = /^(?:bad|stale|invalid)/i;
 const GRADED = /(?:^|_)(?:air|water|co2|pm\d*|t?voc|aqi|iaq|radon|signal|link|wifi)(?:_|$)/;
 /** A flag for a whole message says nothing about the sender's own state. */
 const OF_SENDER = /^(?:battery|signal_strength|uptime)/;
+/** In a tracker's message, a bare `valid` concerns the position. */
+const POSITION = /(?:^|_)lat(?:itude)?$/;
 /** In a measurement of an unknown kind, such as an acceleration, a smaller code (-127) is as likely a real value. */
 const UNKNOWN_CODE_MIN = 300;
+const REASONS = { error: "was a failed probe's error value", flagged: 'was marked invalid by its sender' };
 
 interface Checks {
   numbers: { field: number; name: string; measured: Measured }[];
@@ -50,7 +54,7 @@ export class InvalidValues implements Stage {
 
   apply(batch: ReadingBatch, index: number, atMs: number, formerKey?: string): void {
     const shape = batch.shapes[index] as Shape;
-    const { numbers, flags } = CHECKS.get(shape.layout) ?? CHECKS.set(shape.layout, checksOf(shape));
+    const { numbers, flags } = CHECKS.get(shape.layout) ?? CHECKS.set(shape.layout, checksOf(fieldsOf(shape)));
     const first = batch.valueAt[index] as number;
     let reasons: Map<string, string> | undefined;
     for (const { field, name, measured } of numbers) {
@@ -58,11 +62,11 @@ export class InvalidValues implements Stage {
       const raw = shape.rawOf === undefined ? value : (rawValue(batch, index, name) ?? value);
       const isSuspect = mayBeErrorValue(measured, value) || (raw !== value && mayBeErrorValue(measured, raw));
       if (isSuspect && this.#isError(batch, index, name, value, raw))
-        reasons = (reasons ?? new Map()).set(name, "was a failed probe's error value");
+        reasons = (reasons ?? new Map()).set(name, REASONS.error);
     }
     for (const { field, isInvalid, names } of flags)
       if (isInvalid(batch.value(index, field)))
-        for (const name of names) reasons = (reasons ?? new Map()).set(name, 'was marked invalid by its sender');
+        for (const name of names) reasons = (reasons ?? new Map()).set(name, REASONS.flagged);
     if (reasons === undefined) return;
     const settings = this.#options.settings.at(formerKey ?? shape.device.key, atMs)?.settings;
     const unavailable = [...reasons.keys()].filter((name) => !settings?.get(name)?.verbatim);
@@ -91,16 +95,52 @@ export class InvalidValues implements Stage {
     trusted ??= own(entry?.metrics, name) ?? undefined;
     if (trusted === undefined && own(entry?.raw, name) === raw) return true;
     const measured = measuredBy(name, { ...entry, units: { ...units, ...entry?.units } });
-    return (
-      (measured?.name !== '' || Math.abs(value) > UNKNOWN_CODE_MIN) &&
-      isErrorValue(measured, value, raw, typeof trusted === 'number' ? trusted : undefined)
-    );
+    return isCode(measured, value, raw, typeof trusted === 'number' ? trusted : undefined);
   }
 }
 
-function checksOf({ series, kinds, metricCount }: Shape): Checks {
-  const fields = series.slice(0, metricCount).map(({ name }, field) => ({ name, field }));
-  const numbers = fields.filter(({ name, field }) => kinds[field] === 'number' && !FLAG.test(name));
+const isCode = (measured: Measured, value: number, raw?: number, trusted?: number): boolean =>
+  (measured?.name !== '' || Math.abs(value) > UNKNOWN_CODE_MIN) && isErrorValue(measured, value, raw, trusted);
+
+/** Applies the stage to the explanation of a message, which counts as its device's first. */
+export function withoutInvalid(explanation: Explanation): Explanation {
+  const judged = (device: ExplainedDevice): ExplainedDevice => {
+    const [fields, values] = [{ ...device.fields }, Object.values(device.fields ?? {})];
+    const { numbers, flags } = checksOf(
+      Object.keys(fields).map((name, field) => ({ name, field, isNumber: typeof values[field] === 'number' })),
+    );
+    const reasons = new Map<string, string>();
+    for (const { field, name, measured } of numbers) {
+      const value = values[field] as number;
+      if (mayBeErrorValue(measured, value) && isCode(measuredBy(name, device), value))
+        reasons.set(
+          name,
+          "is unavailable: it is a failed probe's error value, unless the previous value was close to it",
+        );
+    }
+    for (const { field, isInvalid, names } of flags)
+      if (isInvalid(values[field] as MetricValue))
+        for (const name of names) reasons.set(name, `is unavailable: it ${REASONS.flagged}`);
+    if (reasons.size === 0) return device;
+    for (const name of reasons.keys()) {
+      fields[rawFieldOf(name)] = fields[name] as number;
+      fields['unavailable'] = `${fields['unavailable'] ?? ''} ${name}`.trim();
+      delete fields[name];
+    }
+    const issues = Array.from(reasons, ([field, reason]) => ({ field, reason }));
+    return { ...device, fields, issues: [...(device.issues ?? []), ...issues] };
+  };
+  return { ...explanation, devices: explanation.devices.map(judged) };
+}
+
+const fieldsOf = ({ series, kinds, metricCount }: Shape) =>
+  series.slice(0, metricCount).map(({ name }, field) => ({ name, field, isNumber: kinds[field] === 'number' }));
+
+function checksOf(fields: ReturnType<typeof fieldsOf>): Checks {
+  const numbers = fields.filter(({ name, isNumber }) => isNumber && !FLAG.test(name) && !isRawField(name));
+  const ofSensors = numbers.filter(({ name }) =>
+    quantityOf(name) ? !OF_SENDER.test(quantityOf(name)!.name) : isMeasurement(name, {}),
+  );
   const flags = fields.flatMap(({ name: flag, field }) => {
     const [, subject, word] = FLAG.exec(flag) ?? [];
     const kind = word?.toLowerCase();
@@ -108,7 +148,14 @@ function checksOf({ series, kinds, metricCount }: Shape): Checks {
     const isCovered = (name: string): boolean => {
       if (name === subject || name === (subject === undefined ? 'value' : `${subject}.value`)) return true;
       if (subject !== undefined) return kind !== 'quality' && name.startsWith(`${subject}.`);
-      const quantity = kind === 'quality' ? undefined : quantityOf(name)?.name;
+      // Among several measurements, a bare `quality` may grade the air or the water.
+      if (
+        kind === 'quality'
+          ? ofSensors.length > 1 || GRADED.test(wordsOf(name))
+          : numbers.some((each) => POSITION.test(wordsOf(each.name)))
+      )
+        return false;
+      const quantity = quantityOf(name)?.name;
       return quantity !== undefined && !OF_SENDER.test(quantity);
     };
     const isInvalid = (value: MetricValue): boolean =>
