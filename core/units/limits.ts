@@ -1,7 +1,7 @@
 import { parseExpression } from '../expression/parse.ts';
 import { COMPARISONS, type ExpressionNode, type Reference } from '../expression/tree.ts';
 import { type Amount, amountAs, SYMBOL } from '../protocol/amounts.ts';
-import { displayUnit, MARKS } from './display.ts';
+import { type Conversion, type DisplayUnit, displayUnit, MARKS } from './display.ts';
 
 /*
  * Finds what each constant of a condition measures. In `temperature > @max + 2`, `@max` is a temperature and 2 a difference of
@@ -104,7 +104,7 @@ const SIMPLE = new RegExp(
   'iu',
 );
 const NAME =
-  '(?:any +(?<quantity>\\w+)|battery +low\\b|[\\p{L}_][\\p{L}\\d_]*(?:(?:-\\d\\w*(?=\\.\\p{L}))?\\.[\\p{L}\\d_]+)*|`[^`]*`)';
+  '(?:any\\s+(?<quantity>\\w+)|battery\\s+low\\b|[\\p{L}_][\\p{L}\\d_]*(?:(?:-\\d\\w*(?=\\.\\p{L}))?\\.[\\p{L}\\d_]+)*|`[^`]*`)';
 const TOKEN = new RegExp(
   `"[^"]*"|'[^']*'|${NAME}(?<device>@(?:[\\w.-]+|\`[^\`]*\`))?|${ATTRIBUTE}|${NUMBER}${UNIT}`,
   'giu',
@@ -134,8 +134,10 @@ export function mapLimits(text: string, use: (limit: Limit) => number | string |
         const { quantity, device = '', attribute } = token;
         if (quantity ?? attribute) return `\`${quantity ? `any ${quantity}` : `@${attribute}`}\`${device}`;
         // Leaves only the written numbers as numeric literals.
-        return /^(?:true|false)$/i.test(all) ? '""' : bare(token, all.replace(/^battery +low/i, 'battery_low'));
-      }).replaceAll('−', '-'),
+        return /^(?:true|false)$/i.test(all) ? '""' : bare(token, all.replace(/^battery\s+low/i, 'battery_low'));
+      })
+        .replaceAll('−', '-')
+        .replace(/(?<![<>=!])=(?!=)/g, '=='),
     );
   } catch {
     return replaced(bare);
@@ -159,6 +161,12 @@ export function limitsIn(condition: string | null | undefined): Limit[] {
   const limits: Limit[] = [];
   mapLimits(condition ?? '', (limit) => void limits.push(limit));
   return limits;
+}
+
+/** How a limit is shown. Undefined if it is shown as it is stored, or if it may be a temperature or a difference. */
+export function conversionFor(shown: DisplayUnit, role: Role | undefined): Conversion | undefined {
+  if (shown.show(1) === 1) return undefined;
+  return role?.weight === 0 ? shown.difference : role?.weight === 1 || shown.show(0) === 0 ? shown : undefined;
 }
 
 /**

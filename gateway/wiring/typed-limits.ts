@@ -2,11 +2,11 @@ import type { Sees } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Reference } from '../../core/expression/index.ts';
 import { type Amount, amountOf } from '../../core/protocol/amounts.ts';
-import { type Attributes, type Selector, selects } from '../../core/protocol/devices/selector.ts';
+import { type Selector, selects } from '../../core/protocol/devices/selector.ts';
 import { locationKey } from '../../core/protocol/locations.ts';
 import { metricOf } from '../../core/protocol/metrics.ts';
 import { amountIn, displayUnit } from '../../core/units/index.ts';
-import { type Limit, limitsIn, mapLimits, type Role, storedAmount } from '../../core/units/limits.ts';
+import { conversionFor, type Limit, limitsIn, mapLimits, type Role, storedAmount } from '../../core/units/limits.ts';
 import { limitUnitOf, own } from '../devices/registry/quantity.ts';
 import type { Site } from './site.ts';
 
@@ -77,25 +77,10 @@ export class TypedLimits {
   condition(text: string, ...known: (string | null | undefined)[]): string {
     const kept = known.flatMap(limitsIn);
     return mapLimits(text, ({ attribute, ...limit }) => {
-      const same = kept.filter(({ role }) => role?.subject.metric === limit.role?.subject.metric);
-      if (attribute === undefined) {
-        const stored = this.#stored(
-          limit,
-          same.map(({ value }) => value),
-        );
-        return limit.symbol === undefined ? undefined : stored;
-      }
-      if (same.some((each) => each.attribute === attribute)) return undefined;
-      for (const device of this.#devices())
-        TypedLimits.checkAttributes(
-          this.#site,
-          { ...limit, attribute },
-          device,
-          this.#site.devices.factsOf(device).attributes,
-          {},
-          this.#options.user,
-        );
-      return undefined;
+      if (attribute !== undefined) return undefined;
+      const same = kept.flatMap((each) => (isAlike(each, limit) ? each.value : []));
+      const stored = this.#stored(limit, same);
+      return limit.symbol === undefined ? undefined : stored;
     });
   }
 
@@ -126,25 +111,36 @@ export class TypedLimits {
     };
   }
 
-  /** Checks the device's attributes that a condition reads, except those in `known`. Other text is left to the rule's warnings. */
-  static checkAttributes(
-    site: Parts,
-    condition: string | Limit,
-    device: string,
-    given: Attributes = {},
-    known: Attributes = {},
-    user?: string,
-  ): void {
-    const limits = new TypedLimits(site, { user, devices: [device] });
-    for (const { attribute = '', role } of typeof condition === 'string' ? limitsIn(condition) : [condition]) {
-      const text = own(given, locationKey(attribute));
-      const amount = text === own(known, locationKey(attribute)) ? undefined : amountOf(text ?? '');
-      try {
-        if (amount) limits.#stored({ ...amount, role }, []);
-      } catch (error) {
-        if (!(error instanceof LatticeError) || error.code !== 'USAGE') throw error;
-        refuse(`The attribute ${attribute} of ${device} is a rule's limit. ${error.message}`);
+  /** Checks the attributes that an alert rule reads, except those that it already read from the same device. */
+  checkRule({ when, until }: Rule<Typed>, known?: Rule & { selector: Selector }): void {
+    const { labels, factsOf } = this.#site.devices;
+    const kept = [known?.when, known?.until].flatMap(limitsIn);
+    const selector = this.#selector();
+    for (const limit of [when ?? known?.when, until === undefined ? known?.until : until].flatMap(limitsIn)) {
+      if (limit.attribute === undefined) continue;
+      const wasRead = kept.some((each) => each.attribute === limit.attribute && isAlike(each, limit));
+      // A fleet has few different limits, and looking up a device's units is slow.
+      const checked = new Set<string | undefined>([undefined]);
+      for (const device of labels.devices()) {
+        const [facts, key] = [factsOf(device), locationKey(limit.attribute)];
+        const text = own(facts.attributes, key);
+        if (checked.has(text) || !selects(selector, device, facts)) continue;
+        if (wasRead && selects(known!.selector, device, facts)) continue;
+        checked.add(text);
+        this.checkAttribute(limit, device, text);
       }
+    }
+  }
+
+  /** Checks a device's value for an attribute that a condition reads. Text that is no amount is left to the rule's warnings. */
+  checkAttribute({ attribute, role }: Limit, device: string, text = ''): void {
+    const amount = amountOf(text);
+    try {
+      if (amount)
+        new TypedLimits(this.#site, { user: this.#options.user, devices: [device] }).#stored({ ...amount, role }, []);
+    } catch (error) {
+      if (!(error instanceof LatticeError) || error.code !== 'USAGE') throw error;
+      refuse(`The attribute ${attribute} of ${device} is a rule's limit. ${error.message}`);
     }
   }
 
@@ -212,17 +208,20 @@ export class TypedLimits {
     return [...new Set((having.length > 0 ? having : [undefined]).flatMap((each) => limitUnitOf(metric, each) || []))];
   }
 
-  #devices(): string[] {
-    const { eachName, labels, factsOf } = this.#site.devices;
-    const { devices: given = [], exclude = [], locations = [], where } = this.#options;
-    if (given.length > 0 && !given.join().includes('*')) return [...given];
-    const selector = {
-      devices: given.length > 0 ? [...given] : ['*'],
+  #selector(): Selector {
+    const { devices = [], exclude = [], locations = [], where } = this.#options;
+    return {
+      devices: devices.length > 0 ? [...devices] : ['*'],
       exclude: [...exclude],
       locations: [...locations],
       where,
     };
-    const needsFacts = locations.length > 0 || where !== undefined;
+  }
+
+  #devices(): string[] {
+    const [{ eachName, labels, factsOf }, selector] = [this.#site.devices, this.#selector()];
+    if (!selector.devices.join().includes('*')) return [...selector.devices];
+    const needsFacts = selector.locations.length > 0 || selector.where !== undefined;
     this.#selected ??= Iterator.concat(eachName(), labels.devices())
       .filter((name) => selects(selector, name, needsFacts ? factsOf(name) : undefined))
       .take(DEVICES_MAX)
@@ -231,11 +230,14 @@ export class TypedLimits {
   }
 }
 
-/** How US units show a limit. Undefined if they show it as it is stored, or if it may be a temperature or a difference. */
-function shownUnit(unit: string | undefined, role: Role | undefined) {
-  const shown = displayUnit('us', '', unit);
-  if (shown.show(1) === 1) return undefined;
-  return role?.weight === 0 ? shown.difference : role?.weight === 1 || shown.show(0) === 0 ? shown : undefined;
+const shownUnit = (unit: string | undefined, role: Role | undefined) =>
+  conversionFor(displayUnit('us', '', unit), role);
+
+/** Whether a new limit is in the unit of a stored one: it is on the same metric, or widens that to `any QUANTITY`. */
+function isAlike({ role: old }: Limit, { role }: Limit): boolean {
+  const [before = '', after = ''] = [old?.subject.metric, role?.subject.metric];
+  if (!Object.is(old?.weight, role?.weight)) return false;
+  return before === after || (after.startsWith('any ') && limitUnitOf(before) === limitUnitOf(after));
 }
 
 function refuse(reason: string): never {

@@ -70,6 +70,19 @@ it('takes an attribute as a limit only with its unit', async () => {
   await eventually(async () => expect(await firing('own')).toEqual(['fridge']));
 });
 
+it('checks the attributes of the devices that an edit adds to a rule', async () => {
+  await report('cellar', { temperature: 10 });
+  await cli('device set cellar --attribute min=41');
+  await cli('alert add cold --device fridge --when', 'temperature < @min');
+  await expect(cli('alert edit cold --device *')).rejects.toThrow('attribute min of cellar');
+  await expect(cli('alert add cold --replace --when', 'temperature < @min')).rejects.toThrow('attribute min of cellar');
+});
+
+it('keeps the unit of a limit in the advice to watch every temperature', async () => {
+  await report('porch', { temp_f: 40, temperature: 4 });
+  expect(await cli('alert add porch --device porch --when', 'temp_f > 41')).toContain("'any temperature > 41 °F'");
+});
+
 it('keeps the meaning of a stored rule that is edited or written back', async () => {
   const options = { data: site.node.dataDir };
   const listed = await ruleNamed('old');
@@ -79,6 +92,8 @@ it('keeps the meaning of a stored rule that is edited or written back', async ()
   expect(await callSite(options, ALERTS.add, { body: { ...listed, name: 'copy' } })).toMatchObject(same);
   const changed = { ...listed, when: 'temperature > 90', replace: true };
   await expect(callSite(options, ALERTS.add, { body: changed })).rejects.toThrow('needs a unit');
+  // As the rule's warning about unwatched fields suggests.
+  await cli('alert edit copy --when', 'any temperature > 30');
   const when = 'temperature > 30 or temperature < 32F';
   expect(await json('alert edit old --hysteresis 1 --when', when)).toMatchObject({
     when: 'temperature > 30 or temperature < 0',

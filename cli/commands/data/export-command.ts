@@ -14,7 +14,7 @@ function exportOptions(command: Command, every: string, format: string): Command
     .addOption(kindOption('read the metrics as this kind; `lattice metric set --kind` keeps it').conflicts('counter'))
     .option('--cost', "add each counter's cost, by the prices of `lattice price`")
     .addOption(new Option('--format <name>', `(default: by the file's extension; ${format})`).choices(FORMATS))
-    .option('--locale <tag>', 'write CSV for a spreadsheet in this locale: de gives semicolons and a amount comma')
+    .option('--locale <tag>', 'write CSV for a spreadsheet in this locale: de gives semicolons and a decimal comma')
     .option('-o, --output <file>', 'write this file instead of standard output');
 }
 

@@ -43,7 +43,9 @@ export function alertRoutes(
     async ({ body: { silences, recurringSilences, ...typed }, user }) => {
       const patterns = [typed.device ?? [], typed.devices ?? []].flat();
       const limits = await TypedLimits.of(site, { ...typed, devices: patterns, user });
-      const body = limits.rule(typed, await recordOf(typed.name));
+      const known = await recordOf(typed.name);
+      const body = limits.rule(typed, known);
+      limits.checkRule({ until: null, ...body }, known);
       const lists = { silences: silences?.map((each) => timed(each, clock.wallMs())), recurringSilences };
       return warned(await withSilences(service(), await service().add(body, user), lists, user), user);
     },
@@ -61,6 +63,7 @@ export function alertRoutes(
   route(ALERTS.edit, async ({ params, body, user }) => {
     const known = await recordOf(params.name);
     const limits = await TypedLimits.of(site, { ...known?.selector, ...body, user });
+    limits.checkRule(body, known);
     return warned(await service().edit(params.name, limits.rule(body, known), user), user);
   });
   route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));

@@ -38,8 +38,8 @@ const READS_AT_ONCE = 100;
 export function batchRoutes(
   app: FastifyInstance,
   parts: Site,
-  writesOfMove: WritesOfMove,
-  checkLimits: (change: Parameters<WritesOfMove>[0]) => void,
+  writesOfMove: (user: string) => WritesOfMove,
+  checkLimits: (user: string, change: Parameters<WritesOfMove>[0]) => void,
 ): void {
   const { config, clock, admin, devices, authenticator } = parts;
   const { site, siteKey } = config;
@@ -91,7 +91,7 @@ export function batchRoutes(
     return readDeviceFile(openTextFile(name, { bytes, encoding, report, unreadable: 'FILE_INVALID' }));
   });
 
-  route(DEVICE_BATCHES.apply, async ({ body: { dryRun, loginsOnly, ...body } }, request) => {
+  route(DEVICE_BATCHES.apply, async ({ body: { dryRun, loginsOnly, ...body }, user }, request) => {
     const rows = underKnownNames(parts, body.rows);
     const names = rows.map(({ device }) => device);
     const leftOut = rows.map(({ attributes = {} }) => {
@@ -108,7 +108,7 @@ export function batchRoutes(
         try {
           if (names.indexOf(row.device) < at) throw new LatticeError('USAGE', `${row.device} occurs twice.`);
           const plan = planRow(sources, row, known[at]);
-          if (plan.settings) checkLimits({ device: row.device, before: known[at] ?? {}, after: plan.settings });
+          if (plan.settings) checkLimits(user, { device: row.device, before: known[at] ?? {}, after: plan.settings });
           return plan;
         } catch (error) {
           if (!(error instanceof LatticeError)) throw error;
@@ -146,7 +146,7 @@ export function batchRoutes(
           plans[at]?.settings ? { device, change, location: plans[at].settings.location } : [],
         );
         const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
-        await changeLabels(auditLog(), labels, act, writesOfMove);
+        await changeLabels(auditLog(), labels, act, writesOfMove(user));
         await write(DEVICES.add.audit, added);
         await write('device.acl', changed);
         await untilIssue(clock, Math.max(0, ...added.map(({ change }) => change.issue ?? 0)));

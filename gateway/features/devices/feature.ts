@@ -1,9 +1,12 @@
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { selects } from '../../../core/protocol/devices/selector.ts';
+import { locationKey } from '../../../core/protocol/locations.ts';
+import { limitsIn } from '../../../core/units/limits.ts';
 import { type WritesOfMove, writeLabelPoints } from '../../admin/index.ts';
 import { actorOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';
+import { own } from '../../devices/registry/quantity.ts';
 import { type Feature, importedAmong, type Running, type Site, TypedLimits } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { listBatteries } from '../alerts/index.ts';
@@ -51,24 +54,24 @@ function start(parts: Site): Running {
         if (imports === 'taken' || imported.length === 0) return warning;
         return `${imported[0]} has only imported history, which alerts, automations and formulas ignore. ${warning}`.trim();
       });
+      const writesOfMove =
+        (user: string): WritesOfMove =>
+        (change) => {
+          checkLimits(user, change);
+          return parts.features.get(alerts)?.service?.writesOfMove(change) ?? [];
+        };
       /** Throws USAGE for an attribute that becomes a rule's limit, and lacks its unit or has a wrong one. */
-      const checkLimits = ({ device, before, after }: Parameters<WritesOfMove>[0]): void => {
+      const checkLimits = (user: string, { device, before, after }: Parameters<WritesOfMove>[0]): void => {
         for (const { when, until = '', selector } of parts.features.get(alerts)?.service?.state.rules.values() ?? []) {
           const covers = (facts: typeof after): boolean =>
             selects(selector, device, { ...devices.factsOf(device), ...facts });
-          for (const condition of [when, until].filter((text) => text.includes('@') && covers(after)))
-            TypedLimits.checkAttributes(
-              parts,
-              condition,
-              device,
-              after.attributes,
-              covers(before) ? before.attributes : {},
+          for (const limit of [when, until].filter((text) => text.includes('@') && covers(after)).flatMap(limitsIn)) {
+            const [old, text] = [before, after].map((facts) =>
+              own(facts.attributes, locationKey(limit.attribute ?? '')),
             );
+            if (text !== old || !covers(before)) new TypedLimits(parts, { user }).checkAttribute(limit, device, text);
+          }
         }
-      };
-      const writesOfMove: WritesOfMove = (change) => {
-        checkLimits(change);
-        return parts.features.get(alerts)?.service?.writesOfMove(change) ?? [];
       };
       batchRoutes(app, parts, writesOfMove, checkLimits);
       deviceRoutes(

@@ -42,7 +42,7 @@ export function deviceRoutes(
   hasReadings: (device: string) => Promise<boolean>,
   names: DeviceNames,
   liveDevices: () => DeviceEntry[],
-  writesOfMove: WritesOfMove,
+  writesOfMove: (user: string) => WritesOfMove,
   mirror: LabelMirror,
 ): void {
   const { config, authenticator, clock } = api;
@@ -169,7 +169,7 @@ export function deviceRoutes(
       query,
     );
   });
-  route(DEVICES.label, async ({ params, query, body }, request) => {
+  route(DEVICES.label, async ({ params, query, body, user }, request) => {
     const own = ownNameOf(params);
     const device = presentName(own);
     // Falls back to the brokers' account records, since this gateway's cached copy may lack a device that was just added.
@@ -180,7 +180,7 @@ export function deviceRoutes(
     }
     const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
     const log = required(auditLogOf(api), 'agreement');
-    return { site, device, ...(await changeLabel(log, device, body, act, writesOfMove)) };
+    return { site, device, ...(await changeLabel(log, device, body, act, writesOfMove(user))) };
   });
   route(DEVICES.labels, async ({ query, sees }, { identity }) => {
     const log = auditLogOf(api);

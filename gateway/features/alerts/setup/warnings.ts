@@ -4,6 +4,7 @@ import { isSameText, storedName } from '../../../../core/protocol/index.ts';
 import { numberIn } from '../../../../core/units/attributes.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { limitUnitOf } from '../../../devices/registry/quantity.ts';
 import { fieldsRead, namesIn } from '../core/coverage.ts';
 import {
   conditionFor,
@@ -236,8 +237,11 @@ function missedFields(
       missed.length > NAMED_MAX.missed
         ? ` and ${missed.length < ALIKE_MAX ? '' : 'at least '}${missed.length - NAMED_MAX.missed} more devices`
         : '';
+    // A limit on `temp_f` is in °F, but one on `any temperature` is in °C.
+    const [unit, usual] = [input!.metric, `any ${quantity}`].map((metric) => limitUnitOf(metric));
+    const suffix = unit !== usual && /[<>=]\s*-?[\d.]+$/.test(when) ? ` ${unit}` : '';
     const fix = isSimple
-      ? `run: lattice alert edit ${name} --when 'any ${quantity} ${/[<>=!][^<>]*$/.exec(when.replaceAll("'", '"'))?.[0]}'`
+      ? `run: lattice alert edit ${name} --when 'any ${quantity} ${/[<>=!][^<>]*$/.exec(when.replaceAll("'", '"'))?.[0]}${suffix}'`
       : `write \`any ${quantity}\` for ${input?.metric}.`;
     return `The rule does not watch ${missed.slice(0, NAMED_MAX.missed).join(', ')}${more}. To watch every ${quantity}, ${fix}`;
   });

@@ -1,43 +1,37 @@
+import { amountAs } from '../../../../../core/protocol/amounts.ts';
 import { amountIn, unquoted } from '../../../../../core/units/conditions.ts';
 import type { DisplayUnit } from '../../../../../core/units/display.ts';
-import { numberOf } from '../../input.ts';
+import { conversionFor, mapLimits } from '../../../../../core/units/limits.ts';
 
-/*
- * Converts the limits in an alert condition, such as the 30 in `temperature > 30`, between the stored units and the viewer's units. A
- * comparison that contains arithmetic is not converted.
- */
+/* Converts the limits in an alert condition, such as the 30 in `temperature > 30`, between the stored units and the viewer's units. */
 
 type UnitOf = (metric: string, device?: string) => DisplayUnit;
 
 const SUBJECT = /(?<=(?:^|[(&|]|\b(?:and|or|not) )\s*)((any \w+|"[^"]*"|[\w.-]+)(?:@([\w.-]+))?\s*(?:[<>]=?|[=!]=)\s*)/;
-const AMOUNT = /([-−]?\d*[.,]?\d+)(?: *([°%a-z][°a-z³/]*))??(?=\s*(?:$|[)&|])|\s+(?:and|or)\b)/;
-const LIMIT = new RegExp(SUBJECT.source + AMOUNT.source, 'gi');
 const STATE = new RegExp(SUBJECT.source + /("[^"]*"|\p{L}+)(?=$|[\s)&|])/u.source, 'giu');
-
-function withLimits(when: string, unitOf: UnitOf, to: (unit: DisplayUnit, number: string, symbol?: string) => unknown) {
-  return when.replace(LIMIT, (_, start, metric, device, number, symbol) => {
-    return start + to(unitOf(unquoted(metric), device), number, symbol);
-  });
-}
+const DECIMAL_COMMA = /(?<=[<>=]\s*[-−]?\d+),(?=\d\d?(?![\d.,]))/g;
 
 /** `temperature > 30` becomes `temperature > 86 °F`. */
 export const shownLimits = (when: string, unitOf: UnitOf): string =>
-  withLimits(when, unitOf, (unit, number, symbol = '') =>
-    unit.show(1) === 1 || symbol ? number + symbol : amountIn(unit, +number),
-  );
+  mapLimits(when, ({ value, symbol, role, attribute }) => {
+    const shown = role && conversionFor(unitOf(role.subject.metric, role.subject.device), role);
+    return shown && !symbol && !attribute ? amountIn(shown, value) : undefined;
+  });
 
 /**
  * The inverse of `shownLimits`. Throws if a limit that needs converting lacks its unit: a bare number could be in the viewer's US units, or
- * be a metric value copied from the documentation.
+ * be a metric value copied from the documentation. Any other unit than the shown one is left to the gateway.
  */
 export const storedLimits = (text: string, unitOf: UnitOf): string =>
-  withLimits(text, unitOf, (unit, number, symbol = '') => {
-    const [typed, isConverted] = [numberOf('A limit', number), unit.show(1) !== 1];
-    const bare = (each: string): string => each.replace('°', '').toLowerCase();
-    if (bare(symbol) === bare(unit.symbol) && isConverted) return unit.store(typed);
-    if (isConverted) throw new Error(`Write the limit with its unit, as in ${number} ${unit.symbol}.`);
-    // A suffix other than the unit's symbol, as in `disk > 80%`, is kept for the gateway to validate.
-    return number.replace(',', '.').replace('−', '-') + (symbol === unit.symbol ? '' : symbol);
+  mapLimits(text.replace(DECIMAL_COMMA, '.'), ({ value, symbol, role, attribute }) => {
+    if (role === undefined || attribute !== undefined) return undefined;
+    const unit = unitOf(role.subject.metric, role.subject.device);
+    const shown = conversionFor(unit, role);
+    if (symbol === undefined && shown)
+      throw new Error(`Write the limit with its unit, as in ${value} ${shown.symbol}.`);
+    if (symbol === unit.symbol && unit.show(1) === 1) return value;
+    const isShown = shown && amountAs({ value: 1, symbol }, shown.symbol) === 1;
+    return isShown ? shown.store(value) : undefined;
   });
 
 /**

@@ -38,9 +38,7 @@ export function ConditionField({ value, onInput, placeholder, required, rows, de
   const text = read(typed).stored === value ? typed : shownLimits(value, unitOf);
   const { error } = read(text);
   const hint =
-    unitSystem() === 'us' && /^$|[<>]/.test(text)
-      ? 'Write 40 °F or 40 F. Numbers in arithmetic are metric.'
-      : field.hint;
+    unitSystem() === 'us' && /^$|[<>]/.test(text) ? 'Write a limit with its unit, as in 40 °F or 40 F.' : field.hint;
   return (
     <Field {...field} hint={hint} error={error}>
       {(control) => (

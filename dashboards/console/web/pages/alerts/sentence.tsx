@@ -121,7 +121,7 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
         {isOwn && (
           <TextField
             label="Attribute"
-            hint={`Holds each device's number${unitSystem() === 'us' ? ', in metric units' : unit.symbol && `, in ${unit.symbol}`}`}
+            hint={`Holds each device's number${unit.show(1) === 1 ? unit.symbol && `, in ${unit.symbol}` : ` with its unit, such as 40 ${unit.symbol}`}`}
             value={value.slice(1)}
             onInput={(key) => onChange({ when: `${subject} ${operator} @${key.replace(/[^\p{L}\p{N}_]/gu, '')}` })}
           />
