@@ -39,8 +39,10 @@ const PACES = [
 type Pace = (typeof PACES)[number];
 /** A ceramic resonator is up to 1% off, and a sleep timer more. */
 const DRIFT = 0.03;
-/** A recent backlog could pass for an uptime by chance, so that takes longer. A zone needs less proof than a wrong clock. */
-const SPAN_MS = { recentUptime: MINUTE_MS, zone: 4_000 };
+/** An uptime that could be a backlog takes longer to prove. A zone needs less proof than a wrong clock. */
+const SPAN_MS = { doubtfulUptime: MINUTE_MS, zone: 4_000 };
+/** Messages closer together may be a backlog, which has the pace of `millis()` if readings of every 10 s are sent every 10 ms. */
+const BACKLOG_GAP_MS = 500;
 
 /** A timestamp, and when it was received. */
 type Mark = [tsMs: number, receivedMs: number];
@@ -57,7 +59,7 @@ interface Watch {
   first: Mark;
   paces: Pace[];
   readings: number;
-  last: [tsMs: number, metrics: NormalReading['metrics']];
+  last: [...Mark, metrics: NormalReading['metrics']];
 }
 
 type Timed = [reading: NormalReading, stated: StatedTime];
@@ -71,7 +73,15 @@ export class DeviceClocks implements TimeSettler {
   }
 
   settle(updates: DeviceUpdate[], stated: ReadonlyMap<NormalReading, StatedTime>, message: InputMessage): void {
-    const timed = updates.filter(({ reading }) => reading && stated.has(reading) && !reading.isTimeRelative);
+    const timed = updates.filter(({ site, device, reading }) => {
+      const time = reading && !reading.isTimeRelative ? stated.get(reading) : undefined;
+      if (time === undefined) return false;
+      if (updates.length > 1 || time.localMs !== undefined || isLate([time.tsMs, message.receivedMs])) return true;
+      // A timely reading can only end a doubt, and most devices have raised none.
+      const key = deviceKey(site, device);
+      return (this.#watches.get(key) ?? this.#store.get(DEVICE_SCOPE + key, CLOCK)) !== undefined;
+    });
+    if (timed.length === 0) return;
     for (const [key, own] of Map.groupBy(timed, ({ site, device }) => deviceKey(site, device))) {
       const all = own.map(({ reading }) => [reading, stated.get(reading as NormalReading)] as Timed);
       const [reading, newest] = all.reduce((one, other) => (other[1].tsMs > one[1].tsMs ? other : one));
@@ -79,7 +89,7 @@ export class DeviceClocks implements TimeSettler {
       const before = declared.get<Verdict>(CLOCK) ?? {};
       // An InfluxDB client may rewrite an old point at any time.
       const isAlone = updates.length === 1 && !reading.timing && !reading.isListed && own[0]?.input !== 'influxdb';
-      const verdict =
+      let verdict =
         message.isTrial || message.isUndated
           ? before
           : this.#judge(key, before, [reading, newest], message.receivedMs, isAlone);
@@ -87,7 +97,7 @@ export class DeviceClocks implements TimeSettler {
         if (verdict !== before) declared.set(CLOCK, verdict);
       } catch {
         // The CRDT state is full, so another gateway could not follow the new verdict.
-        continue;
+        verdict = before;
       }
       for (const each of all) applyZone(each, verdict, message.receivedMs);
       const pace = isAlone ? wrongPace(verdict, [utcMsOf(newest, verdict), message.receivedMs]) : undefined;
@@ -100,7 +110,7 @@ export class DeviceClocks implements TimeSettler {
     const mark: Mark = [utcMsOf(stated, known), receivedMs];
     const lagMs = receivedMs - mark[0];
     const earlier = this.#watches.get(key);
-    const watch = lagMs > READING_LIMITS.futureMsMax ? extended(earlier, mark, reading) : undefined;
+    const watch = isLate(mark) ? extended(earlier, mark, reading) : undefined;
     if (watch !== earlier) this.#watches.set(key, watch);
     const spanMs = receivedMs - (watch?.first[1] ?? receivedMs);
 
@@ -115,20 +125,26 @@ export class DeviceClocks implements TimeSettler {
     const { wrong, ...rest } = known;
     if (watch === undefined) return wrong !== undefined && lagMs >= -READING_LIMITS.futureMsMax ? rest : known;
     if (!isAlone || wrongPace(known, mark) !== undefined) return known;
-    const pace = watch.paces.find(
-      (each) =>
-        watch.readings >= each.readings &&
-        (lagMs > WRONG_CLOCK_LAG_MS ? spanMs >= each.spanMs : each.rate > 1 && spanMs >= SPAN_MS.recentUptime),
-    );
+    const isOld = lagMs > WRONG_CLOCK_LAG_MS;
+    const isSpaced = spanMs >= watch.readings * BACKLOG_GAP_MS || reading.tsMs === undefined;
+    const pace = watch.paces.find((each) => {
+      if (watch.readings < each.readings || spanMs < each.spanMs) return false;
+      if (each.rate <= 1) return isOld;
+      return stated.isNumber && (spanMs >= SPAN_MS.doubtfulUptime ? isOld || isSpaced : isOld && isSpaced);
+    });
     return pace === undefined ? known : { ...rest, wrong: [...mark, pace.rate] };
   }
 }
 
+const isLate = ([tsMs, receivedMs]: Mark): boolean => receivedMs - tsMs > READING_LIMITS.futureMsMax;
+
 function extended(watch: Watch | undefined, mark: Mark, { metrics }: NormalReading): Watch {
   const paces = watch?.paces.filter(({ rate, jitterMs }) => keepsPace(watch.first, mark, rate, jitterMs)) ?? [];
-  const last: Watch['last'] = [mark[0], { ...metrics }];
-  if (watch === undefined || paces.length === 0) return { first: mark, paces: PACES, readings: 0, last };
-  const [lastMs, values] = watch.last;
+  const last: Watch['last'] = [...mark, { ...metrics }];
+  // A message that is read again must not be judged by those that followed it.
+  if (watch === undefined || paces.length === 0 || mark[1] < watch.last[1])
+    return { first: mark, paces: PACES, readings: 0, last };
+  const [lastMs, , values] = watch.last;
   const isNew =
     lastMs !== mark[0] || Object.keys(values).some((name) => name in metrics && metrics[name] !== values[name]);
   return { first: watch.first, paces, readings: watch.readings + Number(isNew), last };
@@ -136,8 +152,9 @@ function extended(watch: Watch | undefined, mark: Mark, { metrics }: NormalReadi
 
 function keepsPace([fromMs, sinceMs]: Mark, [tsMs, receivedMs]: Mark, rate: number, jitterMs: number): boolean {
   const spanMs = receivedMs - sinceMs;
+  // A clock that starts anew at each wake-up shows almost the same time in each reading.
   return rate === 0
-    ? tsMs === fromMs
+    ? Math.abs(tsMs - fromMs) <= Math.min(DRIFT * Math.abs(spanMs), MINUTE_MS)
     : Math.abs((tsMs - fromMs) / rate - spanMs) <= jitterMs + DRIFT * Math.abs(spanMs);
 }
 

@@ -82,7 +82,7 @@ function setUnixMs(
 /** Passes `ts` on to the context's TimeSettler, unless the device has synchronized its clock with the site. */
 export function noteUnixMs(reading: NormalReading, { stated }: TimeContext): NormalReading {
   if (reading.tsMs !== undefined && reading.timeQuality !== 'sync')
-    stated?.set(reading, { key: 'ts', tsMs: reading.tsMs });
+    stated?.set(reading, { key: 'ts', tsMs: reading.tsMs, isNumber: true });
   return reading;
 }
 
@@ -173,7 +173,8 @@ function takeTime(reading: NormalReading, key: string, raw: unknown, context: Ti
   const tsMs = parseTimestamp(time, /utc/i.test(key) ? 'UTC' : timeZone, receivedMs);
   if (stated !== undefined && tsMs !== undefined && tsMs >= UNSET_CLOCK_END_MS) {
     const isLocal = typeof time === 'string' && WITHOUT_ZONE.test(time) && !/utc/i.test(key);
-    stated.set(reading, { key, tsMs, localMs: isLocal ? parseTimestamp(time, 'UTC') : undefined });
+    const isNumber = typeof time !== 'string' || Number.isFinite(Number(time));
+    stated.set(reading, { key, tsMs, isNumber, localMs: isLocal ? parseTimestamp(time, 'UTC') : undefined });
   }
   let problem: string;
   if (tsMs === undefined) problem = 'is neither Unix time nor ISO 8601';

@@ -207,6 +207,8 @@ export interface StatedTime {
   tsMs: number;
   /** For a time without a zone: the same time read as UTC. */
   localMs?: number | undefined;
+  /** Whether it was sent as a number, which may be an uptime, rather than as a date. */
+  isNumber: boolean;
 }
 
 /** Corrects the timestamps of a message's readings by what earlier messages have shown of their devices' clocks. */

@@ -46,6 +46,12 @@ describe('an uptime as the timestamp', () => {
     expect(times).toEqual([1_700_000_000_000, ...new Array(5).fill(PRESENT)]);
   });
 
+  it('is not used from ten messages a second, as they come to look like recent dates', () => {
+    const { timeOf } = gateway();
+    const startS = Math.floor((NOW_MS - 5 * 366 * DAY_MS) / 1_000) - 3_000;
+    expect(new Set(steps(60, 100).map((ms) => timeOf(startS + ms, ms)))).toEqual(new Set([PRESENT]));
+  });
+
   it('gives the same times on a gateway that reads the messages again, from any of them', () => {
     const first = gateway();
     const sent = steps(6, 1_000);
@@ -64,10 +70,13 @@ describe('a clock that is years behind', () => {
     ['runs, in seconds', 'timestamp', (ms: number) => (BUILT_MS + ms) / 1_000],
     ['runs, in ts', 'ts', (ms: number) => BUILT_MS + ms],
     ['has stopped', 'time', () => new Date(BUILT_MS).toISOString()],
+    ['starts anew at each wake-up', 'timestamp', (ms: number) => BUILT_MS / 1_000 + ((ms / MINUTE_MS) % 2)],
   ])('is not used if it %s, until it is set', (_, key, clock) => {
     const { timeOf } = gateway();
     const times = steps(6, MINUTE_MS).map((ms) => timeOf(clock(ms), ms, key));
     expect(times.slice(3)).toEqual([PRESENT, PRESENT, PRESENT]);
+    // The same gateway reads them again.
+    expect(steps(6, MINUTE_MS).flatMap((ms) => (ms ? timeOf(clock(ms), ms, key) : []))).toEqual(times.slice(1));
     expect(timeOf(NOW_MS - DAY_MS, HOUR_MS, key)).toBe(NOW_MS - DAY_MS);
     expect(timeOf(NOW_MS + HOUR_MS, HOUR_MS + 1, key)).toBe(NOW_MS + HOUR_MS);
   });
@@ -85,6 +94,16 @@ describe('buffered history', () => {
     const { timeOf } = gateway();
     const times = steps(40, intervalS * 1_000).map((ms) => NOW_MS - ageMs + ms);
     expect(times.map((ms, at) => timeOf(ms / 1_000, at * gapMs))).toEqual(times);
+  });
+
+  it.each([
+    { ageMs: 2 * DAY_MS, gapMs: 300, count: 250, form: (ms: number) => ms / 1_000 },
+    { ageMs: 60 * DAY_MS, gapMs: 10, count: 200, form: (ms: number) => ms },
+    { ageMs: 60 * DAY_MS, gapMs: 900, count: 100, form: (ms: number) => new Date(ms).toISOString() },
+  ])('keeps its times if it happens to be sent at the pace of millis(): %o', ({ ageMs, gapMs, count, form }) => {
+    const { timeOf } = gateway();
+    const times = steps(count, gapMs * 1_000).map((ms) => NOW_MS - ageMs + ms);
+    expect(times.map((ms, at) => timeOf(form(ms), at * gapMs, 'ts'))).toEqual(times);
   });
 });
 
