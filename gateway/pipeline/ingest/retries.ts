@@ -6,9 +6,11 @@ import { Column, FLAGS, Layout, NONE, type ReadingBatch, type Shape } from '../.
  * gets its own point, in the order of arrival. A retry is the reading that repeats both the timestamp and the values.
  */
 
-/** A device keeps this many readings, or only the fewest after a pause. By then the store has the others, and can be asked. */
-const KEPT = { min: 2, max: 256, pauseMs: 5_000 };
-const WIDTH = 3;
+/** A device keeps the readings that arrived within `ms` of its last, within these limits. The store can be asked for the others. */
+const KEPT = { min: 2, max: 256, ms: 10_000 };
+const WIDTH = 4;
+/** The remainder of a reading's hash by this is the hash of its states, or 0 if it has none. */
+const STATES = 2 ** 16;
 
 const NAMES_HASH = new Column<Layout, number>(Layout);
 const float = new Float64Array(1);
@@ -19,16 +21,19 @@ export function isLooselyTimed(batch: ReadingBatch, index: number): boolean {
   return batch.tieBreak[index] !== NONE && !batch.has(index, FLAGS.receiveTimed);
 }
 
-/** A 32-bit hash of a reading's fields and values. */
+/** A hash of a reading's fields and values. A state is a boolean, a text or a number that is 0 or 1. */
 export function hashOf(batch: ReadingBatch, index: number): number {
   const { layout, kinds } = batch.shapes[index] as Shape;
   let hash = NAMES_HASH.get(layout) ?? NAMES_HASH.set(layout, fnv1a(JSON.stringify(layout.series)) | 0);
+  let states = 0;
   for (let field = 0; field < kinds.length; field++) {
     const value = batch.values[(batch.valueAt[index] as number) + field] as number;
     float[0] = kinds[field] === 'string' ? fnv1a(batch.strings[value] as string) : value;
     hash = mix(mix(hash, words[0] as number), words[1] as number);
+    if (kinds[field] !== 'number' || value === 0 || value === 1)
+      states = mix(states + field + 1, (float[0] as number) << 8);
   }
-  return hash;
+  return (hash >>> 0) * STATES + (states && 1 + ((states >>> 0) % (STATES - 1)));
 }
 
 /** Round numbers differ only in their high bits, which a multiplication alone would never move down. */
@@ -42,7 +47,7 @@ export class RecentReadings {
   /** Readings up to this timestamp may have been forgotten. */
   horizonMs = 0;
   #newestMs = 0;
-  /** The timestamp, hash and tie break of each reading, in the order of arrival. */
+  /** The timestamp, hash, tie break and receive time of each reading, in the order of arrival. */
   readonly #entries: number[] = [];
 
   /** Remembers a reading. Returns false if it is a retry. */
@@ -54,16 +59,17 @@ export class RecentReadings {
       // With the same tie break it is the same message, read from the feed again.
       if (entries[at + 1] === hash) return entries[at + 2] === tieBreak;
       // Open, closed and open again must end as open.
-      if ((batch.shapes[index] as Shape).kinds.includes('boolean')) break;
+      const [states, others] = [hash % STATES, (entries[at + 1] as number) % STATES];
+      if (states !== 0 && others !== 0 && states !== others) break;
     }
-    const isAfterPause =
-      tsMs - this.#newestMs >= KEPT.pauseMs && (batch.receivedMs[index] as number) - tsMs < KEPT.pauseMs;
-    while (entries.length >= WIDTH * (isAfterPause ? KEPT.min : KEPT.max)) {
-      this.horizonMs = Math.max(this.horizonMs, entries[0] as number);
+    const receivedMs = batch.receivedMs[index] as number;
+    this.#newestMs = Math.max(this.#newestMs, tsMs);
+    while (entries.length >= WIDTH * (receivedMs - (entries[3] as number) > KEPT.ms ? KEPT.min : KEPT.max)) {
+      // Stays below the newest timestamp, or each update of a total that is dated at the start of its day would cost a lookup.
+      this.horizonMs = Math.max(this.horizonMs, Math.min(entries[0] as number, this.#newestMs - 1));
       for (let part = 0; part < WIDTH; part++) entries.shift();
     }
-    entries.push(tsMs, hash, tieBreak);
-    this.#newestMs = Math.max(this.#newestMs, tsMs);
+    entries.push(tsMs, hash, tieBreak, receivedMs);
     return true;
   }
 }

@@ -253,9 +253,13 @@ describe('plans', () => {
     const { message } = generator(1, 0);
     const { decode, calls } = gateway();
     // Leave out bare numbers of 16 digits, which the decoder may treat as identifiers.
-    const messages = Array.from({ length: 20 }, () => message([topic, form])).filter(
+    const sent = Array.from({ length: 20 }, () => message([topic, form])).filter(
       ({ payload }) => !/^[\d.]{16}/.test(payload),
     );
+    // Equal values with one `Time` would be a retry.
+    const valuesOf = ({ payload }: Message, at: number) =>
+      form.includes('"Time"') ? JSON.stringify(JSON.parse(payload)) : at;
+    const messages = [...Map.groupBy(sent, valuesOf).values()].map(([first]) => first as Message);
     expect(decode(messages).readings).toHaveLength(messages.length);
     // A Zigbee device needs the general decoder twice: its first message registers it with its hub, so it produces no cached
     // plan. So does a Tasmota device in °F, whose first message declares that unit.
