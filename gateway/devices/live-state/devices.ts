@@ -17,7 +17,13 @@ import { migrateFreshness } from '../../../migrations/freshness.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 import { type BatteryScale, isBareBattery } from '../../series/index.ts';
-import { type Arrival, type DeviceEntry, type LiveDevice, withInferred } from '../registry/index.ts';
+import {
+  type Arrival,
+  type DeviceEntry,
+  type LiveDevice,
+  type RecalledArrival,
+  withInferred,
+} from '../registry/index.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
 import { type Freshness, freshnessOf, type SavedDevice, savedArrivals } from './freshness.ts';
 import type { LastValues } from './last-values.ts';
@@ -28,6 +34,7 @@ import {
   AVAILABILITY_LEAF,
   BATTERY_PREFIX,
   DECODER_LEAVES,
+  DELAYED_LEAF,
   DEVICES,
   FRESHNESS_LEAF,
   INPUT_LEAF,
@@ -186,9 +193,10 @@ export class SharedDevices {
   }
 
   /** The saved arrivals of the device `key` (`site/device`), each with its time. */
-  recall(key: string): Arrival[] {
-    const saved = savedIn(this.#state.doc(DEVICES, key));
-    return savedArrivals(saved).map((each) => ({ seenMs: saved.seenMs ?? Number.NaN, ...each }));
+  recall(key: string): RecalledArrival[] {
+    const doc = this.#state.doc(DEVICES, key);
+    const [saved, isDelayed] = [savedIn(doc), doc?.leaf(DELAYED_LEAF)?.value === true];
+    return savedArrivals(saved).map((each) => ({ seenMs: saved.seenMs ?? Number.NaN, ...each, isDelayed }));
   }
 
   #arrivals(key: string): readonly Arrival[] {

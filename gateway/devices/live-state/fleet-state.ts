@@ -21,6 +21,7 @@ import {
   AVAILABILITY_LEAF,
   BATTERY_PREFIX,
   DECODER_LEAVES,
+  DELAYED_LEAF,
   DEVICES,
   FRESHNESS_LEAF,
   INPUT_LEAF,
@@ -124,8 +125,10 @@ export class FleetState {
       write: (key, leaf, value) => {
         if (this.#get(key, leaf) !== value) shared.write({ collection: DEVICES, key, leaf }, value);
       },
-      beforeWrite: (device) =>
-        this.#set(device.row.key, FRESHNESS_LEAF, this.devices.freshness(device) as StateValue | undefined),
+      beforeWrite: (device) => {
+        this.#set(device.row.key, FRESHNESS_LEAF, this.devices.freshness(device) as StateValue | undefined);
+        this.#set(device.row.key, DELAYED_LEAF, device.isDelayed || undefined);
+      },
       read: (key, leaf) => this.#get(key, leaf),
       // Restores the record of which input (firmware type) the device uses, in case another gateway removed the device while it
       // still reports to this one.

@@ -11,6 +11,8 @@ export const AVAILABILITY_LEAF = '=availability';
 export const SEEN_LEAF = '=seen';
 /** How often the device's metrics arrive; see freshness.ts. */
 export const FRESHNESS_LEAF = '=fresh';
+/** True while the device's values arrive late, so that their receive times do not show which readings are older. */
+export const DELAYED_LEAF = '=delayed';
 /** What alert rules have seen of the device; see gateway/features/alerts/no-data/reporting-log.ts. */
 export const REPORTING_LEAF = '=reporting';
 export const INPUT_LEAF = '=input';

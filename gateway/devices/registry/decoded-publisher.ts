@@ -13,7 +13,10 @@ const NO_TIME = TIME_QUALITIES.indexOf('none');
 
 export interface DecodedPublisherOptions {
   clock: Clock;
-  deviceOf: (site: string, device: string) => Pick<DeviceEntry, 'availability' | 'meta' | 'settings'> | undefined;
+  deviceOf: (
+    site: string,
+    device: string,
+  ) => Pick<DeviceEntry, 'availability' | 'meta' | 'settings' | 'metrics'> | undefined;
   /** A renamed device keeps its topics, and thereby the ACLs on them. */
   ownName: (site: string, device: string) => string;
   /** QoS 0; never throws. */
@@ -94,19 +97,23 @@ export class DecodedPublisher {
       if (entry === undefined) continue;
       const { availability, meta } = entry;
       const settings = pending.isAdjusted ? (entry.settings ?? {}) : undefined;
-      const message = { ...messageOf(device, pending), availability, meta, settings };
+      const message = { ...messageOf(device, pending, entry.metrics), availability, meta, settings };
       publish(meshTopic(site, ownName(site, name), 'decoded'), JSON.stringify(message));
     }
     if (this.#pending.size > 0) this.#timer.arm();
   }
 }
 
-function messageOf(device: LiveDevice, { readings, tsMs, shapes }: Pending): Decoded {
+/** `saved` has the values that superseded a reading after a restart. */
+function messageOf(device: LiveDevice, { readings, tsMs, shapes }: Pending, saved: DeviceEntry['metrics']): Decoded {
   const message: Decoded = { readings, values: {} };
   if (!Number.isNaN(tsMs)) message.ts = tsMs;
   for (const { series, metricCount, unavailable = [], units } of shapes) {
     const names = series.slice(0, metricCount).map(({ name }) => name);
-    for (const name of names.concat(unavailable)) message.values[name] = device.get(name) ?? null;
+    for (const name of names.concat(unavailable)) {
+      const value = device.get(name);
+      message.values[name] = (value === undefined && names.includes(name) ? saved[name] : value) ?? null;
+    }
     if (units !== undefined) message.units = Object.assign(message.units ?? {}, units);
   }
   return message;

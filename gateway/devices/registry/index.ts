@@ -5,4 +5,4 @@ export { keepFirstUnits } from './first-unit.ts';
 export { asExported, isSumOfFlows, sumRefusal, withInferred } from './inferred.ts';
 export { inputProblems } from './input-problems.ts';
 export { STEP_SPREAD_MS, shiftLastSeenOnSteps } from './last-seen-shift.ts';
-export { type Arrival, CHANGE, type DeviceEntry, type LiveDevice } from './live-device.ts';
+export { type Arrival, CHANGE, type DeviceEntry, type LiveDevice, type RecalledArrival } from './live-device.ts';

@@ -7,6 +7,7 @@ import {
   type BatteryScale,
   Column,
   type DeviceRow,
+  deviceClockOf,
   FLAGS,
   liveValue,
   type ReadingBatch,
@@ -28,8 +29,11 @@ export interface Arrival {
   seenMs?: number;
 }
 
+/** `isDelayed`: the values may be much older than `seenMs`. */
+export type RecalledArrival = Arrival & { isDelayed?: boolean };
+
 /** Looks up a device's arrivals from before this process, or from another gateway. */
-export type Recall = (row: DeviceRow) => readonly Arrival[] | undefined;
+export type Recall = (row: DeviceRow) => readonly RecalledArrival[] | undefined;
 
 /** Bit flags for what a reading changed. `state`: a boolean, a string or a sensor's availability. `toggle`: a boolean. */
 export const CHANGE = { number: 1, state: 2, toggle: 4, names: 8 } as const;
@@ -206,16 +210,28 @@ export class LiveDevice {
     if (receivedMs - (batch.tsMs[index] as number) <= PROMPT_MS || batch.has(index, FLAGS.receiveTimed))
       return undefined;
     const takenMs = takenMsOf(batch, index);
-    const { series, unavailable } = batch.shapes[index] as Shape;
-    let names: string[] | undefined;
-    for (let slot = 0; slot < this.#names.length; slot++) {
-      const sinceMs = this.#cells[WIDTH * slot + SINCE] as number;
-      // A value from after the reading's receipt shows that the site's clock was set back.
-      if (sinceMs <= takenMs || sinceMs > receivedMs) continue;
-      const name = this.#names[slot] as string;
-      if (series.some((field) => field.name === name) || unavailable?.includes(name)) names = [...(names ?? []), name];
-    }
-    return names;
+    const shape = batch.shapes[index] as Shape;
+    // A value from after the reading's receipt shows that the site's clock was set back.
+    const isLater = (sinceMs: number): boolean => sinceMs > takenMs && sinceMs <= receivedMs;
+    const later = this.#names.filter((_, slot) => isLater(this.#cells[WIDTH * slot + SINCE] as number));
+    // After a restart the latest values are the saved ones. A new metric is saved as it arrives, so that may be this very reading.
+    if (receivedMs - takenMs > LATE_MS && SLOTS.get(shape) === undefined)
+      for (const { metrics, seenMs = 0, isDelayed } of this.#recall?.(this.row) ?? [])
+        if (!isDelayed && seenMs < receivedMs - 1 && isLater(seenMs - LATE_MS))
+          later.push(...metrics.filter((name) => !this.#cells[WIDTH * this.#names.indexOf(name) + SINCE]));
+    const names = later.filter(
+      (name) => shape.series.some((field) => field.name === name) || shape.unavailable?.includes(name),
+    );
+    return names.length > 0 ? names : undefined;
+  }
+
+  /** Whether a value was over LATE_MS old on arrival, by the device's own clock. */
+  get isDelayed(): boolean {
+    if (this.lateMs === Number.NEGATIVE_INFINITY) return false;
+    if (deviceClockOf(this.row)?.offsetMs) return true;
+    return this.#learners.some(
+      (learner, slot) => learner && learner.seenMs - LATE_MS > (this.#cells[WIDTH * slot + SINCE] as number),
+    );
   }
 
   /** Visits the available metrics that this process has received. */

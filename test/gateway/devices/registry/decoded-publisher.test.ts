@@ -9,7 +9,7 @@ it('merges the decoded readings since the last message, and serves a large fleet
   const published: unknown[] = [];
   const decoded = new DecodedPublisher({
     clock,
-    deviceOf: () => ({ availability: 'online', meta: undefined }),
+    deviceOf: () => ({ availability: 'online', meta: undefined, metrics: {} }),
     ownName: (_, device) => `own-${device}`,
     publish: (topic, payload) => {
       expect(topic).toMatch(/^mesh\/v1\/home\/own-\w+\/decoded$/);

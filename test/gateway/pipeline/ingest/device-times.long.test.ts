@@ -109,3 +109,27 @@ it('stores a retry once, also after a restart, and other readings of that second
   expect(await stored('zoneless', 'litres')).toEqual([[atS * 1_000, 60]]);
   await eventually(async () => expect(await site.node.cli('status')).toMatch(/\b9 duplicates/));
 });
+
+it('keeps a live value from before a restart when history follows, and goes on with a slow clock', async () => {
+  const levelOf = async (device: string): Promise<string | undefined> =>
+    /"metrics":\{[^}]*"level":(\d+)/.exec(JSON.stringify(await site.node.json('device show', device)))?.[1];
+  const slowMs = (): number => Date.now() - 7_200_000;
+  await send('well', { level: 80, ts: Date.now() });
+  await send('slow', { level: 0, ts: slowMs() });
+  await site.clock.advance(50);
+  await send('slow', { level: 1, depth: 1, ts: slowMs() });
+  await eventually(async () => expect(await levelOf('slow')).toBe('1'));
+  await site.clock.advance(40_000, { stepMs: 10_000 });
+
+  await client.endAsync(true);
+  await site.node.interrupt();
+  await site.node.up();
+  client = await connect(site.node, site.node.endpoints, { keepalive: 0 });
+  for (const level of [20, 21]) await send('well', { level, ts: Date.now() - 600_000 + level });
+  await send('slow', { level: 2, ts: slowMs() });
+  await eventually(async () => expect(await levelOf('slow')).toBe('2'));
+  await eventually(async () => expect(await valuesOf('well', 'level')).toEqual([20, 21, 80]));
+  expect(await levelOf('well')).toBe('80');
+  await send('well', { level: 81, ts: Date.now() - 35_000 });
+  await eventually(async () => expect(await levelOf('well')).toBe('81'));
+});
