@@ -74,7 +74,7 @@ export const DEVICE_BATCHES = {
     }),
     response: objectOf<{ outcomes: RowOutcome[]; logins: DeviceLogin[]; issue: number }>(),
   }),
-  read: operation('POST /device-rows/read', 'Read the rows of a CSV file of devices. Changes nothing.', {
+  read: operation('POST /device-rows/read', 'Read the rows of a CSV or JSON file of devices. Changes nothing.', {
     console: true,
     isIdempotent: true,
     bodyLimit,

@@ -1,5 +1,5 @@
 import { parentsOf } from '../../core/auth/index.ts';
-import { parseNumber, readHeadedList, type TextFile } from '../../core/data-files/index.ts';
+import { headOf, parseNumber, readHeadedList, type TextFile } from '../../core/data-files/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { unguarded } from '../../core/history/text-formats.ts';
 import { type BatchRow, type DeviceFile, deviceRowSchema } from '../../core/operations/device-batches.ts';
@@ -12,6 +12,7 @@ import {
   secretText,
 } from '../../core/protocol/index.ts';
 import { grantsOfRow } from './device-kinds.ts';
+import { type JsonRecord, readJsonList } from './json-device-list.ts';
 
 const ROWS_MAX = 200_000;
 /** The headings of the column that identifies a device, best first. Under those of names, any text is taken. */
@@ -35,14 +36,26 @@ const keyOf = (heading: string): string =>
 export const deviceFileError = ({ report }: TextFile, reason: string, line?: number): LatticeError =>
   new LatticeError('FILE_INVALID', report.error(reason, line).message, { remedy: 'See docs/device-import.md.' });
 
-/** Reads a CSV file of devices. A bad row becomes a problem. Throws FILE_INVALID if the file has no usable header. */
-export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
-  const { report } = file;
-  const rankOf = (heading: string): number => DEVICE_HEADINGS.indexOf(keyOf(heading));
+const rankOf = (heading: string): number => DEVICE_HEADINGS.indexOf(keyOf(heading));
+
+async function readList(file: TextFile) {
+  if (/^\s*(?:\[\s*)?\{/.test((await headOf(file, 3)).join(''))) {
+    const { header: cells, records } = await readJsonList(file);
+    const [best] = cells.filter((key) => rankOf(key) >= 0).sort((one, other) => rankOf(one) - rankOf(other));
+    if (best === undefined) throw deviceFileError(file, 'no list of devices with a "name" or an "id" was found');
+    return { header: { cells, line: 1 }, separator: ',', keyColumn: cells.indexOf(best), records: [records] };
+  }
   const list = await readHeadedList(file, rankOf);
   if (list === undefined) throw deviceFileError(file, 'no header row with a column named "device" was found');
+  return list;
+}
+
+/** Reads a CSV or JSON file of devices. A bad row becomes a problem. Throws FILE_INVALID if the file has no usable header. */
+export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
+  const { report } = file;
+  const list = await readList(file);
   const { header, separator } = list;
-  const records = [];
+  const records: JsonRecord[] = [];
   for await (const some of list.records) {
     for (const record of some) records.push(record);
     if (records.length > ROWS_MAX) throw deviceFileError(file, `the file has over ${ROWS_MAX} rows; split it`);
@@ -90,10 +103,14 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
 
   const found = new Map<string, { row: BatchRow; line: number }>();
   const problems: DeviceFile['problems'] = [];
-  const read = (cells: string[], line: number, width: number): string | undefined => {
-    const stray = cells.find((cell, at) => cell !== '' && !keys[at] && !isLeftOut[at]);
+  const read = (cells: JsonRecord['cells'], line: number, width: number): string | undefined => {
+    const stray = cells.find((cell, at) => cell && !keys[at] && !isLeftOut[at]);
     if (stray !== undefined) return `${JSON.stringify(stray)} is in a column without a heading.`;
-    const named = keys.flatMap((key, at) => (key ? [[key, unguarded(cells[at] ?? '', separator)] as const] : []));
+    const named = keys.flatMap((key, at) =>
+      key && (cells[at] !== undefined || at >= cells.length)
+        ? [[key, unguarded(cells[at] ?? '', separator)] as const]
+        : [],
+    );
     const { kind, ...fields } = Object.fromEntries(named.filter(([key]) => FIELDS.includes(key)));
     const others = named.flatMap(([key, cell]) => (FIELDS.includes(key) ? [] : [[key, numberIn(cell, line)]]));
     if (isByAddress) others.push([headings[keyColumn] as string, fields['device'] ?? '']);
@@ -116,7 +133,7 @@ export async function readDeviceFile(file: TextFile): Promise<DeviceFile> {
         .map(({ path, message }) => `${String(path.at(-1))} ${cellOf(path.at(-1))} ${message}.`)
         .join(' ');
     if (!kind && /^(?:totals?|sum)$/i.test(row.device)) return 'This looks like a total. Delete it, or give it a kind.';
-    const odd = cells.find((cell, at) => keys[at] && /[^\S ]| {2}/.test(cell));
+    const odd = cells.find((cell, at) => keys[at] && /[^\S ]| {2}/.test(cell ?? ''));
     if (odd) report.warn('kept a no-break, double or special space, which a typed selector will not match', line, odd);
     if (keys.slice(width).some(Boolean))
       report.warn('the row ends early; its missing cells count as empty, which removes their values', line, row.device);

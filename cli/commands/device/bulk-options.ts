@@ -29,7 +29,7 @@ export const attributeOption = (): Option =>
 
 export function addDeviceImportCommand(device: Command): void {
   meshOptions(device.command('import <file>'))
-    .description('add or update many devices from a CSV file')
+    .description('add or update many devices from a CSV or JSON file')
     .details(`
 The columns are device, and optionally kind, label and location. Any other column is an attribute.
 An empty cell removes the value, and an absent column keeps it. An empty kind keeps the present one.

@@ -70,6 +70,43 @@ it.each([
   expect([rows, problems]).toEqual([[row], []]);
 });
 
+const stack = (id: string, more = {}) => ({
+  ids: { device_id: id, application_ids: { application_id: 'farm' }, dev_eui: EUI },
+  root_keys: { app_key: { key: '00'.repeat(16) } },
+  formatters: { up_formatter_parameter: 'function decodeUplink() {\n  return "}";\n}' },
+  ...more,
+});
+const STACK = [stack('shed', { name: 'Shed 1', attributes: { max: '8', api_key: 'x' } }), stack('silo')];
+const STACK_ROWS = [
+  { device: 'shed', label: 'Shed 1', attributes: { dev_eui: EUI, max: '8' } },
+  { device: 'silo', attributes: { dev_eui: EUI } },
+];
+const ZIGBEE = [
+  { ieee_address: '0x00', type: 'Coordinator', friendly_name: 'Coordinator', definition: null },
+  {
+    ieee_address: '0x01',
+    type: 'Router',
+    friendly_name: 'lamp',
+    definition: { model: 'E27', vendor: 'Acme', exposes: [{}] },
+  },
+];
+// biome-ignore format: one case per line
+it.each([
+  ['objects in a row', STACK.map((each) => JSON.stringify(each, null, 2)).join('\n'), STACK_ROWS],
+  ['a list', `\uFEFF${JSON.stringify(STACK, null, 2)}`, STACK_ROWS],
+  ['a wrapped list', JSON.stringify({ end_devices: STACK }), STACK_ROWS],
+  ["a bridge's message", JSON.stringify(ZIGBEE), [{ device: 'lamp', attributes: { ieee_address: '0x01', type: 'Router', vendor: 'Acme' } }]],
+  ['a page', JSON.stringify({ data: [{ id: { id: '1' }, name: 'fr-1', type: 'probe', label: null }], hasNext: false }), [{ device: 'fr-1', attributes: { type: 'probe' } }]],
+])('reads JSON as %s', async (_, text, expected) => {
+  const { rows, problems } = await read(text);
+  expect([rows, problems]).toEqual([expected, []]);
+});
+
+it.each([
+  ['[\n{"name":"a"},\n{"name":"b"', 'line 3: the object that starts here is not valid JSON'],
+  ['{"version":1}', 'no list of devices'],
+])('refuses the JSON %j', (text, message) => expect(read(text)).rejects.toThrow(message));
+
 it('reads back every text that an export writes', async () => {
   const texts = ['=1+1', "'=1", "''+x", "'", '-15', '-1e3', '- x', '@a', 'a;=b', 'a,"b"', '1,5', '# é', 'sep=;'];
   const rows = texts.map((text, at) => ({

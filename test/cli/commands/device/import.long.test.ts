@@ -92,6 +92,8 @@ it("describes the devices behind a hub from that system's own list", async () =>
   for (const [text, device] of [
     ['friendly_name,model,location\nHall lamp,E27,Hall', lamp],
     ['friendly_name,ieee_address,model,location\ndoor,0x01,D1,Hall', 'zigbee.door'],
+    ['[{"friendly_name":"attic/fan","ieee_address":"0x02"}]', deviceId('zigbee.attic/fan')],
+    ['{"ids":{"device_id":"barn","dev_eui":"70B3D57ED0000002"},"name":"Barn"}', 'lora.barn'],
     ['id;dev_eui;name\nsilo;70B3D57ED0000001;Silo 1', 'lora.silo'],
   ])
     expect(await imported(text as string)).toMatchObject({ added: 0, devices: [{ device, action: 'update' }] });

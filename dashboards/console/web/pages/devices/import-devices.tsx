@@ -18,7 +18,7 @@ import { PreviewForm } from './preview-form.tsx';
 
 const PROBLEMS_MAX = 100;
 const HINT =
-  'CSV with the columns device, kind, label and location. Any other column is an attribute. An empty cell removes the value, and an absent column keeps it.';
+  'CSV with the columns device, kind, label and location. Any other column is an attribute. An empty cell removes the value, and an absent column keeps it. Another system’s JSON export works too.';
 const COLUMNS = [
   { label: 'Device', cell: ({ device }: RowOutcome) => device },
   { label: 'Action', cell: ({ action }: RowOutcome) => action },
