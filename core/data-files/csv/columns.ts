@@ -74,7 +74,8 @@ export function findColumns(
     layout.deviceColumns?.filter((at) => headings[at]) ??
     found(HEADINGS.device);
   const hasUnits = (at: number): boolean => sample.every((cells) => !cells[at] || isUnit(standardUnit(cells[at])));
-  const isLong = found(HEADINGS.value).length > 0;
+  const means = found(HEADINGS.unit).length > 0 ? found(['mean', 'avg', 'average']) : [];
+  const isLong = found(HEADINGS.value).length + means.length > 0;
   const metric =
     named('metricColumn', options.metricColumn) ??
     found(HEADINGS.metric).filter((at) => isLong && !device.includes(at));
@@ -88,7 +89,7 @@ export function findColumns(
     ...(metric.length > 0 ? found(['name', 'measurement']).filter(hasUnits) : []),
   ];
   const isOpen = (at: number): boolean => !time.includes(at) && !device.includes(at) && !metric.includes(at);
-  const [value] = [...found(HEADINGS.value), ...found(HEADINGS.amount)].filter(isOpen);
+  const [value] = [...found(HEADINGS.value), ...found(HEADINGS.amount), ...means].filter(isOpen);
   const tags = [...headings.keys()].filter(
     (at) => /^(?!_|$)|^_measurement$/.test(headings[at] ?? '') && !time.includes(at),
   );
@@ -100,7 +101,9 @@ export function findColumns(
     device,
     metric,
     value,
-    unit: units.find((at) => isOpen(at) && (metric.length > 0 || sample.some((cells) => isUnit(cells[at] ?? '')))),
+    unit: units.find(
+      (at) => isOpen(at) && (metric.length > 0 || sample.some((cells) => isUnit(standardUnit(cells[at] ?? '')))),
+    ),
     influxTags: isInflux && !options.keepNames ? tags : undefined,
     dropped: [...headings.keys()].filter((at) => isUnused(layout.headings[at] ?? '', at)),
   };

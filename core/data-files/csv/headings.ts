@@ -1,3 +1,4 @@
+import { isConvertible, standardUnit } from '../../protocol/payload/units.ts';
 import { isUnit } from './numbers.ts';
 
 /** Headings with a special meaning, normalized by `keyOf`, the likeliest first. */
@@ -17,6 +18,12 @@ export const HEADINGS = {
 /** Words in the heading of an interval's end. */
 export const END =
   /(?<![a-z])(?:to|until|bis|tot|till?|fine?|hasta|do|au)(?:date|time|dato)?(?![a-z])|(?<![a-z])(?:ei?nd|stop|slut|loppu)|(?:period|interval)end/i;
+
+/** Whether a heading names one of several figures of a quantity, which share the unit in the row's unit column. */
+export const isStatistic = (heading: string): boolean =>
+  /^(?:value)?(?:m(?:in|ax)(?:imum)?|mean|avg|average|median|mittel|first|last|low|high|sum|state|value)(?:value|wert)?$/.test(
+    keyOf(heading),
+  );
 
 /** A heading without case, punctuation, unit and time zone. */
 export function keyOf(heading: string): string {
@@ -52,9 +59,11 @@ export function namedColumn(headings: readonly string[], name: string): number |
 /** Splits `Temperature (°C)`, `Power [kW]` or `Temp, °F`. The unit is empty if there is none. */
 export function splitUnit(written: string): { quantity: string; unit: string } {
   const heading = written.replace(/\bk W(h?)\b/i, 'kW$1');
+  const bracketed = /^(.{1,100}?)[ _]?[([](.{1,20})[)\]]$/.exec(heading);
   const [, quantity = '', unit = ''] =
-    /^(.{1,100}?)[ _]?[([](.{1,12})[)\]]$/.exec(heading) ??
-    /^(.{1,100}?)(?:,| in| \/)? (?![A-Z]$)(\S{1,12})$/.exec(heading) ??
-    [];
+    bracketed ?? /^(.{1,100}?)(?:,| in| \/)? (?![A-Z]$)(\S{1,12})$/.exec(heading) ?? [];
+  // Only brackets make a looser spelling a unit, since a heading's last word may be anything.
+  if (bracketed && unit.length > 1 && !isUnit(unit) && isConvertible(standardUnit(unit)))
+    return { quantity, unit: standardUnit(unit) };
   return isUnit(unit) ? { quantity, unit: unit.replace('º', '°').normalize('NFKC') } : { quantity: heading, unit: '' };
 }

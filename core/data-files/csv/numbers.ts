@@ -98,15 +98,17 @@ export function parseFormatted(cell: string): NumberCell | undefined {
 
 /**
  * Whether a grouped number may be a list, such as `120,121,119`, or an IP address: its groups are alike in size, or too many for a
- * measurement. Undefined unless it has three groups or more, and nothing else.
+ * measurement. It is `unclear` if it reads well both ways, as `255,128,100` does. Undefined unless it has three groups or more, and
+ * nothing else.
  */
-export function isListLike(cell: string): boolean | undefined {
+export function isListLike(cell: string): boolean | 'unclear' | undefined {
   if (cell.length < 9 || !/^\d{1,3}([,.' ])\d{2,3}(?:\1\d{2,3})*\1\d{3}$/.test(cell)) return undefined;
   const groups = cell.split(/\D/).map(Number);
   const [min, max] = [Math.min(...groups), Math.max(...groups)];
   // No item of a list is padded with zeros, as in 12,020,015.
   if (/\D0/.test(cell)) return false;
-  return max <= 2 * min || cell.length > 17 || (groups.length === 4 && cell.includes('.') && max <= 255);
+  if (max <= 2 * min || cell.length > 17 || (groups.length === 4 && cell.includes('.') && max <= 255)) return true;
+  return min >= 100 || max <= 255 ? 'unclear' : false;
 }
 
 /** Returns the decimal mark (point or comma) if the number is valid with only one of them. */

@@ -9,7 +9,7 @@ import { type Columns, findColumns, timeText } from './columns.ts';
 import { findDayTable, unpivotDays } from './day-rows.ts';
 import { fieldNames } from './field-names.ts';
 import { joinFluxTables } from './flux-tables.ts';
-import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport, splitUnit } from './headings.ts';
+import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport, isStatistic, splitUnit } from './headings.ts';
 import { endReader, hourColumn } from './intervals.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
 import { nem12Layout } from './nem12.ts';
@@ -156,8 +156,8 @@ class RowReader {
   /** The value columns by series, then by column index. */
   readonly #bySeries = new Map<string, ValueColumn[]>();
   #names = new Map<ValueColumn, string>();
-  /** The index of the value column to which the file's unit column applies. */
-  readonly #unitOwner: number | undefined;
+  /** The value columns to which the file's unit column applies. */
+  readonly #unitOwners: (number | undefined)[];
   readonly #meterUnits: ReturnType<typeof meterUnitColumns>;
   readonly #endOf: ReturnType<typeof endReader>;
   readonly #hour: ReturnType<typeof hourColumn>;
@@ -175,14 +175,15 @@ class RowReader {
     this.#time =
       time.length === 0 || ignoresTime
         ? undefined
-        : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report);
+        : new TimeColumn(time.map((at) => headings[at]).join(' '), options, report, layout.titles);
     this.#seriesOf = seriesReader(headings, columns, options);
     const isRepeatedHour = (position: number): boolean => this.#time?.isRepeatedHour(position) ?? false;
     this.finder =
       !this.#time || oneSeries || influxTags ? undefined : new SeriesFinder(layout, columns, isRepeatedHour);
     const isLong = (metric.length > 0 || layout.isUnpivoted) && value !== undefined;
     const before = (unit ?? 0) - 1;
-    this.#unitOwner = isLong ? value : recognize(headings[before] ?? '') && before;
+    const statistics = [...headings.keys()].filter((at) => unit !== undefined && isStatistic(cellAt(headings, at)));
+    this.#unitOwners = [isLong ? value : recognize(headings[before] ?? '') && before, ...statistics];
     this.#meterUnits = meterUnitColumns(layout);
     this.#endOf = this.#time && endReader(layout, columns, report);
     this.#hour = this.#time && hourColumn(layout, columns);
@@ -194,7 +195,7 @@ class RowReader {
       !layout.isUnpivoted && sample.some(({ cells }) => /^\W?\d+[.,]\d+$/.test(cellAt(cells, at)));
     const others = [...headings.keys()].filter((at) => !special.includes(at));
     this.#valueColumns = others.filter(
-      (at) => headings[at] !== '' && (!isLong || isEntity || at === value || isMeasured(at)),
+      (at) => headings[at] !== '' && (!isLong || isEntity || at === value || statistics.includes(at) || isMeasured(at)),
     );
     this.#unused = others.filter((at) => !this.#valueColumns.includes(at));
     if (metric.length === 0) for (const at of this.#valueColumns) this.#addColumn(at, '');
@@ -235,6 +236,9 @@ class RowReader {
     const columns = this.#values.filter(({ choice }) => !choice.isDropped);
     const marks = new Set(columns.flatMap((column) => [...column.marks]));
     const isUngrouped = isOwnExport(headings);
+    // Semicolons and dotted dates are the style of the locales that group thousands with a point.
+    const mayGroupByPoint =
+      this.#layout.separator === ';' || /^\d\d?\. ?\d\d?\. ?\d\d/.test(this.#timeText(sample[0]?.cells ?? []));
     // A final letter names a probe or a phase rather than a unit if its neighbour exists too, as with Temp_E and Temp_F.
     const neighbourOf = (letter: string) => String.fromCharCode(letter.charCodeAt(0) + (/a/i.test(letter) ? 1 : -1));
     const isLettered = (label: string): boolean => {
@@ -245,6 +249,7 @@ class RowReader {
       column.settle(marks, {
         decimal,
         isUngrouped,
+        mayGroupByPoint,
         keepsName: keepNames,
         isLettered: isLettered(column.label),
       });
@@ -362,7 +367,7 @@ class RowReader {
       const stated =
         this.#meterUnits[at] !== undefined
           ? standardUnit(cellAt(cells, this.#meterUnits[at]))
-          : at === this.#unitOwner && (series.unit || (unit !== undefined && standardUnit(cellAt(cells, unit))));
+          : this.#unitOwners.includes(at) && (series.unit || (unit !== undefined && standardUnit(cellAt(cells, unit))));
       use(columns?.[at] ?? this.#addColumn(at, series.metric), cell, stated || cellAt(this.#layout.units, at));
     }
   }

@@ -4,6 +4,7 @@ import { utcOffsetMs } from '../../time/zones.ts';
 import { type FileOptions, NS_PER_UNIT, type Precision } from '../options.ts';
 import type { FileReport } from '../report.ts';
 import { type DateCell, type DateOrder, isClock, parseDate, zoneOffsetMs } from './dates.ts';
+import type { CsvRecord } from './records.ts';
 
 const NUMBER = /^(-?\d{1,20})(?:[.,](\d+))?(e\+?\d\d?)?$/i;
 /** The accepted range of spreadsheet serial dates (days since 1899-12-30): 1982 to 2064. */
@@ -11,6 +12,8 @@ const SERIAL = { min: 30_000, max: 60_000, unixEpoch: 25_569 };
 /** The smallest number that is read as Unix time (1973); a smaller one is an elapsed time. */
 const EPOCH_S_MIN = 1e8;
 const FIXED_ZONE = /^(?:UTC|GMT)?[+-](?:0?\d|1[0-4])(?::?[0-5]\d)?$/i;
+const NAMED_ZONE =
+  /(?<![a-z])(?:Africa|America|Antarctica|Asia|Atlantic|Australia|Canada|Etc|Europe|Indian|Pacific|US)(?:\/[\w+-]+)+/i;
 const MARKET_ZONES: Record<string, string> = { W: 'Europe/Lisbon', C: 'Europe/Brussels', E: 'Europe/Helsinki' };
 
 type Kind = 'date' | 'epoch' | 'serial' | 'elapsed';
@@ -60,7 +63,7 @@ export class TimeColumn {
   #kind: Kind = 'date';
   #order: DateOrder = 'dmy';
 
-  constructor(heading: string, options: TimeOptions, report: FileReport) {
+  constructor(heading: string, options: TimeOptions, report: FileReport, titles: readonly CsvRecord[] = []) {
     this.#heading = heading;
     const { timeZone = 'UTC' } = options;
     const fixed = FIXED_ZONE.exec(timeZone)?.[0];
@@ -70,12 +73,40 @@ export class TimeColumn {
         undefined,
         'timeZone',
       );
+    const title = titles.map(({ cells }) => cells.join(' ')).find((text) => /time ?zone|zeitzone/i.test(text));
+    const text = `${heading} ${title ?? ''}`;
+    const named = NAMED_ZONE.exec(text)?.[0];
+    if (named !== undefined && options.timeZone === undefined && !isTimeZone(named))
+      throw report.error(
+        `the time zone "${named}" is unknown; set ${report.option('timeZone', 'AREA/CITY')}`,
+        undefined,
+        'timeZone',
+      );
     // Take a fixed offset from the heading. `(CEST)` is one, but `(CET)` is ignored, because it often means local time.
-    const stated = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?|(?<=\()(?:[ECMP]DT|CEST|MESZ)(?=\))/i.exec(heading);
+    const stated = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?|(?<=[([])(?:[ECMP]DT|CEST|MESZ)(?=[)\]])/i.exec(
+      named ? '' : text,
+    );
     this.#headingZone = stated?.[0].trim() ?? fixed ?? '';
     // Power exchanges head their local times `CET/CEST`.
     const market = MARKET_ZONES[/\b([CEW])ET\/\1EST\b/.exec(heading)?.[1] ?? ''];
-    this.#options = { ...options, timeZone: options.timeZone ?? market };
+    this.#options = { ...options, timeZone: options.timeZone ?? named ?? market };
+    // Any other abbreviation may mean standard time or local time, so it is accepted only as a name for the site's own zone.
+    const short = /\b(?:[A-Z]{1,2}[SD]T|[CEW]ET|MEZ|[ECMP]T)\b/.exec(text)?.[0];
+    const isOwn = (offsetMs?: number): boolean =>
+      [0, 180].some((day) => utcOffsetMs(options.defaultTimeZone, (20_454 + day) * DAY_MS) === offsetMs);
+    const offsetMs = short && zoneOffsetMs(short.replace(/^(.)T$/, '$1ST'));
+    if (
+      typeof offsetMs === 'number' &&
+      !stated &&
+      !this.#options.timeZone &&
+      !options.allowsElapsed &&
+      !isOwn(offsetMs)
+    )
+      throw report.error(
+        `the times are in ${short}, which is ambiguous; set ${report.option('timeZone', 'AREA/CITY')}`,
+        undefined,
+        'timeZone',
+      );
     this.#report = report;
   }
 

@@ -28,12 +28,16 @@ const METER_UNIT =
   /^(?!.*(?:pri[cjxs]|pre[ic]|[ck]ost|rate\b|[€£$]|(?<![a-z])(?:per|pro|eur|usd|gbp|ct|cents?|p)(?![a-z]))).*?(?<![a-z]|\/ ?)([km]?wh|m³|(?:m3|kw)(?=[)\]])|(?<=(?:gas|water)_)m3)(?![a-z]| ?\/)/i;
 /** Endings that read as a unit, but mostly are none, as in `Water in` and `Level min`. */
 const NO_UNIT = /(?<! in) (?:in|mins?|days?|hours?|b)$|(?: per| pro| \/) \S+$/;
+/** Units in which a sensor's readings stay below 1,000. */
+const SMALL_UNIT = /^(?:V|°[CF]|%|%RH|bar)$/;
 const UNITS_MAX = 16;
 
 interface Settings {
   decimal: DecimalMark | undefined;
   /** Whether the file's writer never groups thousands, so that `12,125` has a decimal comma. */
   isUngrouped: boolean;
+  /** Whether the file's style is that of a locale in which `12.345` is a whole number. */
+  mayGroupByPoint: boolean;
   keepsName: boolean;
   /** Whether the heading's last letter tells the column from its neighbours. */
   isLettered: boolean;
@@ -57,7 +61,8 @@ export class ValueColumn {
   #headingUnit: string;
   readonly #converters = new Map<string, Converter | undefined>();
   readonly #units = new Set<string>();
-  readonly #counts = { numbers: 0, booleans: 0, texts: 0, identifiers: 0, lists: 0, grouped: 0 };
+  readonly #counts = { numbers: 0, booleans: 0, texts: 0, identifiers: 0, lists: 0, grouped: 0, unclear: 0 };
+  #lastGrouped = '';
   #hasLists = false;
   #ambiguous: { line: number; cell: string } | undefined;
   #hasHundreds = false;
@@ -83,8 +88,14 @@ export class ValueColumn {
     this.#counts.numbers++;
     if ((cell.startsWith('0') || cell.length > 15) && IDENTIFIER.test(cell)) this.#counts.identifiers++;
     if (this.#units.size < UNITS_MAX) this.#units.add(value.unit || unit || this.#headingUnit);
-    const isList = isListLike(cell);
-    if (isList !== undefined) this.#counts[isList ? 'lists' : 'grouped']++;
+    let isList = isListLike(cell);
+    // A total rises in its last group. So may a colour, but not beyond 255.
+    const isRise = isList && cell > this.#lastGrouped && cell.slice(0, -3) === this.#lastGrouped.slice(0, -3);
+    if (isList === 'unclear' && isRise && Number(cell.slice(-3)) > 255) isList = false;
+    if (isList !== undefined) {
+      this.#counts[isList === 'unclear' ? isList : isList ? 'lists' : 'grouped']++;
+      this.#lastGrouped = cell;
+    }
     if (isList) return;
     const mark = provenMark(value);
     if (mark !== undefined) this.marks.add(mark);
@@ -93,18 +104,21 @@ export class ValueColumn {
   }
 
   /** Chooses the column's type, unit and decimal mark. Throws FILE_INVALID if the mark is ambiguous. */
-  settle(fileMarks: ReadonlySet<DecimalMark>, { decimal, isUngrouped, keepsName, isLettered }: Settings): void {
+  settle(fileMarks: ReadonlySet<DecimalMark>, settings: Settings): void {
+    const { decimal, keepsName, isLettered } = settings;
     const units = [...this.#units].filter(Boolean).sort((a, b) => a.length - b.length);
     const quantity = this.#quantityIn(
       this.choice.unit === undefined ? units : [this.choice.unit],
       keepsName || isLettered,
     );
     const isKnown = quantity !== undefined;
-    const { numbers, booleans, texts, identifiers, lists, grouped } = this.#counts;
+    const { numbers, booleans, texts, identifiers, lists, grouped, unclear } = this.#counts;
     if (numbers + booleans + texts === 0) return;
     // Some large numbers look like lists by chance, but not most of a column's.
-    this.#hasLists = decimal === undefined && lists > 3 * grouped;
-    const listed = this.#hasLists ? lists : 0;
+    const isNumeric =
+      isKnown || units.length > 0 || this.choice.unit || METER_UNIT.test(this.label) || this.marks.size > 0;
+    this.#hasLists = decimal === undefined && (lists > 3 * (grouped + unclear) || !isNumeric);
+    const listed = this.#hasLists ? lists + unclear : 0;
     const advice = `if they are numbers with grouped thousands, set ${this.#report.option('decimal', 'point or comma')}`;
     if (listed > 0) this.#report.warn(`"${this.label}" has lists; ${advice}`);
     const isText = numbers === 0 ? texts > 0 : !isKnown && (identifiers > 0 || texts + listed > numbers - listed);
@@ -131,7 +145,7 @@ export class ValueColumn {
     if (!isKnown && units.length > 1 && !isShort)
       this.#report.warn(`"${this.label}" has several units, and was read in ${this.#unit}`);
     this.#isWord = this.#unit === this.#headingUnit && (isLettered || NO_UNIT.test(this.label));
-    this.#mark = decimal ?? this.#settledMark(fileMarks, isUngrouped);
+    this.#mark = decimal ?? this.#settledMark(fileMarks, settings);
   }
 
   /** The column's unit in the file; empty if unknown. */
@@ -199,18 +213,14 @@ export class ValueColumn {
     throw this.#report.error(`"${label}" is in ${units[0]}, which is no unit of ${choice.name}`);
   }
 
-  #settledMark(fileMarks: ReadonlySet<DecimalMark>, isUngrouped: boolean): DecimalMark {
+  #settledMark(fileMarks: ReadonlySet<DecimalMark>, { isUngrouped, mayGroupByPoint }: Settings): DecimalMark {
     if (this.#ambiguous === undefined) return 'point';
     const { cell, line } = this.#ambiguous;
     if (isUngrouped && this.marks.size !== 1) return cell.includes(',') ? 'comma' : 'point';
     const [mark, other] = this.marks.size > 0 ? this.marks : fileMarks;
-    if (mark === undefined && !cell.includes(',')) {
-      // Beside whole numbers such as 750, 1.250 may well be 1250.
-      const advice = `if it groups thousands, set ${this.#report.option('decimal', 'comma')}`;
-      if (this.#hasHundreds)
-        this.#report.warn(`"${cell}" of "${this.label}" was read with a decimal point; ${advice}`, line);
-      return 'point';
-    }
+    // Beside whole numbers such as 750, 1.250 may well be 1250.
+    const mayGroup = (mayGroupByPoint || this.#hasHundreds) && !SMALL_UNIT.test(this.storedUnit);
+    if (mark === undefined && !cell.includes(',') && !mayGroup) return 'point';
     if (mark !== undefined && other === undefined) return mark;
     const choice = this.#report.option('decimal', 'point', 'comma');
     throw this.#report.error(`the number "${cell}" of "${this.label}" is ambiguous; set ${choice}`, line, 'decimal');

@@ -254,8 +254,8 @@ it('separates the directions, if one follows the other', async () => {
   expect((await imported(['From,To,Direction,kWh', ...rows])).points['Import.kWh']).toEqual(fromStart(USES));
 });
 
-it('warns of points that may group thousands', async () => {
-  expect((await hourly('Usage Wh', ['750', '1.250', '980'])).warnings).toMatch(/line 3: "1.250".*--decimal comma/);
+it('refuses points that may group thousands', async () => {
+  await expect(hourly('Usage Wh', ['750', '1.250', '980'])).rejects.toThrow(/line 3: .*"1.250".*--decimal comma/);
   for (const values of [
     ['2', '1.250', '3'],
     ['750', '1.250', '0.5'],
