@@ -69,6 +69,20 @@ export const priceSchema = z.object({
     .describe('What an exported unit earns.'),
 });
 
+const { rates, winterTime, meter, standing, credit } = priceSchema.shape;
+const setSchema = priceSchema
+  .partial({ per: true, from: true, currency: true })
+  .extend({
+    rates: rates.unwrap().nullish().describe('The first that matches replaces `amount`.'),
+    winterTime: winterTime.nullable(),
+    spot: spot.nullable(),
+    meter: meter.nullable(),
+    standing: standing.nullable(),
+    credit: credit.nullable(),
+  })
+  .strict();
+export type PriceRequest = z.output<typeof setSchema>;
+
 const response = z.object({ prices: z.array(priceSchema) });
 const change = { access: 'admin', console: true, isSelfAudited: true, response } as const;
 
@@ -80,11 +94,11 @@ export const PRICES = {
   }),
   set: operation(
     'POST /prices',
-    'Add a price, or replace the one with the same start date. By default it starts on the first of this month, in the currency of the other prices.',
+    'Add a price, or replace the one with the same start date. By default it starts on the first of this month. It keeps each term of the preceding price that it omits; null ends one.',
     {
       ...change,
       audit: 'price.set',
-      body: priceSchema.partial({ per: true, from: true, currency: true }).strict(),
+      body: setSchema,
     },
   ),
   remove: operation('POST /prices/remove', 'Remove a price.', { ...change, audit: 'price.remove', body: keySchema }),

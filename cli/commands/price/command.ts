@@ -25,14 +25,21 @@ export function addPriceCommands(program: Command): void {
     )
     .option('--rate <times=amount...>', "another amount for weekdays, a season or a time on the site's clock", ratesOf)
     .option('--winter-time', 'the rates ignore daylight saving, as Economy 7 usually does')
+    .option('--no-winter-time', 'the rates follow daylight saving again')
     .option('--spot <source>', 'add a price that a device reports, such as an hourly one', spotOf)
     .option('--standing <amount/period>', 'standing charge per day, month or year', standingOf)
     .option('--meter <device:metric>', 'main meter, which bears the standing charge (default: by role)', meterOf)
     .option('--credit <amount>', 'what an exported unit earns', decimal)
     .option('--credit-spot <source>', 'add a reported price to the credit', spotOf)
     .option('--export-meter <device:metric>', 'counter of export (default: by role, or else the main meter)', meterOf)
+    .option('--no-rate', 'end the rates of the price before')
+    .option('--no-spot', 'end its market price')
+    .option('--no-standing', 'end its standing charge')
+    .option('--no-credit', 'end its export credit')
+    .option('--no-meter', 'choose the main meter by role again')
     .details(`
-A price applies until the next one starts. A counter's own price wins over that of its quantity,
+A price applies until the next one starts, and keeps the terms of the one before that you leave out.
+A counter's own price wins over that of its quantity,
 but the standing charge and the credit still count once. An export meter earns its price.
 A rate is '[DAYS] [MM-DD..MM-DD] [HH:MM-HH:MM]=AMOUNT'. The first one that matches applies.
 A source is DEVICE:METRIC,INTERVAL[,cents][,UNIT][,xFACTOR], with an interval of 15m, 30m or 1h.

@@ -3,12 +3,15 @@ import { type Price, priceId, priceText, targetOf } from '../../../core/history/
 import { PRICES } from '../../../core/operations/prices.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
-type Options = { data: string; json: boolean } & Pick<Price, 'from' | 'currency' | 'spot' | 'meter' | 'standing'> &
+type Options = { data: string; json: boolean } & Pick<Price, 'from' | 'currency'> &
   Partial<{
     per: string;
-    rate: Price['rates'];
+    rate: Price['rates'] | false;
+    spot: Price['spot'] | false;
+    meter: Price['meter'] | false;
+    standing: Price['standing'] | false;
     winterTime: boolean;
-    credit: number;
+    credit: number | false;
     creditSpot: Price['spot'];
     exportMeter: Price['meter'];
   }>;
@@ -18,10 +21,22 @@ export async function listPrices(options: Options): Promise<number> {
 }
 
 export async function setPrice(options: Options, target: string, amount: number): Promise<number> {
-  const { from, currency, per, rate: rates = [], winterTime, spot, meter, standing, creditSpot, exportMeter } = options;
+  const { from, currency, per, rate, winterTime, spot, meter, standing, creditSpot, exportMeter } = options;
   const isCredited = (options.credit ?? creditSpot ?? exportMeter) !== undefined;
-  const credit = isCredited ? { amount: options.credit ?? 0, spot: creditSpot, meter: exportMeter } : undefined;
-  const body = { ...targetOf(target), from, amount, currency, per, rates, winterTime, spot, meter, standing, credit };
+  const credit = isCredited ? { amount: options.credit || 0, spot: creditSpot, meter: exportMeter } : undefined;
+  // An option such as --no-standing gives false, and the API ends a term with null.
+  const term = <T>(value: T | false): T | null => (value === false ? null : value);
+  const terms = { rates: term(rate), spot: term(spot), meter: term(meter), standing: term(standing) };
+  const body = {
+    ...targetOf(target),
+    from,
+    amount,
+    currency,
+    per,
+    winterTime,
+    ...terms,
+    credit: options.credit === false ? null : credit,
+  };
   return print(options, await callSite(options, PRICES.set, { body }));
 }
 

@@ -12,7 +12,7 @@ function partsOf(text: string, pattern: RegExp, example: string): (string | unde
   return found.slice(1);
 }
 
-export function ratesOf(text: string, before: Rate[] = []): Rate[] {
+export function ratesOf(text: string, before: Rate[] | false = []): Rate[] {
   const examples = "22:30-06:00=0.18 or 'mon-fri 11-01..03-31 16:00-19:00=0.45'";
   const [days, first, last, from = '00:00', to = from, amount] = partsOf(
     text.replace('-24:00', '-00:00'),
@@ -20,7 +20,7 @@ export function ratesOf(text: string, before: Rate[] = []): Rate[] {
     examples,
   );
   const when = { ...(days && { days: daysOf(days) }), ...(first && last && { season: { from: first, to: last } }) };
-  return [...before, { from: from.padStart(5, '0'), to: to.padStart(5, '0'), amount: Number(amount), ...when }];
+  return [...(before || []), { from: from.padStart(5, '0'), to: to.padStart(5, '0'), amount: Number(amount), ...when }];
 }
 
 export function meterOf(text: string): MetricName {

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { invalidField, LatticeError } from '../../../core/errors/index.ts';
 import { NO_UNIT, withDefaults } from '../../../core/history/costs/prices.ts';
 import {
   hasRoleIn,
@@ -14,12 +14,46 @@ import {
   withRoles,
 } from '../../../core/history/index.ts';
 import type { Meter } from '../../../core/history/meters.ts';
+import type { PriceRequest } from '../../../core/operations/prices.ts';
 import { deviceKey, metricOf, unitInName } from '../../../core/protocol/index.ts';
 import { asExported, isSumOfFlows, sumRefusal } from '../../devices/registry/index.ts';
 import { factsOf, isStoredNumber, storedMetric } from '../../history/index.ts';
 import type { Site } from '../../wiring/index.ts';
 
 type Given = Omit<Price, 'per'> & { per?: string | undefined };
+
+const TERMS = ['rates', 'winterTime', 'spot', 'meter', 'standing', 'credit'] as const;
+
+/**
+ * Completes a price with the terms of the preceding one that the request omits. Where it replaces a price of the same date, they come
+ * from that one, so that repeating a request, or writing a listed price back, changes nothing. Throws USAGE.
+ */
+export function withKeptTerms(typed: PriceRequest & { from: string }, all: readonly Price[]): Given {
+  const own = all.filter((price) => targetId(price).normalize() === targetId(typed).normalize());
+  const [before, current] = [
+    own.findLast(({ from }) => from < typed.from),
+    own.findLast(({ from }) => from <= typed.from),
+  ];
+  const { currency = (current ?? all[0])?.currency, per = before && current?.per } = typed;
+  if (currency === undefined)
+    throw invalidField('USAGE', 'currency', 'The first price needs a currency, such as EUR or USD.');
+  const has = (price: Price | undefined, term: (typeof TERMS)[number]): boolean =>
+    [price?.[term] || []].flat().length > 0;
+  const kept = TERMS.filter((term) => typed[term] === undefined && has(before, term) && has(current, term));
+  const isOtherUnit = per !== undefined && unitFactor(current?.per ?? '', per) !== 1;
+  const amounts = kept.filter(
+    (term) => ['rates', 'spot', 'credit'].includes(term) || (term === 'standing' && currency !== current?.currency),
+  );
+  if (amounts.length > 0 && (isOtherUnit || currency !== current?.currency))
+    refuse(
+      `The price before is in ${current?.currency} per ${current?.per}, so give these again or end them: ${amounts.join(', ')}.`,
+    );
+  const terms = Object.fromEntries(
+    TERMS.map((term) => [term, (kept.includes(term) ? current : typed)?.[term] ?? undefined]),
+  );
+  const price = { ...typed, ...terms, currency, per } as Given;
+  return { ...price, rates: price.rates ?? [], winterTime: (price.rates?.length && price.winterTime) || undefined };
+}
 
 /** Adds the default unit. Throws USAGE if a part of the price could never apply. */
 export async function checkedPrice(site: Site, typed: Given, meters: readonly Meter[] = []): Promise<Price> {

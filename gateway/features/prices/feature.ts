@@ -1,11 +1,11 @@
 import type { Sees } from '../../../core/auth/index.ts';
-import { invalidField, LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { namesIn, type Price, priceId, priceText } from '../../../core/history/index.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
 import { storedName } from '../../../core/protocol/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { checkedPrice } from './check.ts';
+import { checkedPrice, withKeptTerms } from './check.ts';
 import { changePrices, PRICE_LIST, readRecord } from './prices.ts';
 
 /** Manages the prices from which an export computes costs. A removed device keeps its prices, as it keeps its history. */
@@ -26,10 +26,8 @@ function serve(route: Route, site: Site): void {
     const today = Temporal.Instant.fromEpochMilliseconds(Math.floor(site.clock.wallMs())).toZonedDateTimeISO(
       site.settings.current.timeZone,
     );
-    const { from = today.toPlainDate().with({ day: 1 }).toString(), currency = record?.prices?.[0]?.currency } = body;
-    if (currency === undefined)
-      throw invalidField('USAGE', 'currency', 'The first price needs a currency, such as EUR or USD.');
-    const price = await checkedPrice(site, { ...body, from, currency }, record?.meters);
+    const { from = today.toPlainDate().with({ day: 1 }).toString() } = body;
+    const price = await checkedPrice(site, withKeptTerms({ ...body, from }, record?.prices ?? []), record?.meters);
     const act = {
       act: PRICES.set.audit,
       details: { for: priceId(price), price: priceText(price), ...actorOf(request) },

@@ -20,7 +20,7 @@ export function modelOf(seed: number, timeZone: string, start: string) {
     `electricity ${base} ${first} --standing 12.5/month --credit ${paid} --rate mon-fri12-01..${dates[0]!.slice(5)}16:00-19:15=${peak} sat,sun02:30-23:00=${weekend} 22:30-06:00=${night}`,
     `electricity ${fee} ${second} --standing 15/month --spot market:quarterly,15m,MWh,x1.19 --rate tue=0.01 --credit -0.005 --credit-spot market:hourly,1h,cents`,
     `cabin:energy ${fee} ${first} --standing 0.45/day --spot market:hourly,1h,cents --credit-spot market:quarterly,15m,MWh`,
-    `cabin:energy ${base} ${second} --credit ${paid}`,
+    `cabin:energy ${base} ${second} --credit ${paid} --no-standing --no-spot`,
     `water 2.1 ${first} --standing 73/year`,
   ];
   const readings: [device: string, values: object][] = [];

@@ -86,18 +86,21 @@ export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onCl
     const [spot, creditSpot] = Object.entries(spots).map(([name, draft]) => spotOf(name, draft));
     const [meter, exporter] = [form.meter, form.exporter].map((id) => (id ? meterKeyOf(id) : undefined));
     const credit = { amount: numberOf('Export credit', form.credit || '0'), spot: creditSpot, meter: exporter };
+    // A changed price shows all its terms, so an empty one is ended. An added price leaves those to the gateway, which keeps them.
+    const none = price.amount === undefined ? undefined : null;
+    const timed = rates.flatMap((rate, at) => (rate.amount ? rateOf(`Rate ${at + 1}`, rate) : []));
     const body = {
       ...targetOf(form.target),
       from: form.from || undefined,
       currency: form.currency || undefined,
       per: unit,
       amount: numberOf('Price', form.amount),
-      rates: rates.flatMap((rate, at) => (rate.amount ? rateOf(`Rate ${at + 1}`, rate) : [])),
-      winterTime: (form.clock !== '' && rates.some((rate) => rate.amount)) || undefined,
-      spot,
-      meter,
-      standing: form.standing ? { amount: numberOf('Standing charge', form.standing), per: form.period } : undefined,
-      credit: form.credit || creditSpot ? credit : undefined,
+      rates: timed.length > 0 ? timed : none,
+      winterTime: timed.length > 0 ? form.clock !== '' : none,
+      spot: spot ?? none,
+      meter: meter ?? none,
+      standing: form.standing ? { amount: numberOf('Standing charge', form.standing), per: form.period } : none,
+      credit: form.credit || creditSpot ? credit : none,
     };
     await gateway(PRICES.set, { body }).then(onSaved);
   };
@@ -180,7 +183,10 @@ export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onCl
           />
         </div>
       </details>
-      <p class="hint">A new date adds a price, and keeps the earlier one for the past.</p>
+      <p class="hint">
+        A new date adds a price, and keeps the earlier one for the past.
+        {price.amount === undefined && ' Rates and charges that you leave empty continue.'}
+      </p>
     </FormDialog>
   );
 }
