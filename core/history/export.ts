@@ -21,13 +21,17 @@ import type { ExportEvent, ExportRow } from './events.ts';
 import { exportMeans, limitTotals } from './means/index.ts';
 import { KW_PER_UNIT } from './meters.ts';
 import { nearNames } from './near-names.ts';
-import { type Periods, periodsOf, QUARTER_MS, widened } from './periods.ts';
+import { cutAt, lastPeriods, type Periods, periodsOf, QUARTER_MS, widened } from './periods.ts';
 import { clipped, type Selection, type TimeRange, timeRangeOf } from './selection.ts';
 import type { Source, SurveySource } from './source.ts';
 import { type FieldRange, hasExpired } from './summaries.ts';
 
 export interface ExportRequest extends Selection {
   every?: string | undefined;
+  /** Cuts the first and last period at `from` and `to`, instead of extending the range to whole periods. */
+  clip?: boolean | undefined;
+  /** Replaces the range with this many whole periods, the last of which contains `to`. */
+  last?: { count: number; every: string } | undefined;
   /** Whether the metrics are counters. Default: by their roles. */
   counter?: boolean | undefined;
   /** Reads all metrics as this kind, whatever their own kinds and the `counter` option say. */
@@ -103,8 +107,7 @@ const EXPIRED =
 /** The selected readings or their aggregates, device by device. Throws USAGE, or the store's error. */
 export async function* exportEvents(request: ExportRequest, site: ExportSite): AsyncGenerator<ExportEvent> {
   const { source, timeZone, nowMs, sees = () => true } = site;
-  const periods = request.every === undefined ? undefined : (site.periods ?? periodsOf(request.every, timeZone));
-  const range = widened(timeRangeOf(request, timeZone, nowMs), periods);
+  const { range, periods } = spanOf(request, timeZone, nowMs, site.periods);
   const named = (await namedNumbers(request, site)) ?? (await fieldsOfNamed(request.device, site));
   const stored = (named ? [...named.keys()] : await source.devices()).filter((device) => sees(device)).sort();
   // A device may be named as in its topic, such as `Cold room`.
@@ -184,12 +187,25 @@ export async function* exportEvents(request: ExportRequest, site: ExportSite): A
   yield { type: 'end', warnings: [...warnings, ...metrics.warnings] };
 }
 
+/** The time that an export covers, and its periods if it is aggregated. */
+function spanOf(request: ExportRequest, timeZone: string, nowMs: number, given?: Periods) {
+  const { every, clip, last } = request;
+  const typed = timeRangeOf(request, timeZone, nowMs);
+  const range = last
+    ? lastPeriods(periodsOf(last.every, timeZone), last.count, request.to ? typed.toMs - 1 : nowMs)
+    : typed;
+  const whole = every === undefined ? undefined : (given ?? periodsOf(every, timeZone));
+  const periods = whole && (clip || last) ? cutAt(whole, range) : whole;
+  return { periods, range: widened(range, periods) };
+}
+
 /** The part of an aggregated export within one era, a period in which the metric's unit and kind are constant. Undefined if empty. */
 async function inEra(request: ExportRequest, site: ExportSite, era: Era & FieldRange) {
   // Use the time zone in force when the request or the era ends, whichever is first. `site.timeZone` is the zone at the request's end.
   const { timeZone } = timeRangeOf(request, site.timeZone, site.nowMs).toMs < era.toMs ? site : era;
-  const periods = periodsOf(request.every as string, timeZone);
-  const range = clipped(widened(timeRangeOf(request, timeZone, site.nowMs), periods), widened(era, periods));
+  const span = spanOf(request, timeZone, site.nowMs);
+  const periods = span.periods as Periods;
+  const range = clipped(span.range, widened(era, periods));
   if (range.fromMs >= range.toMs || !(await hasReadings(site.source, era))) return undefined;
   const source = sourceWithin(site.source, era);
   return { periods, range, site: { ...site, source, timeZone, calibrations: () => era.calibrations } };

@@ -11,6 +11,7 @@ export const QUARTER_MS = 900_000;
 /** Weeks start on Monday; 1970 started on a Thursday. */
 const MONDAY_MS = 4 * DAY_MS;
 const WIDTH_MS_MAX = 70_000 * DAY_MS;
+const EXACT_CUT_MS_MAX = 3 * DAY_MS;
 const NAMED = new Map(Object.entries({ hour: '1h', day: '1d', week: '1w', month: '1mo', year: '1y' }));
 
 /** Consecutive periods of local time, such as days. */
@@ -65,4 +66,28 @@ export function widened({ fromMs, toMs }: TimeRange, periods: Periods | undefine
     fromMs: periods && fromMs > ALL_TIME.fromMs ? Math.max(ALL_TIME.fromMs, periods.at(fromMs).fromMs) : fromMs,
     toMs: periods && toMs < ALL_TIME.toMs ? Math.min(ALL_TIME.toMs, periods.at(toMs - 1).toMs) : toMs,
   };
+}
+
+/** The range of `count` periods, the last of which contains `timeMs`. */
+export function lastPeriods(periods: Periods, count: number, timeMs: number): TimeRange {
+  const range = periods.at(timeMs);
+  for (let left = count - 1; left > 0 && range.fromMs > 0; left--) range.fromMs = periods.at(range.fromMs - 1).fromMs;
+  return range;
+}
+
+/** Splits the periods in which a range starts and ends, so that the range consists of whole periods. */
+export function cutAt(periods: Periods, { fromMs, toMs }: TimeRange): Periods {
+  // Finer steps than a quarter of an hour would have a long range read reading by reading.
+  const finest = toMs - fromMs > EXACT_CUT_MS_MAX ? QUARTER_MS : 1;
+  const stepMs = [HOUR_MS, QUARTER_MS, 60_000, 1_000, 1].find(
+    (ms) => ms <= finest || (fromMs % ms === 0 && toMs % ms === 0),
+  );
+  const at = (timeMs: number): TimeRange => {
+    const own = periods.at(timeMs);
+    return {
+      fromMs: Math.max(own.fromMs, ...[fromMs, toMs].filter((ms) => ms <= timeMs)),
+      toMs: Math.min(own.toMs, ...[fromMs, toMs].filter((ms) => ms > timeMs)),
+    };
+  };
+  return { ...periods, at, stepMs: Math.min(periods.stepMs, stepMs ?? 1) };
 }

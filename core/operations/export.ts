@@ -24,6 +24,14 @@ export const EXPORT = {
         from: text.optional(),
         to: text.optional().describe('Not included.'),
         every: text.optional().describe('Period to aggregate by, such as `1d`.'),
+        clip: z
+          .boolean()
+          .optional()
+          .describe('Cut the first and last period at `from` and `to`. Default: whole periods.'),
+        last: z
+          .strictObject({ count: z.int().min(1).max(4_000), every: text })
+          .optional()
+          .describe('Instead of `from`: this many whole periods, up to the one in which the range ends.'),
         counter: z.boolean().optional().describe('Whether the metrics are counters. Default: by their roles.'),
         kind: z.enum(NUMBER_KINDS).optional().describe("Overrides the metrics' own kinds."),
         onlyCounters: z.boolean().optional(),

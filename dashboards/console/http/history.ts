@@ -45,6 +45,14 @@ export const historyQuery = rangeQuery.extend({
 export const consumptionQuery = rangeQuery.extend({
   every: z.enum(['5m', '1h', '1d', '1mo']).default('1d'),
   cost: z.stringbool().optional(),
+  clip: z.stringbool().optional().describe('Cuts the first and last period at the ends of the range.'),
+  count: z.coerce
+    .number()
+    .int()
+    .min(1)
+    .max(PERIODS_MAX)
+    .optional()
+    .describe('Only this many periods, up to the end of the range.'),
 });
 
 interface HistoryOptions {
@@ -91,7 +99,9 @@ export function historyRoutes({ site: own, sites, store, gateways, clock }: Hist
       const { device, metric, fromMs, toMs } = rangeOf(query);
       const [from, to] = [fromMs, toMs].map((timeMs) => new Date(timeMs).toISOString());
       const approximate = toMs - fromMs > EXACT_MS_MAX || undefined;
-      const body = { device: [device], metric: [metric], from, to, every: query.every, counter: true, approximate };
+      const { every, clip, count } = query;
+      const span = { from, to, every, clip, last: count === undefined ? undefined : { count, every } };
+      const body = { device: [device], metric: [metric], ...span, counter: true, approximate };
       const closed = new AbortController();
       reply.raw.once('close', () => closed.abort());
       const change = await unitChangeOf(query);

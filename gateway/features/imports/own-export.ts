@@ -7,6 +7,7 @@ import { converterOf, deviceId, fieldName, metricOf, standardUnit, textField } f
 import { pathOf } from '../../../core/protocol/payload/fields.ts';
 import { escapeName, quoteString } from '../../../core/store-client/index.ts';
 import { MINUTE_MS } from '../../../core/time/index.ts';
+import { type DisplayUnit, displayUnit } from '../../../core/units/index.ts';
 import type { ImportPiece } from './bodies.ts';
 import { type MappingOptions, RESERVED } from './influx-mapping.ts';
 import type { OwnExport } from './own-records.ts';
@@ -51,7 +52,7 @@ export async function* ownPieces(own: OwnExport, options: MappingOptions, target
   const [routes, mapped] = [new Map<string, ReturnType<typeof routeOf>>(), new Map<string, number>()];
   const rest = { type: 'lines', database: undefined, policy: undefined, isRounded: true } as const;
   let [text, lines, lastMs, repeats] = ['', 0, 0, new Map<string, number>()];
-  for await (const { line, ts, device, metric, value, unit } of valuesOf(own, report)) {
+  for await (const { line, ts, device, metric, value, unit, restore } of valuesOf(own, report)) {
     const isText = own.format === 'csv' ? texts.has(`${device}\n${metric}`) : typeof value === 'string';
     const route = routes.getOrInsertComputed(`${device}\n${metric}\n${unit}\n${isText}`, () =>
       routeOf(device, metric, unit, isText),
@@ -59,7 +60,7 @@ export async function* ownPieces(own: OwnExport, options: MappingOptions, target
     if (!route || options.missing?.includes(String(value))) continue;
     const stored = route.isText
       ? quoteString(String(value))
-      : route.convert(numberOf(String(value), own.format === 'csv' ? options : {}));
+      : route.convert(restore(numberOf(String(value), own.format === 'csv' ? options : {})));
     if (typeof stored !== 'string' && !Number.isFinite(stored)) {
       report.skip(`a value of "${metric}" that is not a number`, line, String(value));
       continue;
@@ -80,6 +81,7 @@ export async function* ownPieces(own: OwnExport, options: MappingOptions, target
 
 /** A row's value, or each of its aggregates under a name of its own. */
 async function* valuesOf(own: OwnExport, report?: FileReport) {
+  const shownUnits = new Map<string, DisplayUnit>();
   for await (const { line, row, isQuoted } of own.records(report)) {
     const { ts, device, metric, value, unit } = row;
     const isValid =
@@ -89,14 +91,19 @@ async function* valuesOf(own: OwnExport, report?: FileReport) {
       device &&
       metric &&
       ('mean' in row || typeof (value ?? {}) !== 'object');
+    // The console downloads US units, and then names the stored one. Digits beyond the sixth decimal come from its rounding.
+    const stored = `${row['stored_unit'] ?? ''}`;
+    const us = stored ? shownUnits.getOrInsertComputed(stored, () => displayUnit('us', '', stored)) : undefined;
+    const restore = us ? (shown: number) => Number(us.store(shown).toFixed(6)) : Number;
     const each = {
+      restore,
       line,
       isQuoted,
       value,
       ts: Number(ts),
       device: `${device}`.trim(),
       metric: `${metric}`,
-      unit: `${unit ?? ''}`,
+      unit: `${stored || (unit ?? '')}`,
     };
     if (row['location'] || (row['name'] ?? device) !== device) report?.warn('labels and locations are not imported');
     if (!isValid) report?.skip('a row that is incomplete or has no valid time', line);
@@ -106,7 +113,14 @@ async function* valuesOf(own: OwnExport, report?: FileReport) {
       // A name such as `energy.import` would be taken for a meter's total, so it becomes `energy.imported`.
       for (const [name, value] of Object.entries(row))
         if (AGGREGATE.test(name) && (value ?? '') !== '')
-          yield { ...each, value, metric: `${metric}.${name.replace(/port$/, 'ported')}`, unit: '', isSummary: true };
+          yield {
+            ...each,
+            value,
+            metric: `${metric}.${name.replace(/port$/, 'ported')}`,
+            unit: '',
+            isSummary: true,
+            restore: /^(?:count|coverage|cost)$/.test(name) ? Number : restore,
+          };
     }
   }
 }

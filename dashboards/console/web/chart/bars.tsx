@@ -8,18 +8,11 @@ import { nowMs } from '../live.ts';
 import { useSite } from '../site.ts';
 import { display } from '../units.ts';
 import { type Bar, BarPlot } from './bar-plot.tsx';
+import { type Bounds, barsOf } from './figures.ts';
 import { boundsOf, type PlotProps, useChartData } from './history.ts';
 import { Problems } from './warnings.tsx';
 
 const REFRESH_MS = 60_000;
-/** The first period that gives at most this many bars is used. */
-const BARS_MAX = 65;
-const PERIODS = [
-  { every: '5m', name: '5 minutes', widthMs: 300_000, style: { timeStyle: 'short' } },
-  { every: '1h', name: 'hour', widthMs: 3_600_000, style: { weekday: 'short', hour: '2-digit', minute: '2-digit' } },
-  { every: '1d', name: 'day', widthMs: DAY_MS, style: { day: 'numeric', month: 'short' } },
-  { every: '1mo', name: 'month', widthMs: (365 * DAY_MS) / 12, style: { month: 'short', year: 'numeric' } },
-] as const;
 export const AMOUNT = new Intl.NumberFormat('en', {
   maximumFractionDigits: 2,
   maximumSignificantDigits: 3,
@@ -32,22 +25,28 @@ const SHORT = new Intl.NumberFormat('en', {
 });
 
 /** A counter's consumption in each period of the site's time zone, with its number. */
-export function Bars({ device, metric, range, unit, label, isCompared }: PlotProps & { device: string }) {
-  const spanMs = 'spanMs' in range ? range.spanMs : range.toMs - range.fromMs;
-  const { every, name, widthMs, style } = PERIODS.find((each) => spanMs / each.widthMs <= BARS_MAX) ?? PERIODS[3];
-  const shiftMs = Math.round(Math.max(1, Math.round(spanMs / widthMs)) * widthMs);
+export function Bars({
+  device,
+  metric,
+  range,
+  unit,
+  label,
+  isCompared,
+  period = 'this period',
+}: PlotProps & { device: string }) {
+  const { every, name, widthMs, style, shiftMs, query } = barsOf(range);
   const site = useSite();
-  const read = (query: Record<string, string | number>, signal: AbortSignal): Promise<Consumption> =>
-    api(`/api/history/consumption${queryString({ site, device, metric, ...query, cost: true })}`, { signal });
+  const read = (bounds: Bounds, signal: AbortSignal): Promise<Consumption> =>
+    api(`/api/history/consumption${queryString({ site, device, metric, ...query, ...bounds, cost: true })}`, {
+      signal,
+    });
   const { data, error } = useChartData(
     [device, metric, range, isCompared],
     'spanMs' in range ? REFRESH_MS : undefined,
     (signal) => {
-      const bounds = boundsOf(range);
-      // The gateway extends the range to whole periods, so 7 days are today and the 6 before.
-      const fromMs = 'spanMs' in range ? Math.round(bounds.toMs - shiftMs + widthMs) - 1 : bounds.fromMs;
+      const { fromMs, toMs } = boundsOf(range);
       const load = (backMs: number): Promise<Consumption> =>
-        read({ every, fromMs: Math.max(0, fromMs - backMs), toMs: Math.max(1, bounds.toMs - backMs) }, signal);
+        read({ fromMs: Math.max(0, fromMs - backMs), toMs: Math.max(1, toMs - backMs) }, signal);
       return Promise.all(isCompared ? [load(0), load(shiftMs)] : [load(0)]);
     },
   );
@@ -136,7 +135,7 @@ export function Bars({ device, metric, range, unit, label, isCompared }: PlotPro
           {lacksPrice && !costs && <li>No cost, as this period has no price.</li>}
           {costs && (
             <li>
-              <b>Cost of this period: {costText(costs) ?? 'unknown'}</b>
+              <b>{`Cost of ${period}: ${costText(costs) ?? 'unknown'}`}</b>
               {priced.length < costs.length &&
                 `. No price or no amount for ${span(bars.filter(({ cost }) => !cost))}; the others cost ${costText(priced)}`}{' '}
               at the {[...applied].join(' and the ').replace('own', "meter's own")} price

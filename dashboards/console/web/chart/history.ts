@@ -4,14 +4,12 @@ import { type Resource, useResource } from '../hooks.ts';
 import { nowMs } from '../live.ts';
 import { useSite } from '../site.ts';
 import { Store, useStore } from '../store.ts';
+import type { TimeRange } from './figures.ts';
 
 export interface Series {
   device: string;
   metric: string;
 }
-
-/** Either the last `spanMs` up to now, or a fixed range in wall ms. */
-export type TimeRange = { spanMs: number } | { fromMs: number; toMs: number };
 
 /** What every kind of chart needs. */
 export interface PlotProps {
@@ -19,6 +17,8 @@ export interface PlotProps {
   label: string;
   range: TimeRange;
   unit?: string | undefined;
+  /** Names the range where it is not the page's, such as `these 14 days`. */
+  period?: string | undefined;
   /** Also shows the period of the same length before the range. */
   isCompared?: boolean | undefined;
   onZoom?: ((fromMs: number, toMs: number) => void) | undefined;
@@ -62,7 +62,8 @@ export async function fetchHistories(
     );
   const before = { fromMs: Math.max(0, 2 * fromMs - toMs), toMs: fromMs - 1 };
   const [histories, previous] = await Promise.all([
-    load({ fromMs, toMs }),
+    // The route includes `toMs`.
+    load({ fromMs, toMs: toMs - 1 }),
     isCompared && fromMs > 1 ? load(before) : [],
   ]);
   return { fromMs, toMs, bucketMs: histories[0]!.bucketMs, histories, previous };

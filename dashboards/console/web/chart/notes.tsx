@@ -6,7 +6,8 @@ import { Field, FormDialog, SelectField, TextField, Time } from '../components/i
 import { nowMs } from '../live.ts';
 import { useMayOperate, useSession } from '../session.ts';
 import { useSite } from '../site.ts';
-import { boundsOf, type TimeRange, useChartData } from './history.ts';
+import type { TimeRange } from './figures.ts';
+import { boundsOf, useChartData } from './history.ts';
 
 const REFRESH_MS = 60_000;
 

@@ -43,7 +43,8 @@ export function HistoryCard({ name, row, kinds, isDiagnostics, ...current }: Pro
   const ending = (range: typeof view.range) =>
     endMs !== undefined && 'spanMs' in range ? { fromMs: Math.max(0, endMs - range.spanMs), toMs: endMs + 1 } : range;
   // Until a range is chosen, a counter shows days, whatever suits the other metrics.
-  const rangeOf = (kind: string) => ending(kind === 'counter' && !view.isChosen ? COUNTER_DAYS : view.range);
+  const showsDays = (kind: string): boolean => kind === 'counter' && !view.isChosen;
+  const rangeOf = (kind: string) => ending(showsDays(kind) ? COUNTER_DAYS : view.range);
   const all = orderMetrics(current);
   const metrics = all.filter(({ isDiagnostic }) => isDiagnostic === isDiagnostics);
   const first = metrics.filter(({ kind }, at) => at < CHARTS_AT_FIRST || kind === 'counter');
@@ -82,7 +83,9 @@ export function HistoryCard({ name, row, kinds, isDiagnostics, ...current }: Pro
           </span>
         ))}
       </div>
-      <RangeBar view={{ ...view, range }}>
+      <RangeBar
+        view={{ ...view, range, preset: metrics.some(({ kind }) => showsDays(kind)) ? undefined : view.preset }}
+      >
         {row && <RecordButton row={row} />}
         <a class="quiet" href={explore}>
           Open in Explore
@@ -98,6 +101,7 @@ export function HistoryCard({ name, row, kinds, isDiagnostics, ...current }: Pro
                 metric={metric}
                 kind={kind}
                 range={rangeOf(kind)}
+                period={showsDays(kind) ? 'these 14 days' : undefined}
                 isCompared={view.isCompared}
                 unit={unitOf(units, metric)}
                 label={unitOf(labels, metric)}

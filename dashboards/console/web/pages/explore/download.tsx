@@ -9,13 +9,14 @@ import {
 } from '../../../../../core/history/text-formats.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
-import { boundsOf } from '../../chart/index.ts';
+import { boundsOf, coverOf, inUsUnits } from '../../chart/index.ts';
 import { Card, ErrorMessage, SelectField } from '../../components/index.ts';
 import { runExport } from '../../export.ts';
 import { count } from '../../format.ts';
 import { useAction } from '../../hooks.ts';
 import { saveCsv } from '../../save-file.ts';
 import { useSite } from '../../site.ts';
+import { unitIn, unitSystem } from '../../units.ts';
 import type { View } from './view.ts';
 
 /** Over a longer range than this, a download of costs has daily rather than hourly rows, unless the user chooses the interval. */
@@ -33,23 +34,14 @@ export interface DownloadProps {
   known: ReadonlyMap<string, DeviceRow>;
 }
 
-export function requestOf({ devices, metrics, range }: DownloadProps['view']) {
-  const { fromMs, toMs } = boundsOf(range);
-  return {
-    device: devices,
-    metric: metrics,
-    from: new Date(fromMs).toISOString(),
-    to: new Date(toMs + 1).toISOString(),
-  };
+function countersIn({ view, known }: DownloadProps): string[] {
+  const kinds = view.devices.flatMap((device) => known.get(device) ?? []).flatMap(orderMetrics);
+  return view.metrics.filter((name) => kinds.find(({ metric }) => metric === name)?.kind === 'counter');
 }
 
 export function DownloadCard(props: DownloadProps) {
   const [every, setEvery] = useState<(typeof ROWS)[number][0]>('');
-  const hasCounter = props.view.devices
-    .flatMap((device) => props.known.get(device) ?? [])
-    .some((row) =>
-      orderMetrics(row).some(({ metric, kind }) => kind === 'counter' && props.view.metrics.includes(metric)),
-    );
+  const hasCounter = countersIn(props).length > 0;
   return (
     <Card title="Download">
       <div class="card-body">
@@ -63,13 +55,15 @@ export function DownloadCard(props: DownloadProps) {
   );
 }
 
-/** Saves the view as the CSV of `lattice data export` in the browser's locale, with each device's name and location. */
+/** Saves the view as the CSV of `lattice data export` in the browser's locale and the charts' units, with each device's name and location. */
 export function DownloadButton({ view, known, every, cost }: DownloadProps & { every?: string; cost?: boolean }) {
   const [status, setStatus] = useState('');
   const site = useSite();
   const action = useAction();
+  const isUs = unitSystem() === 'us';
+  const added = [...(isUs ? ['stored_unit'] : []), 'name', 'location'];
   const named = (row: ExportRow): ExportRow => [
-    ...row,
+    ...(isUs ? inUsUnits(row, unitIn(known.get(row[1]), row[2])) : row),
     known.get(row[1])?.name ?? row[1],
     known.get(row[1])?.area ?? '',
   ];
@@ -80,19 +74,29 @@ export function DownloadButton({ view, known, every, cost }: DownloadProps & { e
     let rows = 0;
     const onEvent = (event: ExportEvent): void => {
       if (event.type === 'start')
-        encoder = csvEncoder(event, [...columnsOf(event), 'name', 'location'], csvDialect(navigator.language));
+        encoder = csvEncoder(event, [...columnsOf(event), ...added], csvDialect(navigator.language));
       if (event.type !== 'rows') return;
       parts.push(new Blob([encoder?.rows(event.rows.map(named)) ?? '']));
       rows += event.rows.length;
       setStatus(`${count(rows)} rows…`);
     };
-    const { fromMs, toMs } = boundsOf(view.range);
-    const usual = cost ? (toMs - fromMs > HOURLY_MS_MAX ? '1d' : '1h') : undefined;
-    const request = { ...requestOf(view), site, every: every || usual, cost: cost || undefined };
-    const warnings = await runExport(request, onEvent).finally(() => setStatus(''));
+    const bounds = boundsOf(view.range);
+    const usual = cost ? (bounds.toMs - bounds.fromMs > HOURLY_MS_MAX ? '1d' : '1h') : undefined;
+    const request = { site, device: view.devices, every: every || usual, cost: cost || undefined };
+    // Up to now, a counter's bars start later than the other charts.
+    const counters = countersIn({ view, known });
+    const warnings: string[] = [];
+    for (const [isCounter, metric] of Map.groupBy(view.metrics, (name) => counters.includes(name))) {
+      const cover = coverOf(view.range, bounds, isCounter);
+      warnings.push(...(await runExport({ ...request, ...cover, metric }, onEvent).finally(() => setStatus(''))));
+    }
     setStatus([rows === 0 ? 'No readings in this time range.' : `Saved ${count(rows)} rows.`, ...warnings].join(' '));
     if (rows === 0) return;
-    saveCsv(`${site ?? 'lattice'}-${request.from.slice(0, 10)}.csv`, [BYTE_ORDER_MARK, encoder?.head ?? '', ...parts]);
+    saveCsv(`${site ?? 'lattice'}-${new Date(bounds.fromMs).toISOString().slice(0, 10)}.csv`, [
+      BYTE_ORDER_MARK,
+      encoder?.head ?? '',
+      ...parts,
+    ]);
   };
   return (
     <>

@@ -1,14 +1,14 @@
 import { useState } from 'preact/hooks';
 import type { ExportEvent, ExportRow } from '../../../../../core/history/events.ts';
 import { localTime } from '../../../../../core/history/text-formats.ts';
-import { boundsOf } from '../../chart/index.ts';
+import { boundsOf, coverOf } from '../../chart/index.ts';
 import { ErrorMessage, Form, SelectField, Table, TextField } from '../../components/index.ts';
 import { runExport } from '../../export.ts';
 import { useAction } from '../../hooks.ts';
 import { numberOf } from '../../input.ts';
 import { useSite } from '../../site.ts';
 import { display, unitIn } from '../../units.ts';
-import { type DownloadProps, requestOf } from './download.tsx';
+import type { DownloadProps } from './download.tsx';
 
 const SIDES = (['above', 'below'] as const).map((side) => [side, side] as const);
 const PERIODS = (['day', 'week', 'month'] as const).map((every) => [every, every] as const);
@@ -29,9 +29,16 @@ export function Totals({ metric, view, known }: DownloadProps & { metric: string
   const calculate = async (): Promise<void> => {
     const limit = { [form.side]: unit.store(numberOf('Limit', form.limit, unit.symbol)) };
     const events: ExportEvent[] = [];
-    // Overrides the `to` of `requestOf`, which is 1 ms later. For a range that ends at midnight, that could add a row for the next period.
-    const to = new Date(boundsOf(view.range).toMs).toISOString();
-    const request = { ...requestOf(view), site, to, metric: [metric], every: form.every, ...limit, storedUnits: true };
+    const cover = coverOf(view.range, boundsOf(view.range));
+    const request = {
+      ...cover,
+      site,
+      device: view.devices,
+      metric: [metric],
+      every: form.every,
+      ...limit,
+      storedUnits: true,
+    };
     const warnings = await runExport(request, (event) => events.push(event));
     const { timeZone = 'UTC' } = events.find((event) => event.type === 'start') ?? {};
     const all = events.flatMap((event) => (event.type === 'rows' ? event.rows : []));
