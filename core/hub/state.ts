@@ -93,7 +93,7 @@ export const ITEMS = {
     /** The metrics that have a meter's role, and therefore a consumption. */
     meters: z.array(text).optional(),
     settings: byMetric(setting).optional(),
-    calibrations: byMetric(z.array(setting.extend({ fromMs: timeMs }))).optional(),
+    calibrations: byMetric(z.array(setting.extend({ fromMs: timeMs, inputsMs: timeMs.optional() }))).optional(),
   }),
 };
 export type Item<Kind extends keyof typeof ITEMS> = z.output<(typeof ITEMS)[Kind]>;

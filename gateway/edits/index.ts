@@ -11,6 +11,7 @@ export {
 } from './log.ts';
 export { DeviceNames, type NameUse } from './names.ts';
 export { devicesIn, levelsIn, sourceOf } from './queries.ts';
+export { usesOf } from './results.ts';
 export { EditRunner } from './runner.ts';
 export { type AddMove, type Requester, SiteEdits } from './site-edits.ts';
 export { editedStores } from './stores.ts';

@@ -122,10 +122,16 @@ async function narrowed(
   return [Math.max(span[0], starts[0] ?? span[1]), Math.min(span[1], (starts.at(-1) ?? span[1]) + widthMs)];
 }
 
-function conditionOf({ value, above, below }: Omit<Deletion, 'id'>, columns: readonly string[]): string {
-  const tests = Object.entries({ '=': value, '>': above, '<': below }).filter(([, limit]) => limit !== undefined);
+/** The InfluxQL condition for the values that a deletion selects, or else for those that it leaves. */
+export function conditionOf(
+  { value, above, below }: Omit<Deletion, 'id'>,
+  columns: readonly string[],
+  isSelected = true,
+): string {
+  const signs = isSelected ? { '=': value, '>': above, '<': below } : { '!=': value, '<=': above, '>=': below };
+  const tests = Object.entries(signs).filter(([, limit]) => limit !== undefined);
   const terms = tests.flatMap(([sign, limit]) => columns.map((column) => `${column} ${sign} ${decimal(limit ?? 0)}`));
-  return terms.length === 0 ? '' : ` AND (${terms.join(' OR ')})`;
+  return terms.length === 0 ? '' : ` AND (${terms.join(isSelected ? ' OR ' : ' AND ')})`;
 }
 
 /** InfluxQL has no exponents. */

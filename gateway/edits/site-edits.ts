@@ -9,6 +9,7 @@ import type { Deletion, EditLog, Move, Replacement } from './log.ts';
 import type { DeviceNames } from './names.ts';
 import { previewDeletion, storedPattern } from './preview.ts';
 import { devicesIn, endMsOf, levelsIn, ofDevice, type Reader } from './queries.ts';
+import { RESULT_DELETIONS_MAX, resultDeletions, type Use } from './results.ts';
 import { limitOf } from './stores.ts';
 
 /** Adds a device's rename or merge to the edit log, and resolves with the edit's id. */
@@ -28,6 +29,8 @@ export interface SiteEditsOptions {
   /** By metric. */
   unitsOf: (device: string) => Record<string, string>;
   locationOf: (device: string) => Promise<string | undefined>;
+  /** What the site's formulas read, now and in the past. */
+  formulaUses: () => Use[];
   /** The offsets and scales of a device, as text. */
   calibrationsOf: (device: string) => string[];
   /** Gives `move.to` the metric settings and live state of a move. `add` must be called as the live state moves. */
@@ -43,6 +46,9 @@ export interface Requester {
   /** The accounts that may publish for devices named `ACCOUNT.NAME`. */
   hubs: string[];
 }
+
+const namesOf = (results: readonly Omit<Deletion, 'id'>[]): string =>
+  [...new Set(results.map(({ devices, metrics }) => `${metrics} of ${devices}`))].join(', ');
 
 /** Checks and previews deletions, renames and merges, and adds them to the log. Methods throw USAGE, STORE_EXTERNAL, REFUSED_FOR_SAFETY. */
 export class SiteEdits {
@@ -109,9 +115,30 @@ export class SiteEdits {
       notes.push(
         'Afterwards, run `lattice jobs run rollups`: InfluxDB does not correct the rollups that the range cuts.',
       );
-    const details = { range, metric: deletion.metrics };
-    const id = dryRun || matches.length === 0 ? undefined : await audit(() => log.add(deletion, config.id), details);
+    const results = matches.length === 0 ? [] : await this.#results(deletion, notes);
+    const details = { range, metric: deletion.metrics, ...(results.length > 0 && { results: namesOf(results) }) };
+    // Edits finish in order, so the requested one comes last.
+    const add = async () =>
+      (await Promise.all([...results, deletion].map((each) => log.add(each, config.id)))).at(-1) as string;
+    const id = dryRun || matches.length === 0 ? undefined : await audit(add, details);
     return { id, notes, timeZone, matches };
+  }
+
+  /** The deletions of what formulas computed from the deleted values. Adds a note that names them. */
+  async #results(deletion: Omit<Deletion, 'id'>, notes: string[]): Promise<Omit<Deletion, 'id'>[]> {
+    const { config, store, formulaUses } = this.#options;
+    const results = await resultDeletions(store, config.site, deletion, formulaUses());
+    const limit = results[0] && limitOf(config.store, results[0]);
+    if (results.length > RESULT_DELETIONS_MAX && !limit)
+      throw new LatticeError(
+        'USAGE',
+        `Formulas used these values in over ${RESULT_DELETIONS_MAX} separate periods. Delete a shorter time range at once.`,
+      );
+    if (results.length > 0)
+      notes.push(
+        `Results that formulas computed from these values ${limit ? `stay, since ${limit}` : 'are deleted too'}: ${namesOf(results)}.`,
+      );
+    return limit ? [] : results;
   }
 
   async rename(from: string, { to, dryRun }: { to: string; dryRun: boolean }, who: Requester): Promise<MoveResponse> {

@@ -3,4 +3,4 @@ export { FormulaStage, type FormulaState } from './formula-stage.ts';
 export { FormulaTasks } from './formula-tasks.ts';
 export { compileFormula, corrected, type Formula, FormulaBook, resultOf } from './formulas.ts';
 export { type Input, Samples } from './samples.ts';
-export { CLEAR_ALL, type DeviceChange, MetricSettings } from './settings.ts';
+export { CLEAR_ALL, type DeviceChange, inputsOf, MetricSettings } from './settings.ts';

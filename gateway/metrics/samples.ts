@@ -25,6 +25,8 @@ const FRESH_MS = 10_000;
 
 export interface SampleLeaves {
   isFresh(input: Input, ageMs: number): boolean;
+  /** Converts a value that was received at `seenMs` to the calibration at `atMs`. */
+  recalibrated(input: Input, value: number, seenMs: number, atMs: number): number;
   get(key: string, leaf: string): unknown;
   set(key: string, leaf: string, sample: Sample): void;
 }
@@ -93,9 +95,12 @@ export class Samples {
   /** The input's value at a timestamp; undefined if it was stale or unavailable then, or only a later value is known. */
   valueAt(input: Input, tsMs: number, maxAgeMs: number | undefined): Value {
     const sample = this.find(input, tsMs);
-    return sample && sample[1] <= tsMs + AHEAD_MS_MAX
-      ? this.#fresh(input, sample, tsMs - sample[1], maxAgeMs)
-      : undefined;
+    if (sample === undefined || sample[1] > tsMs + AHEAD_MS_MAX) return undefined;
+    const value = this.#fresh(input, sample, tsMs - sample[1], maxAgeMs);
+    // A new calibration reaches the result at once, not with the input's next reading, so that consumption knows when a total steps.
+    return typeof value === 'number' && tsMs > sample[2]
+      ? this.#leaves.recalibrated(input, value, sample[2], tsMs)
+      : value;
   }
 
   /** The input's latest value, if it was still arriving at a receive time. */

@@ -1,4 +1,5 @@
-import { renameDevice } from '../../core/expression/index.ts';
+import { parseExpression, renameDevice } from '../../core/expression/index.ts';
+import type { Calibration } from '../../core/history/index.ts';
 import {
   METRIC_OPTIONS,
   type MetricChange,
@@ -8,6 +9,8 @@ import {
 } from '../../core/protocol/index.ts';
 import { type Clock, DAY_MS, delay } from '../../core/time/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
+import { calibrated } from './calibration.ts';
+import type { Input } from './samples.ts';
 
 /*
  * One CRDT document per device, with a leaf `=OPTION.METRIC` per option, so that concurrent changes to different options are both
@@ -95,13 +98,44 @@ export class MetricSettings {
     return this.#read(key, Number.POSITIVE_INFINITY);
   }
 
-  /** A metric's settings from each change of its scale, offset or formula on, oldest first. */
-  calibrations(key: string, metric: string): (MetricSetting & { fromMs: number })[] {
+  /**
+   * A metric's settings from each change of its scale, offset or formula on, oldest first. A formula's results also change with each such
+   * change of an input, whose time is then `inputsMs`.
+   */
+  calibrations(key: string, metric: string, seen = new Map<string, Calibration[]>()): Calibration[] {
     const { state } = this.#options.shared;
-    return (['scale', 'offset', 'formula'] as const)
+    const known = seen.get(`${key} ${metric}`);
+    if (known !== undefined) return known;
+    // The empty list ends a cycle of formulas.
+    seen.set(`${key} ${metric}`, []);
+    const own: Calibration[] = (['scale', 'offset', 'formula'] as const)
       .flatMap((option) => versionsOf(state.leaf(placeOf(key, metric, option))?.value).map(([ms]) => ms))
       .sort((one, other) => one - other)
       .map((fromMs) => ({ ...this.#read(key, fromMs)?.settings.get(metric), fromMs }));
+    let inputsMs: number | undefined;
+    const all = own.flatMap((version, at) => {
+      const times = inputsOf(key, version.formula)
+        .flatMap((input) => this.calibrations(input.key, input.metric, seen).map(({ fromMs }) => fromMs))
+        .filter((ms) => ms > version.fromMs && ms <= (own[at + 1]?.fromMs ?? ms));
+      const first = { ...version, ...(inputsMs && { inputsMs }) };
+      const later = [...new Set(times)].sort((one, other) => one - other);
+      inputsMs = later.at(-1) ?? inputsMs;
+      return [first, ...later.map((ms) => ({ ...version, fromMs: ms, inputsMs: ms }))];
+    });
+    seen.set(`${key} ${metric}`, all);
+    return all;
+  }
+
+  /** Converts a value that was received at `seenMs` to the calibration at `atMs`. */
+  recalibrated({ key, metric }: Pick<Input, 'key' | 'metric'>, value: number, seenMs: number, atMs: number): number {
+    const newest = this.#periods.size === 0 ? undefined : this.#periods.get(key);
+    if (newest === undefined || (newest.fromMs <= seenMs && atMs < newest.untilMs)) return value;
+    // `at` comes last, so that the period that it caches is the present one.
+    const [old = {}, now = {}] = [this.#read(key, seenMs), this.at(key, atMs)].map((each) =>
+      each?.settings.get(metric),
+    );
+    if (old.scale === now.scale && old.offset === now.offset) return value;
+    return calibrated((value - (old.offset ?? 0)) / (old.scale ?? 1), now.scale ?? 1, now.offset ?? 0);
   }
 
   /** The present formulas of a site's devices, and the past ones. `?` stands for those that are no longer remembered. */
@@ -252,6 +286,19 @@ export class MetricSettings {
       if (valid !== undefined) settings.set(metric, { ...settings.get(metric), [option]: valid });
     }
     return { fromMs, untilMs, settings, sinceMs, isEarly };
+  }
+}
+
+/** The metrics that a device's formula reads; none if it cannot be parsed. */
+export function inputsOf(key: string, formula: string | undefined): Pick<Input, 'key' | 'metric'>[] {
+  try {
+    const references = formula === undefined ? [] : parseExpression(formula).references;
+    return references.map(({ device, metric }) => ({
+      key: device === undefined ? key : key.replace(/\/.*/, `/${device}`),
+      metric,
+    }));
+  } catch {
+    return [];
   }
 }
 

@@ -24,8 +24,8 @@ export interface Consumption extends TimeRange {
   notes: Set<string>;
 }
 
-/** A metric's scale, offset and formula from a time on. */
-export type Calibration = MetricSetting & { fromMs: number };
+/** A metric's scale, offset and formula from a time on. `inputsMs` is when an input of the formula was last calibrated. */
+export type Calibration = MetricSetting & { fromMs: number; inputsMs?: number | undefined };
 
 /**
  * Receives an amount that was consumed evenly from `fromMs` to `endMs`. `toMs` equals `endMs`, except between readings that are more than
@@ -166,7 +166,9 @@ export async function* usagesOf(
       if (widthMs > 0 && calibration !== calibrationAt(all, summary.timeMs + widthMs - 1)) continue;
       const own = calibrationOf(all, raw, last) ?? calibration;
       const { scale = 1, offset = 0 } = own ?? {};
-      if ((calibrationAt(all, lastMs)?.formula ?? calibration?.formula) !== calibration?.formula) {
+      const before = calibrationAt(all, lastMs);
+      const isOtherTotal = before?.formula !== calibration?.formula || before?.inputsMs !== calibration?.inputsMs;
+      if (before?.formula !== undefined && isOtherTotal) {
         if (tail) return;
         for (const _ of counter.end()) await pause?.();
         counter = start();

@@ -82,6 +82,7 @@ export class FleetState {
       const entry = this.devices.latest(site, device);
       return entry !== undefined && ageMs <= this.devices.limitsOf(entry).staleAfterMs(metric);
     },
+    recalibrated: (...args) => this.settings.recalibrated(...args),
     get: (key, leaf) => this.#get(key, leaf),
     set: (key, leaf, sample) => this.#set(key, leaf, sample),
   });

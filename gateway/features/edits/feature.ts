@@ -19,6 +19,7 @@ import {
   type Move,
   replacements,
   SiteEdits,
+  usesOf,
 } from '../../edits/index.ts';
 import { createStore, type TimeSeriesStore } from '../../outputs/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
@@ -93,6 +94,7 @@ class Edits implements Running {
       }),
       liveDevices: () => site.devices.entries().map(({ device }) => device),
       locationOf: (device) => site.devices.labels.load().then(() => site.devices.labels.locationOf(device)),
+      formulaUses: () => usesOf(site.state, config.site),
       calibrationsOf: (device) =>
         this.#settingsOf(device).flatMap(([metric, { offset = 0, scale = 1 }]) =>
           offset === 0 && scale === 1 ? [] : `${metric} has offset ${offset} and scale ${scale}`,

@@ -82,7 +82,7 @@ export function metricRoutes(
       const { metric, sentIn, label } = body;
       if (all && !sentIn) refuse('Only the unit that a device sends can be set for all devices like it.');
       const group = all ? confirmations.groupOf(deviceOf(params)) : undefined;
-      const changed = await metrics.set(deviceOf(params), body, (change) =>
+      return metrics.set(deviceOf(params), body, (change) =>
         auditedRequest(
           parts,
           request,
@@ -93,7 +93,6 @@ export function metricRoutes(
           },
         ),
       );
-      return formulas.withReaders(changed, body);
     },
     metric,
   );

@@ -1,7 +1,7 @@
 import { duration } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type ExpressionNode, referenceText, respell, type Value } from '../../../core/expression/index.ts';
-import type { AddRequest, MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
+import type { AddRequest, MetricChanged, MetricView } from '../../../core/operations/metrics.ts';
 import { decodeMessage, deviceKey, isMetricName, isProbe, meshTopic } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import {
@@ -81,19 +81,6 @@ export class SiteFormulas {
     const changed = await metrics.change(device, metric, CLEAR_ALL, audit);
     forget(formula);
     return changed;
-  }
-
-  /** Warns of the totals that will step because an input's calibration has changed. */
-  withReaders(changed: MetricChanged, { scale, offset }: SetRequest): MetricChanged {
-    if (scale === undefined && offset === undefined) return changed;
-    const warnings = this.#readersOf({ key: deviceKey(this.#options.site, changed.device), metric: changed.metric })
-      .filter(
-        ({ output, setting }) =>
-          setting.kind === 'net' ||
-          (setting.counter ?? this.#options.device(deviceOf(output))?.roles?.[output.metric] === 'counter'),
-      )
-      .map(({ output }) => `${nameOf(output)} reads this metric, so its consumption may include the step once.`);
-    return { ...changed, warnings: [...changed.warnings, ...warnings] };
   }
 
   /** Adds the reason why a formula gives no value, if it gives none. */

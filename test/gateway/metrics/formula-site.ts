@@ -20,6 +20,7 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
         live !== undefined && ageMs <= new DeviceLimits(live.entry(), live.arrivals(), undefined).staleAfterMs(metric)
       );
     },
+    recalibrated: (...args) => settings.recalibrated(...args),
     get: (key, leaf) => shared.state.leaf({ collection: 'device', key, leaf })?.value,
     set: (key, leaf, sample) => shared.write({ collection: 'device', key, leaf }, sample),
   });
@@ -76,8 +77,7 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
     add: async (name: string, metric: string, formula: string, more: Partial<AddRequest> = {}) =>
       formulas.add(name, METRIC_SETTINGS.add.body.parse({ metric, formula, ...more }), applied),
     remove: (name: string, metric: string) => formulas.remove(name, metric, applied),
-    set: async (name: string, request: Parameters<SiteMetrics['set']>[1]) =>
-      formulas.withReaders(await metrics.set(name, request, applied), request),
+    set: async (name: string, request: Parameters<SiteMetrics['set']>[1]) => metrics.set(name, request, applied),
     view: (name: string, metric: string) => formulas.explain(metrics.view(name, metric)),
     /** Ingests a reading `afterMs` later, saves the samples as a gateway soon would, and returns the stored fields. */
     send(name: string, values: object, afterMs = 10_000, kind = 'state') {

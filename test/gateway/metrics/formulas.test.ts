@@ -37,7 +37,7 @@ describe('a formula', () => {
     const { add, set, send } = await site();
     await set('in', { metric: 'temperature', offset: -0.7, min: -50 });
     await add('in', 'z', 'temperature * 2');
-    expect(await add('in', 'a', 'z + relay + (relay == "on")')).toMatchObject({ value: 52 });
+    expect(await add('in', 'a', 'z + relay + (relay == "on")')).toMatchObject({ value: 50.6 });
     await set('in', { metric: 'z', offset: 1, max: 60 });
     expect(send('in', { temperature: 20.8 })).toEqual({
       temperature: 20.1,
@@ -243,18 +243,6 @@ test("a real device that takes a virtual device's name stops the formulas whose 
   send('out', { temperature: 6 });
   expect(await tick()).toEqual([{ twice: 12 }]);
   expect(view('house', 'temperature')).toMatchObject({ value: 21, problem: 'the device now reports this name itself' });
-});
-
-test("calibrating a total's input warns that the total will step", async () => {
-  const { add, send, set } = await site();
-  send('meter', { pulses: 100 });
-  await add('meter', 'litres', 'pulses / 2');
-  await add('meter', 'high', 'pulses > 2');
-  await set('meter', { metric: 'litres', counter: true });
-  expect((await set('meter', { metric: 'pulses', label: 'Pulses' })).warnings).toEqual([]);
-  expect((await set('meter', { metric: 'pulses', offset: 50 })).warnings).toEqual([
-    'litres@meter reads this metric, so its consumption may include the step once.',
-  ]);
 });
 
 test('a virtual device publishes a new formula only once it applies', async () => {
