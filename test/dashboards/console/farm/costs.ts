@@ -94,6 +94,7 @@ export default (farm: Farm): void => {
         .waitFor();
 
       const meter = await farm.open('/devices/meter', { width: WIDTHS[0] });
+      await meter.getByText('Cost of these 14 days').waitFor();
       const [download] = await Promise.all([
         meter.waitForEvent('download'),
         choose(meter, 'Actions for Energy', 'Download with costs'),
