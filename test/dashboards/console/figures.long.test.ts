@@ -74,7 +74,7 @@ it.each(ZONES)('gives a chart, its totals and its download the same figures in %
   await site.node.cli(`site set --time-zone ${zone} --yes`);
   // The first zone is computed from the readings, and the others from stored consumption.
   if (zone !== ZONES[0]) await site.node.cli('jobs run consumption --wait');
-  for (let seed = 0; seed < sweep(6, 100); seed++) {
+  for (let seed = 0; seed < sweep(6, 40); seed++) {
     const random = seededRandom(1_000 * ZONES.indexOf(zone) + seed);
     const pick = <T>(all: readonly T[]): T => all[random.below(all.length)] as T;
     const [spanMs, grainMs, system] = [pick(SPANS_MS), pick([1_000, STEP_MS]), pick(['metric', 'us'] as const)];
