@@ -69,7 +69,14 @@ function cellsOf(device: Record<string, unknown>): Map<string, string> {
     ),
   );
   const cells = new Map<string, string>();
+  // Some firmware pads its model's name with NUL characters.
   for (const [key, value] of [...own.filter(([key]) => OWN.test(key) || DESCRIPTIVE.test(key)), ...nested])
-    if (typeof value !== 'object' && !cells.has(key)) cells.set(key, String(value).trim());
+    if (typeof value !== 'object' && !cells.has(key))
+      cells.set(
+        key,
+        String(value)
+          .replaceAll(/\p{Cc}+/gu, ' ')
+          .trim(),
+      );
   return cells;
 }

@@ -87,7 +87,7 @@ const ZIGBEE = [
     ieee_address: '0x01',
     type: 'Router',
     friendly_name: 'lamp',
-    definition: { model: 'E27', vendor: 'Acme', exposes: [{}] },
+    definition: { model: 'E27', vendor: 'Acme\0', exposes: [{}] },
   },
 ];
 // biome-ignore format: one case per line
