@@ -90,3 +90,14 @@ export function metaOf(parts: Partial<Record<keyof NonNullable<Report['meta']>, 
   const given = Object.entries(parts).filter(([, value]) => typeof value === 'string' && value !== '');
   return given.length === 0 ? {} : { meta: Object.fromEntries(given) };
 }
+
+export const codecFailure = (cause = ''): LatticeError =>
+  new LatticeError('CODEC_FAILED', `Decoding failed: ${cause.replace(/\.$/, '')}.`);
+
+/** Throws CODEC_FAILED for fields that are only an error text. The older kinds of codec have no other way to report a failure. */
+export function assertNoError(data: unknown, codec: string): void {
+  const [[key, value] = [''], ...others] = Object.entries(asObject(data));
+  const text = others.length === 0 && /^err(?:ors?)?(?:_?(?:msg|message))?$/i.test(key) && [value].flat()[0];
+  if (typeof text === 'string' && !/^(?:|ok|none|no.?errors?)$/i.test(text))
+    throw codecFailure(`${codec} reports: ${text.slice(0, 300)}`);
+}

@@ -1,12 +1,13 @@
 import { asBuffer } from '../../bytes/index.ts';
-import { LatticeError } from '../../errors/index.ts';
 import { assertPayloadSize, isObject, parseTimestamp } from '../../protocol/index.ts';
 import { systemClock } from '../../time/index.ts';
 import type { InputRule } from '../config.ts';
 import {
   asObject,
+  assertNoError,
   asText,
   type Captures,
+  codecFailure,
   type JsonObject,
   type RoutedMessage,
   tryParse,
@@ -45,7 +46,7 @@ export function unpack(rule: InputRule, { id, topic, payload, receivedMs, captur
     text: asBuffer(payload).toString('utf8'),
   };
   const { json, error } = sandbox.run(program, input, id === undefined);
-  if (json === undefined) throw failure(error);
+  if (json === undefined) throw codecFailure(error);
   const sender = uplink && rule.format === 'codec' ? senderOf(rule, captures, uplink.json) : undefined;
   return readingsOf(JSON.parse(json), program.name).map((reading) => {
     if (program.format === 'codec') assertNoError(reading.data, program.name);
@@ -78,17 +79,6 @@ function programOf(rule: InputRule): Program {
   return programs.get(rule) as Program;
 }
 
-const failure = (cause = ''): LatticeError =>
-  new LatticeError('CODEC_FAILED', `Decoding failed: ${cause.replace(/\.$/, '')}.`);
-
-/** Throws CODEC_FAILED for fields that are only an error text. The older kinds of codec have no other way to report a failure. */
-export function assertNoError(data: unknown, codec: string): void {
-  const [[key, value] = [''], ...others] = Object.entries(asObject(data));
-  const text = others.length === 0 && /^err(?:ors?)?(?:_?(?:msg|message))?$/i.test(key) && [value].flat()[0];
-  if (typeof text === 'string' && !/^(?:|ok|none|no.?errors?)$/i.test(text))
-    throw failure(`${codec} reports: ${text.slice(0, 300)}`);
-}
-
 /** The frame in a message of The Things Stack or ChirpStack. Both omit a port of 0 and an empty frame. */
 function uplinkOf(payload: Uint8Array): { json: JsonObject; frame: string; port: number; time: unknown } | undefined {
   const json = isJson(payload) ? asObject(tryParse(payload)) : {};
@@ -118,7 +108,8 @@ function readingsOf(result: unknown, file: string): Unpacked[] {
       .flat()
       .filter(Boolean)
       .map((each) => (asText(each) ?? JSON.stringify(each)).slice(0, 300));
-  if (listOf(errors).length > 0) throw failure(`${file} reports: ${listOf(errors).slice(0, WARNINGS_MAX).join('; ')}`);
+  if (listOf(errors).length > 0)
+    throw codecFailure(`${file} reports: ${listOf(errors).slice(0, WARNINGS_MAX).join('; ')}`);
   const issues = listOf(warnings)
     .slice(0, WARNINGS_MAX)
     .map((text) => ({ field: '(codec)', reason: `warns: ${text.replace(/\.$/, '')}` }));
@@ -133,8 +124,11 @@ function readingsOf(result: unknown, file: string): Unpacked[] {
       : [{ data: isObject(result) ? { ...rest, readings } : result }];
   return entries.map(({ data, device, time, units }) => {
     if (data === null || (!isList && isObject(result) && !readings && Object.keys(rest).length === 0))
-      throw failure(`${file || 'the payload'} gives no data${issues.map(({ reason }) => `, and ${reason}`).join('')}`);
-    if (device != null && asText(device) === undefined) throw failure(`${file} returns a device that is not a name`);
+      throw codecFailure(
+        `${file || 'the payload'} gives no data${issues.map(({ reason }) => `, and ${reason}`).join('')}`,
+      );
+    if (device != null && asText(device) === undefined)
+      throw codecFailure(`${file} returns a device that is not a name`);
     const named = leavesOf(asObject(units)).map(({ source, value }) => [source, String(value)] as const);
     return {
       data,

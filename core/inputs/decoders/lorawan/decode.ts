@@ -1,8 +1,8 @@
 import { LatticeError } from '../../../errors/index.ts';
 import { isObject, metricOf, parsePayload, parseTimestamp } from '../../../protocol/index.ts';
-import { assertNoError } from '../../codec/unpack.ts';
 import {
   asObject,
+  assertNoError,
   asText,
   metaOf,
   parseObject,
