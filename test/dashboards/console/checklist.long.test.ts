@@ -145,6 +145,7 @@ describeWithPeers("a new site's checklist and the recovery code", ['chromium', '
     await press('Close');
     await page.locator('#setup').waitFor({ state: 'detached' });
     await call('DELETE', '/alerts/rules/warm', {});
+    await run('alert', 'edit', 'unheard', '--contact', 'nobody');
     expect((await call('POST', '/settings/checklist', {})).body).toMatchObject({
       isShown: false,
       done: { alarm: false },

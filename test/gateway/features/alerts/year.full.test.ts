@@ -115,7 +115,7 @@ describe(`simulated sensors (seed ${SEED})`, { timeout: 5 * MINUTE_MS }, () => {
       { when, days: sweep(10, 365) },
     );
     expect(faults).toContainEqual(expect.objectContaining({ kind: 'error-value' }));
-    expect(statesOf(sent.filter(({ isMissing }) => !isMissing))).toEqual(['firing']);
+    expect(statesOf(sent.filter(({ isMissing, reminder }) => !isMissing && !reminder))).toEqual(['firing']);
     expect(sent.map(({ summary }) => summary)).toContainEqual(expect.stringContaining('probe'));
   });
 });
