@@ -17,6 +17,7 @@ import {
   isValueKey,
   keyedById,
   limitHumidity,
+  mergeIssues,
   metricOf,
   PAYLOAD_LIMITS,
   parsePairs,
@@ -161,6 +162,8 @@ function jsonRows(
   const items = isFolded
     ? foldNamedValues(optionNames(rule).length > 0 ? list : fromCollectd(list, key))
     : (list ?? samplesOf(rule, sent, placeholders, receivedMs, stored, issues));
+  // A rule that reads the device or the metric from each entry tells them apart.
+  if (list && placeholders.length === 0) issues.push(...mergeIssues(items));
   return items.map((entry) => {
     const item = keyedById(entry, () => [...optionNames(rule), ...rowKeys, ...stored()]);
     const stated = isObject(item) && (!isLiteral || sent !== json) ? readStatedUnits(item) : undefined;

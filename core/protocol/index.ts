@@ -201,7 +201,7 @@ export { type DecodeOptions, decodeMessage, offDelayTopic } from './payload/deco
 export { addIssue } from './payload/fields.ts';
 export { declarationOf, declaring } from './payload/flat.ts';
 export { isHumidity, isMarkerNumber, isProbeMarker, limitHumidity, rescalesMarker } from './payload/markers.ts';
-export { foldNamedValues, isHeaderKey, isValueKey, keyedById } from './payload/named-values.ts';
+export { foldNamedValues, isHeaderKey, isValueKey, keyedById, mergeIssues } from './payload/named-values.ts';
 export { deviceId, fieldName, isFieldName } from './payload/names.ts';
 export { isUnixMs, sampleTime } from './payload/normalise.ts';
 export { decodeState } from './payload/own-topics.ts';

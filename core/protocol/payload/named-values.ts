@@ -16,6 +16,7 @@ const UNIT_KEYS = withCapitals('unit units uom unit_of_measurement');
 const ID_KEYS = withCapitals('id ID sensor_id sensorId probe_id probeId serial address channel ch sensor probe name');
 /** The path of a list whose ids number events. Each would get fields of its own, without end. */
 const EVENTS = /(?:histor\w*|(?<!ana)logs?|events|alarms|alerts|errors|messages|detections|objects)\.$/i;
+const RECORD_ID = /^(?:\d{3,}|[\da-f]{8}-[\da-f-]{27})$/i;
 
 export function isValueKey(key: string): boolean {
   return VALUE_KEYS.includes(key);
@@ -67,13 +68,10 @@ export function foldNamedValues(items: readonly unknown[]): unknown[] {
 /**
  * Replaces each nested list whose entries have an id by an object with the ids as keys, since an entry's position changes when another is
  * absent. A numeric id gets its key as a prefix, as in `channel2`, to tell it from a position. If `namesInUse` has a field of the list by
- * position, the positions are kept too. A list is left alone if `isDescribed` holds for an entry, since those name their own fields.
+ * position, the positions are kept too. A list is left alone if `isDescribed` holds for an entry, since those name their own fields,
+ * unless only their ids tell them apart.
  */
-export function keyedById(
-  json: unknown,
-  namesInUse: () => readonly string[],
-  isDescribed = (entry: Json): boolean => namedFields(entry) !== undefined,
-): unknown {
+export function keyedById(json: unknown, namesInUse: () => readonly string[], isDescribed = isNamedValue): unknown {
   const visit = (value: unknown, path: string, depth: number): unknown => {
     if (depth >= PAYLOAD_LIMITS.depthMax || path.length > PAYLOAD_LIMITS.nameLengthMax) return value;
     if (!isObject(value)) return Array.isArray(value) && path ? visitList(value, path, depth) : value;
@@ -85,16 +83,31 @@ export function keyedById(
     return copy ?? value;
   };
   const visitList = (list: unknown[], path: string, depth: number): unknown => {
-    if (!list.every(isObject) || EVENTS.test(path) || list.some(isDescribed)) return list;
+    if (!list.every(isObject) || EVENTS.test(path)) return list;
     const isId = (id: unknown): boolean => Number.isInteger(id) || (typeof id === 'string' && id !== '');
     const idKey = ID_KEYS.find(
       (key) => list.every((entry) => isId(entry[key])) && new Set(list.map((entry) => entry[key])).size === list.length,
     );
     if (idKey === undefined || list.every((entry) => Object.keys(entry).length === 1)) return list;
-    const entries = list.map(({ [idKey]: id, ...rest }) => {
-      const key = /^\d+$/.test(String(id)) ? idKey + id : String(id);
-      return [key, visit(rest, `${path}${key}.`, depth + 1)];
-    });
+    const keyOf = (id: unknown): string => (/^\d+$/.test(String(id)) ? idKey + id : String(id));
+    const isInUse = (suffix: string): boolean => {
+      const starts = list.map((entry) => `${path}${keyOf(entry[idKey])}.${suffix}`);
+      return namesInUse().some((name) => starts.some((start) => name.startsWith(start)));
+    };
+    // A running number or a UUID beside a time identifies a record, unless several entries have had the same time.
+    const isRecord = (entry: Json): boolean => RECORD_ID.test(String(entry['id'])) && timeOf(entry) !== undefined;
+    if (idKey === 'id' && list.some(isRecord) && new Set(list.map(timeOf)).size === list.length && !isInUse(''))
+      return list;
+    // Entries such as `{id, type, value}` need their ids once two of them have had the same name.
+    const needsIds = (): boolean => {
+      const nameKey = nameKeyOf(list[0] as Json);
+      if (isDescribed !== isNamedValue || nameKey === idKey || !list.every(isNamedValue)) return false;
+      if (list.some((entry) => timeOf(entry) !== undefined)) return false;
+      const names = list.map((entry) => namedFields(entry)?.[0]?.[0]);
+      return new Set(names).size < list.length || isInUse(String(nameKey));
+    };
+    if (list.some(isDescribed) && !needsIds()) return list;
+    const entries = list.map(({ [idKey]: id, ...rest }) => [keyOf(id), visit(rest, `${path}${keyOf(id)}.`, depth + 1)]);
     const isByPosition = (name: string): boolean => /^\d+(?:\.|$)/.test(`.${name}`.split(`.${path}`)[1] ?? '');
     return { ...(namesInUse().some(isByPosition) && list), ...Object.fromEntries(entries) };
   };
@@ -111,9 +124,13 @@ export function mergeIssues([first, second]: readonly unknown[]): FieldIssue[] {
     : [];
 }
 
+const isNamedValue = (item: Json): boolean => namedFields(item) !== undefined;
+const nameKeyOf = (item: Json): string | undefined =>
+  NAME_KEYS.find((key) => typeof item[key] === 'string' && item[key] !== '');
+
 function namedFields(item: Json): [string, unknown][] | undefined {
   const isText = (key: string): boolean => typeof item[key] === 'string' && item[key] !== '';
-  const [nameKey, valueKey, unitKey] = [NAME_KEYS.find(isText), valueKeyOf(item), unitKeyOf(item)];
+  const [nameKey, valueKey, unitKey] = [nameKeyOf(item), valueKeyOf(item), unitKeyOf(item)];
   if (nameKey === undefined || valueKey === undefined) return undefined;
   // Add `type` to the name only if it is a known quantity; it may also be a data type.
   const quantity = isText('type') && metricOf(item['type'] as string) ? ['type'] : [];

@@ -109,6 +109,13 @@ describe('a list whose entries have an id', () => {
       'events.0.code': 3,
     }));
 
+  it('gives numbered records no fields of their own, unless they share a time', () => {
+    const timed = (...times: number[]) =>
+      byRule({ last: times.map((ms, at) => ({ id: 981 + at, ts: NOW_MS - ms, level: 7 })) });
+    expect(Object.keys(timed(1_000, 0)).join()).not.toContain('id981');
+    expect(timed(0, 0)).toMatchObject({ 'last.id981.level': 7, 'last.id982.level': 7 });
+  });
+
   it('continues the positions that a device has, or that its rule names', () => {
     const both = { 'probes.inlet.temperature': 4, 'probes.0.id': 'inlet' };
     expect(onOwnTopic({ probes: [INLET] }, ['probes.0.temperature'])).toEqual({ ...both, 'probes.0.temperature': 4 });
