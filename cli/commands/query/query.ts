@@ -1,6 +1,8 @@
 import { ago, duration, printResult, table } from '../../../core/command/output.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
+import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
+import { isThousandfold } from '../../../core/units/assumed.ts';
 import { type Answer, GROUPS, parseQuery, type Query, type Row } from '../../../gateway/analytics/queries/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
@@ -10,12 +12,19 @@ export async function query(options: { data: string; json: boolean }, words: str
   // Parses locally, so that a syntax error is reported even while the site is down.
   const asked = parseQuery(text);
   const answer = await callSite(options, GATEWAY.query, { query: { q: text } });
-  return printResult(options.json, answer, () => answerText(answer as Answer, asked));
+  const { rows } = answer as Answer;
+  const metrics = rows.map(({ metric }) => metric ?? ('metric' in asked.source ? asked.source.metric : '') ?? '');
+  // Listing the unknown units reads every device, so it is done only for the metrics that often have one.
+  const mayBeUnknown = !options.json && metrics.some((metric) => isThousandfold(metric) || metric === 'battery');
+  const unknown = mayBeUnknown ? await callSite(options, METRIC_SETTINGS.unknownUnits).catch(() => []) : [];
+  const unitless = unknown.map(({ metric }) => metric);
+  return printResult(options.json, answer, () => answerText(answer as Answer, asked, unitless));
 }
 
-export function answerText(answer: Answer, asked: Query): string {
+/** `unitless` has the metrics whose unit is unknown on some device. */
+export function answerText(answer: Answer, asked: Query, unitless: string[] = []): string {
   const { rows, omitted, atMs, fromMs, relativeError, sources } = answer;
-  const lines = [rows.length === 0 ? 'No matching data.' : rowsText(answer, asked.source), ''];
+  const lines = [rows.length === 0 ? 'No matching data.' : rowsText(answer, asked.source, unitless), ''];
   if (omitted > 0) lines.push(`${omitted} more rows omitted; narrow the query with \`where\` or \`top\`.`);
   const span = fromMs === undefined ? [] : [`of the last ${duration(atMs - fromMs)}`];
   const error = relativeError === 0 ? [] : [`within ${(100 * relativeError).toFixed(1)} %`];
@@ -28,12 +37,12 @@ export function answerText(answer: Answer, asked: Query): string {
   return lines.join('\n');
 }
 
-function rowsText({ rows, atMs, relativeError }: Answer, source: Query['source']): string {
+function rowsText({ rows, atMs, relativeError }: Answer, source: Query['source'], unitless: string[]): string {
   const isCount = !('metric' in source) || (source.kind === 'numbers' && source.aggregate.kind === 'count');
   const text = (value: Row['value'], { metric }: Row): string => {
     if (typeof value !== 'number') return String(value);
     const named = isCount ? undefined : (metric ?? source.metric);
-    const symbol = named === undefined ? undefined : metricOf(named)?.symbol;
+    const symbol = named === undefined || unitless.includes(named) ? undefined : metricOf(named)?.symbol;
     return `${Number(value.toPrecision(relativeError > 0 && !isCount ? 4 : 7))}${symbol ? ` ${symbol}` : ''}`;
   };
   const groups = GROUPS.filter((group) => rows.some((row) => row[group] !== undefined));
