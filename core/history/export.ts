@@ -52,6 +52,8 @@ export interface MetricFacts {
   kind?: NumberKind | undefined;
   /** True if `kind` was itself guessed, so that the readings may contradict it. */
   isGuess?: boolean | undefined;
+  /** The metric is a meter's total of both directions, and the meter has exported. */
+  includesExport?: true;
 }
 
 export interface ExportSite {
@@ -395,17 +397,25 @@ async function* counterRows(
     ? await storedSteps(source as SurveySource, query, (range) => stored(series, range), bill?.edgesMs)
     : undefined;
   let [isHidden, isDoubtful] = [false, false];
+  const isUnknown = unit === '' && Boolean(metricOf(field)?.symbol);
+  const { includesExport } = allEras.describe(device, field);
   const counted: AsyncIterable<Billed> = consumptionOf(source, { ...query, steps, onShare: bill?.onShare });
   for await (const period of bill?.over(counted, periods, warnings) ?? counted) {
     const { fromMs, amount, exported, notes } = period;
     isHidden ||= amount === null;
     isDoubtful ||= notes.has('doubtful');
+    if (isUnknown) notes.add('wrong-unit');
+    if (includesExport) notes.add('includes-export');
     const flows = amount === null || exported === undefined ? [null, null] : [amount + exported, exported];
     const cost = period.cost?.slice(0, series.costColumns?.length) ?? [];
     const cells = [null, null, null, null, amount, unit, [...notes].join(' '), ...flows, null, ...cost];
     yield [fromMs, device, metric, ...cells.map((cell) => (typeof cell === 'number' ? rounded(cell) : cell))];
   }
-  if (unit === '' && metricOf(field)?.symbol && warnings.length < WARNINGS_MAX)
+  if (includesExport && warnings.length < WARNINGS_MAX)
+    warnings.push(
+      `${JSON.stringify(metric)} of ${JSON.stringify(device)} includes the export, so its figures are wrong. Give its role to ${JSON.stringify(`${metric}_import`)}.`,
+    );
+  if (isUnknown && warnings.length < WARNINGS_MAX)
     warnings.push(
       `The unit of ${JSON.stringify(metric)} of ${JSON.stringify(device)} is unknown, so it has no cost. Confirm it on the console's Home page, or see \`lattice metric units\`.`,
     );

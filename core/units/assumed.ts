@@ -58,13 +58,19 @@ export function isGuessDoubtful(
   if (THOUSANDFOLD.test(symbol) && FOREIGN.test(input)) return true;
   if (typeof value !== 'number') return false;
   if (symbol === 'V') return Math.abs(value) > LIKELY_MAX.V;
-  if (symbol === 'A') {
-    const [volts, watts] = ['voltage', 'power'].map((name) => Number(values[metric.replace('current', name)]));
-    const ratio = Math.abs((value * Number(volts)) / Number(watts));
-    return Number.isFinite(ratio) ? ratio > APPARENT_RATIO_MAX : Math.abs(value) > LIKELY_MAX.A;
-  }
+  const beside = (name: string): number => Number(values[metric.replace('current', name)]);
+  if (symbol === 'A') return isCurrentDoubtful(value, beside('voltage'), beside('power'));
   const [min, max] = physicalRange(metric, false) ?? [value, value];
   return value < min || value > max;
+}
+
+/** Whether a current is unlikely to be in amperes. `volts` and `watts` are NaN if the device does not send them. */
+export function isCurrentDoubtful(current: number, volts: number, watts: number): boolean {
+  const ratio = Math.abs((current * volts) / watts);
+  // In standby, a mains filter draws a small current but almost no power.
+  return (
+    Math.abs(current) >= 1 && (Number.isFinite(ratio) ? ratio > APPARENT_RATIO_MAX : Math.abs(current) > LIKELY_MAX.A)
+  );
 }
 
 /** The settings for a metric that is sent in `given`. A known metric is converted from it, and any other takes it. Throws USAGE. */

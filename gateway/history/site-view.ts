@@ -31,7 +31,7 @@ export interface SiteView extends Pick<ExportSite, 'sees' | 'erasOf' | 'hasRole'
  */
 export function factsOf(
   metric: string,
-  { units, roles, kinds, meta, guessed = [] }: Partial<DeviceEntry> & { guessed?: string[] } = {},
+  { metrics, units, roles, kinds, meta, guessed = [] }: Partial<DeviceEntry> & { guessed?: string[] } = {},
   setting?: MetricSetting,
 ): ReturnType<ExportSite['describe']> {
   const own = <T>(all: Record<string, T> = {}): T | undefined => (Object.hasOwn(all, metric) ? all[metric] : undefined);
@@ -42,5 +42,6 @@ export function factsOf(
   const isGuess = guessed.includes(metric) || (isModbus && statedKindOf(metric, setting) === undefined);
   // A scale may have changed the unit that the name states.
   const none = Math.abs(setting?.scale ?? 1) !== 1 && unitInName(metric) ? '' : undefined;
-  return { unit: own(units) ?? setting?.unit ?? none, kind, isGuess };
+  const includesExport = own(kinds) === 'measurement' && Number(metrics?.[`${metric}_export`]) > 0;
+  return { unit: own(units) ?? setting?.unit ?? none, kind, isGuess, ...(includesExport && { includesExport }) };
 }

@@ -46,6 +46,10 @@ it('asks nothing of Tasmota, Shelly, ESPHome and zigbee2mqtt, even under a rule'
   await cli('input add tele/refined/SENSOR --rename voltage=mains');
   for (const device of ['kettle', 'refined'])
     await publish(`tele/${device}/SENSOR`, { ENERGY: { Total: 57, Power: 1_000, Current: 80, Voltage: 230 } });
+  await cli('input add tele/late/STATE --rename uptime=up');
+  await publish('tele/late/STATE', { UptimeSec: 5 });
+  await publish('tele/late/SENSOR', { ENERGY: { Total: 57, Power: 1_000 } });
+  await shows('late', { metrics: { energy: 57 } });
   await publish('shellies/plug-1/relay/0/power', '1000');
   await publish('shellies/plug-1/relay/0/energy', '6000');
   await publish('shellyplus1pm-a1/status/switch:0', { id: 0, apower: 9, current: 0.1, aenergy: { total: 57_000 } });
@@ -118,6 +122,7 @@ it("bills a rule's energy only once its unit is confirmed, for the past and for 
   ]);
   await eventually(async () => expect(await bill('a')).toMatch(/24,?000/));
   expect(await bill('a')).not.toMatch(/kWh|7,?200/);
+  expect(await bill('a')).toContain('wrong-unit');
 
   await cli('metric set a energy --sent-in Wh --all');
   await cli('metric set a power --sent-in W --all');
@@ -129,13 +134,27 @@ it("bills a rule's energy only once its unit is confirmed, for the past and for 
   expect(await cli('data export --device b --metric energy')).toContain('24500');
 });
 
+it("corrects a rule's confirmation, but not the one of a single device", async () => {
+  await cli('input add clamps/{device}');
+  for (const device of ['own', 'first', 'second']) await publish(`clamps/${device}`, { current: 5 });
+  await asks([{ metric: 'current', devices: 3 }]);
+  await cli('metric set own current --sent-in uA');
+  await cli('metric set first current --sent-in mA --all');
+  await cli('metric set first current --sent-in A --all');
+  await shows('own', { settings: { current: { sentIn: 'uA' } } });
+  await shows('second', { settings: { current: { sentIn: 'A' } } });
+});
+
 it("doubts the manual's units on Lattice's own topics only if the values contradict them", async () => {
   await publish('mesh/v1/home/right/state', ...dayOf(1), { current: 4.3, voltage: 230, power: 1_000 });
-  await publish('mesh/v1/home/wrong/state', ...dayOf(1_000), { current: 83.5, pressure: 101_325, vcc: 1 });
+  await publish('mesh/v1/home/idle/state', { current: 0.2, voltage: 230, power: 0.1 });
+  const ends = dayOf(1_000).filter((_, hour) => hour % 24 === 0);
+  await publish('mesh/v1/home/wrong/state', ...ends, { current: 83.5 }, { current: 40, pressure: 101_325, vcc: 1 });
   await asks(['current', 'energy', 'pressure'].map((metric) => ({ device: 'wrong', metric })));
   await eventually(async () => expect(await bill('right')).toContain('7.20'));
   expect(await bill('wrong')).not.toMatch(/kWh|7,?200/);
-  expect(await cli('device show wrong')).not.toMatch(/83\.5 A|101325 hPa|24500 kWh/);
+  expect(await cli('device show wrong')).not.toMatch(/40 A|101325 hPa|24500 kWh/);
+  await eventually(async () => expect(await cli('query last(current)')).toMatch(/wrong +40 +\d/));
   await expect(cli('metric set wrong current --sent-in mA --all')).rejects.toThrow('no model and no input rule');
 });
 
@@ -154,6 +173,27 @@ it('follows a numeric id from message to message', async () => {
   const ids = [1, 1, 1, 1, 2];
   await publish('mesh/v1/home/tank/state', ...ids.map((id) => ({ probes: [{ id, level: id * 10 }] })));
   await shows('tank', { metrics: { 'probes.id1.level': 10, 'probes.id2.level': 20 } });
+});
+
+it('tells entries of the same type apart by their ids, and reports a list that it cannot split', async () => {
+  const [inlet, outlet] = ['inlet', 'outlet'].map((id, at) => ({ id, type: 'temperature', value: 4 + 57 * at }));
+  await publish('mesh/v1/home/boiler/state', { probes: [inlet, outlet] }, { probes: [{ ...outlet, value: 62 }] });
+  await shows('boiler', { metrics: { 'probes.inlet.value': 4, 'probes.outlet.value': 62 } });
+  await publish(
+    'loops/pair',
+    ['inlet', 'outlet'].map((id) => ({ id, temperature: 4 })),
+  );
+  await shows('pair', { issues: [{ field: 'id' }] });
+});
+
+it("reports a role that a meter's sum got before its export was known", async () => {
+  const hours = [0, 12, 24].map((hour) => ({ ts: DAY_START_MS + hour * HOUR_MS, energy: 30 + hour / 6 }));
+  await publish('mesh/v1/home/main/state', ...hours);
+  await shows('main', { metrics: { energy: 34 } });
+  await cli('meter set main:energy consumer');
+  await publish('mesh/v1/home/main/state', { energy: 34, energy_import: 11, energy_export: 23 });
+  await eventually(async () => expect(await bill('main')).toContain('includes-export'));
+  await cli('meter remove main:energy');
 });
 
 it.each(sweep(['sdm120'], ['sdm120', 'sdm630']))(

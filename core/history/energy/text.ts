@@ -36,6 +36,7 @@ export const NOTES: Record<string, string> = {
   'unknown-kind':
     "the readings do not rise like a meter's; if each is the use in an interval, set that as the metric's kind",
   'wrong-unit': "a meter's unit is unknown or does not fit",
+  'includes-export': "wrong, as the meter's total includes its export: give the role to its import instead",
   'unmetered-source': 'what generates the export has no meter',
   'no-export-meter': 'too high if any solar power is exported',
   'runs-backwards': 'an export meter also ran backwards, which is not counted',

@@ -6,6 +6,7 @@ import { recordDamage } from '../../../core/files/index.ts';
 import { type DeviceMeta, deviceKey, isProbe, type StateStatus, type Values } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, HlcClock } from '../../../core/time/index.ts';
+import { guessesUnits } from '../../../core/units/assumed.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
 import { FormulaBook, MetricSettings, Samples } from '../../metrics/index.ts';
@@ -316,7 +317,9 @@ export class FleetState {
     const key = deviceKey(site, device);
     if (address !== undefined) this.#set(key, ADDRESS_LEAF, address);
     if (route !== undefined) this.#set(key, ROUTE_LEAF, JSON.stringify(route));
-    if (this.#get(key, INPUT_LEAF) === undefined) this.#set(key, INPUT_LEAF, input);
+    const first = this.#get(key, INPUT_LEAF);
+    // A firmware's decoder knows the device's units, even if a rule has happened to read its first message.
+    if (first === undefined || (first === 'rule' && !guessesUnits(input))) this.#set(key, INPUT_LEAF, input);
   }
 
   clearInput(site: string, device: string): void {

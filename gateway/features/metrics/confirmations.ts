@@ -9,7 +9,7 @@ import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { DeviceChange } from '../../metrics/index.ts';
 import { Column, type ReadingBatch, Shape } from '../../series/index.ts';
 import type { Site } from '../../wiring/index.ts';
-import { checkEnergy } from './energy-check.ts';
+import { misfitsOf } from './misfits.ts';
 import { refuse } from './site-metrics.ts';
 
 const confirmationSchema = z.object({
@@ -66,7 +66,7 @@ export class Confirmations {
 
   observe(batch: ReadingBatch, from: number, to: number): void {
     for (let index = from; index < to; index++) {
-      const [shape, misfits] = [batch.shapes[index] as Shape, checkEnergy(batch, index)];
+      const [shape, misfits] = [batch.shapes[index] as Shape, misfitsOf(batch, index)];
       if (misfits === undefined && IS_SEEN.get(shape)) continue;
       IS_SEEN.set(shape, true);
       for (const metric of misfits ?? []) this.#site.state.noteMisfit(shape.device.key, metric);
@@ -110,14 +110,15 @@ export class Confirmations {
     );
   }
 
-  /** Saves a confirmation, and applies it to the devices that have a guess or an earlier confirmation. The caller audits it. */
+  /** Saves a confirmation, and applies it to the devices that have a guess, or the unit that it replaces. The caller audits it. */
   async confirm(added: Confirmation): Promise<void> {
+    let replaced: Confirmation | undefined;
     await this.#site.collections.of(CONFIRMED_UNITS).change('', undefined, (all = []) => {
-      const others = all.filter((each) => each.metric !== added.metric || !isSameGroup(each, added));
-      return [...others, added].slice(-CONFIRMATIONS_MAX);
+      replaced = all.find((each) => each.metric === added.metric && isSameGroup(each, added));
+      return [...all.filter((each) => each !== replaced), added].slice(-CONFIRMATIONS_MAX);
     });
     const changes: DeviceChange[] = [];
-    for await (const entry of this.#entries()) changes.push(...changesOf(entry, [added], true));
+    for await (const entry of this.#entries()) changes.push(...changesOf(entry, [added], replaced?.sentIn));
     await this.#site.state.settings.change(changes);
   }
 
@@ -133,7 +134,7 @@ export class Confirmations {
       const changes: DeviceChange[] = [];
       for await (const names of inSlices(all.length > 0 ? due : [])) {
         const entries = names.flatMap((name) => state.devices.get(config.site, name) ?? []);
-        changes.push(...entries.flatMap((entry) => changesOf(entry, all, false)));
+        changes.push(...entries.flatMap((entry) => changesOf(entry, all)));
       }
       await state.settings.change(changes);
     } catch (error) {
@@ -151,10 +152,10 @@ export class Confirmations {
   }
 }
 
-function changesOf(entry: DeviceEntry, all: readonly Confirmation[], replaces: boolean): DeviceChange[] {
+function changesOf(entry: DeviceEntry, all: readonly Confirmation[], replacedUnit?: string): DeviceChange[] {
   return all.flatMap(({ metric, sentIn: unit, label, ...group }): DeviceChange[] => {
     const setting = entry.settings?.[metric];
-    const isOpen = entry.guessedUnits?.includes(metric) || (replaces && setting?.sentIn !== undefined);
+    const isOpen = entry.guessedUnits?.includes(metric) || (replacedUnit && setting?.sentIn === replacedUnit);
     if (!isOpen || !isSameGroup(group, groupOf(entry))) return [];
     const change = { ...sentIn(metric, unit), sentIn: unit, ...(label && !setting?.label && { label }) };
     return [[deviceKey(entry.site, entry.device), metric, change]];
