@@ -43,7 +43,7 @@ export async function startStore(
   await useEncryption(config);
   trustConfigured(config.tls);
   const authenticator = new Authenticator({ ...config, clock });
-  const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log });
+  const accounts = followAccounts({ ...config, directory: authenticator.directory, clock, log, role: 'store' });
   const engine = await openEngine({
     dataDir: config.dataDir,
     clock,

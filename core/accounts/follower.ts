@@ -26,6 +26,8 @@ export interface FollowerOptions extends AccountScope, BrokerConnectorOptions {
   /** Holds the cache, which keeps revocations in force after a restart while no broker is reachable. */
   dataDir: string | undefined;
   clock: Clock;
+  /** The role to log in with if the process has the site key. Only a store may send audit notices. */
+  role?: 'console' | 'store';
 }
 
 /**
@@ -33,7 +35,7 @@ export interface FollowerOptions extends AccountScope, BrokerConnectorOptions {
  * leaves the directory incomplete until a broker has sent every record. Throws FORMAT_UNSUPPORTED.
  */
 export function followAccounts(options: FollowerOptions) {
-  const { site, directory, dataDir, clock, log } = options;
+  const { site, directory, dataDir, clock, log, role = 'console' } = options;
   const own = dataDir === undefined ? 'missing' : readAccountCache(dataDir);
   // If this process has no cache, use that of another process in the mesh, so that revocations stay in force.
   const others = own === 'missing' && dataDir !== undefined ? cachesOfMesh(dirname(resolve(dataDir))) : [];
@@ -70,7 +72,7 @@ export function followAccounts(options: FollowerOptions) {
   };
 
   const login = () => ({
-    ...ownLogin(options, 'console', 'console'),
+    ...ownLogin(options, role, role),
     clientId: '',
     keepalive: KEEPALIVE_S,
     timerVariant: coarseKeepalive,

@@ -213,8 +213,7 @@ it("follows a gateway's locations, formulas and renames over MQTT, InfluxQL and 
     expect(await scrape(OPERATOR)).toContain('gain');
   });
   expect(await scrape()).not.toMatch(/gain|vault/);
-  // The store learns of the formula from the broker, and so a moment later.
-  await eventually(async () => expect(await query(store.url, 'SELECT gain FROM reading')).not.toContain('values'));
+  expect(await query(store.url, 'SELECT gain FROM reading')).not.toContain('values');
   await change('table/label', { location: 'Office' });
   await expectSeen([]);
 });
