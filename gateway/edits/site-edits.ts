@@ -16,7 +16,13 @@ import { limitOf } from './stores.ts';
 export type AddMove = (atMs?: number, replacement?: Replacement) => Promise<string>;
 
 export interface SiteEditsOptions {
-  config: { id: string; site: string; store: StoreConfig; copies: readonly StoreConfig[] };
+  config: {
+    id: string;
+    site: string;
+    store: StoreConfig;
+    copies: readonly StoreConfig[];
+    trustedAccounts: readonly string[];
+  };
   log: EditLog;
   names: DeviceNames;
   store: Reader;
@@ -195,7 +201,7 @@ export class SiteEdits {
     { to: successor, keep, interleave, dryRun }: MergeRequest,
     who: Requester,
   ): Promise<MoveResponse> {
-    const { names, calibrationsOf, isFlashed, nowMs } = this.#options;
+    const { config, names, calibrationsOf, isFlashed, liveDevices, nowMs } = this.#options;
     if (old === successor) throw new LatticeError('USAGE', 'Give two different devices.');
     const [from, to] = keep === 'new' ? [old, successor] : [successor, old];
     const resumed = this.#unfinished(from, to);
@@ -230,12 +236,15 @@ export class SiteEdits {
     const own = names.ownName(old);
     const hasLogin = who.roleOf(own) === 'device' || (who.roleOf(own) === undefined && isFlashed(old));
     const isBehind = (device: string): boolean => names.ownName(device).startsWith(`${own}.`);
-    const sharer = who.hubs.includes(own) ? this.#options.liveDevices().find(isBehind) : undefined;
+    // The devices of a trusted account have no prefix, so any of them may need its login.
+    const sharer = config.trustedAccounts.includes(own)
+      ? 'any device may report'
+      : liveDevices().find(isBehind)?.concat(' reports');
     if (hasLogin && sharer === undefined) {
       Object.assign(move, { revokes: own });
       notes.push(`The login of the replaced sensor ${old} is revoked.`);
     } else {
-      const kept = hasLogin ? ` Its login stays, because ${sharer} reports through it.` : '';
+      const kept = hasLogin ? ` Its login stays, because ${sharer} through it.` : '';
       notes.push(`If the replaced sensor reports again, it appears as ${retired}.${kept}`);
     }
     if (keep === 'new')

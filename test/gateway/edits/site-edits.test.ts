@@ -10,13 +10,19 @@ async function site(timesMs: Record<string, number[]>, units: Record<string, Rec
   const [{ client }, log] = [await historyStore(), memoryLog('test')];
   await client.write(Object.entries(timesMs).flatMap(([name, all]) => all.map((ms) => point(name, ms, { gas: 1 }))));
   const edits = new SiteEdits({
-    config: { id: 'a', site: 'test', store: storeTargetSchema.parse({ url: 'http://127.0.0.1' }), copies: [] },
+    config: {
+      id: 'a',
+      site: 'test',
+      store: storeTargetSchema.parse({ url: 'http://127.0.0.1' }),
+      copies: [],
+      trustedAccounts: ['shared'],
+    },
     log,
     names: new DeviceNames(log),
     store: Object.assign(client, { database: 'lattice' }),
     timeZone: 'UTC',
     nowMs: () => START_MS + HOUR_MS,
-    liveDevices: () => [],
+    liveDevices: () => Object.keys(timesMs),
     inputOf: (device) => (device.startsWith('z.') ? 'zigbee2mqtt' : undefined),
     isFlashed: () => false,
     unitsOf: (device) => units[device] ?? {},
@@ -39,6 +45,12 @@ test('revokes a login only if the replaced sensor has one', async () => {
   const merge = await site({ 'z.old': [0], old: [0], new: [1_000] });
   expect((await merge('old', 'new')).notes.join()).toContain('old is revoked');
   expect((await merge('z.old', 'new')).notes.join()).not.toContain('revoked');
+});
+
+test('keeps a login through which other devices report', async () => {
+  const merge = await site({ station: [0], 'station.soil': [0], shared: [0], new: [1_000] });
+  expect((await merge('station', 'new')).notes.join()).toContain('stays, because station.soil reports');
+  expect((await merge('shared', 'new')).notes.join()).toContain('stays, because any device may report');
 });
 
 test('refuses to join a metric in two units, and says how to convert it', async () => {
