@@ -27,12 +27,15 @@ export function changedRecord(
   return withRevocations(before, { ...rest, ...(scope && { scope: scopeSchema.parse(scope) }) });
 }
 
+/** Whether a deny may be meant to hide devices. */
+export const isDeviceDeny = (filter: string): boolean => !filter.startsWith('$SYS/');
+
 /** Readers and staff also read over HTTP, where there are no topics, so a deny would only seem to hide a device from them. Throws USAGE. */
 export function assertDeniesHold(name: string, before: AccountRecord | undefined, after: AccountRecord): void {
   if (after.isRemoved || (after.role !== 'reader' && after.role !== 'staff')) return;
   // A demotion must never fail, so an operator's denies count as known.
   const known = before?.role === 'client' ? [] : (before?.acl?.deny ?? []);
-  const added = after.acl?.deny.find((filter) => !filter.startsWith('$SYS/') && !known.includes(filter));
+  const added = after.acl?.deny.find((filter) => isDeviceDeny(filter) && !known.includes(filter));
   if (added === undefined) return;
   throw new LatticeError(
     'USAGE',

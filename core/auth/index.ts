@@ -1,4 +1,4 @@
-export { type AccountChange, assertDeniesHold, changedRecord } from './account-change.ts';
+export { type AccountChange, assertDeniesHold, changedRecord, isDeviceDeny } from './account-change.ts';
 export { AccountDirectory } from './account-directory.ts';
 export { type AccountGroup, parentsOf } from './account-groups.ts';
 export {

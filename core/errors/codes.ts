@@ -309,6 +309,11 @@ export const ERROR_CODES = {
     what: "A device's client certificate has expired, or expires within 30 days.",
     remedy: 'Run `lattice device rotate NAME --certificate` and install the new files, or remove the device.',
   },
+  DENY_INCOMPLETE: {
+    what: 'A reader or staff user has a deny in their ACL, which hides nothing in the console or over HTTP.',
+    remedy:
+      "Choose the user's devices with `lattice user set NAME --device`, and remove the deny with `lattice user acl NAME --revoke`.",
+  },
   CERTIFICATE_INVALID: {
     what: 'A certificate, key or CA file is unreadable or invalid, or a server has another CA than expected.',
     remedy: 'Use PEM files with an unencrypted key that matches the certificate. `lattice ca export` prints the CA.',

@@ -87,8 +87,9 @@ export function* reportedProblems(site: SiteFacts): Generator<Problem> {
   for (const { id, problems = [] } of [...brokers, ...gateways]) {
     for (const problem of problems) {
       const { code, reason } = problem;
-      // Every gateway reports the fleet's certificates and the nodes to upgrade, and equal lines are shown once.
-      const source = code === 'CERTIFICATE_EXPIRING' || code === 'VERSION_MISMATCH' ? code : `${code}, on ${id}`;
+      // Every gateway reports the fleet's certificates, the users' denies and the nodes to upgrade, and equal lines are shown once.
+      const isShared = code === 'CERTIFICATE_EXPIRING' || code === 'DENY_INCOMPLETE' || code === 'VERSION_MISMATCH';
+      const source = isShared ? code : `${code}, on ${id}`;
       const line = isDeviceProblem(problem) ? `${reason} (${source})` : `${id} is unhealthy (${code}): ${reason}`;
       yield { ...problem, part: id, line };
     }

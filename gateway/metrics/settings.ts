@@ -138,16 +138,29 @@ export class MetricSettings {
     return calibrated((value - (old.offset ?? 0)) / (old.scale ?? 1), now.scale ?? 1, now.offset ?? 0);
   }
 
-  /** The present formulas of a site's devices, and the past ones. `?` stands for those that are no longer remembered. */
+  /** The present formulas of a site's devices, and the past and planned ones. `?` stands for those that are no longer remembered. */
   *formulaVersions(site: string): Generator<{ device: string; metric: string; formula: string; sinceMs: number }> {
     for (const doc of this.#options.shared.state.docs(METRIC_COLLECTION)) {
       for (const { leaf, value } of doc.key.startsWith(`${site}/`) ? doc.leaves() : []) {
-        const [device, metric] = [doc.key.slice(site.length + 1), leaf.slice('=formula.'.length)];
-        for (const [sinceMs, formula] of leaf.startsWith('=formula.') ? versionsOf(value) : []) {
+        const [device, metric] = [doc.key.slice(site.length + 1), leaf.slice(leaf.indexOf('.') + 1)];
+        for (const [sinceMs, formula] of /^=(?:formula|planned)\./.test(leaf) ? versionsOf(value) : []) {
           if (sinceMs === 0) yield { device, metric, formula: '?', sinceMs };
           else if (typeof formula === 'string') yield { device, metric, formula, sinceMs };
         }
       }
+    }
+  }
+
+  /** Runs `work` while every reachable gateway lists a formula that does not apply yet. Throws STATE_FULL, STATE_BEHIND. */
+  async whilePlanned<T>(key: string, metric: string, formula: string, work: () => Promise<T>): Promise<T> {
+    const { shared, nowMs } = this.#options;
+    const place = { collection: METRIC_COLLECTION, key, leaf: `=planned.${metric}` };
+    shared.write(place, [[Math.ceil(nowMs()), formula]]);
+    try {
+      await shared.replicated(TIMEOUT_MS.peers).catch(() => {});
+      return await work();
+    } finally {
+      shared.write(place, undefined);
     }
   }
 

@@ -228,6 +228,7 @@ export function isDeviceProblem({ code }: { code: string }): boolean {
     'ALERT_UNDELIVERED',
     'DEVICE_CLOCK_WRONG',
     'CERTIFICATE_EXPIRING',
+    'DENY_INCOMPLETE',
     'SITE_MOVED',
     'PACKET_TOO_LARGE',
     'AUTH_FAILED',

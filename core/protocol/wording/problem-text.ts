@@ -85,6 +85,8 @@ const BY_CODE: Record<string, Wording> = {
       : `The client certificates of ${count} devices need renewing; the first ${expired ? 'expired' : 'expires'} on ${date}: ${names}.`,
     count !== 1 && expired ? `${expired} can no longer log in.` : 'A device cannot log in with an expired one.',
   ],
+  DENY_INCOMPLETE: ({ user, filter }) =>
+    `The user ${user} is denied ${filter} over MQTT, but can still read its devices in the console and over HTTP.`,
   ROLLOUT_HALTED: ({ rollout, updated, devices, failed, cause }) => [
     `The rollout ${rollout} is halted (${updated} of ${devices} updated, ${failed} failed).`,
     text(cause),

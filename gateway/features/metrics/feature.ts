@@ -2,6 +2,7 @@ import { deviceMetaSchema } from '../../../core/protocol/index.ts';
 import { fieldsOf, storedMetric } from '../../history/index.ts';
 import { Calibration, FormulaStage, FormulaTasks, forEachOutOfRange } from '../../metrics/index.ts';
 import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
+import { scopeFacts } from '../scope-facts/feature.ts';
 import { Confirmations } from './confirmations.ts';
 import { InvalidValues } from './invalid-values.ts';
 import { metricRoutes } from './routes.ts';
@@ -56,6 +57,8 @@ function start(parts: Site): RunningMetrics {
     create: (name) =>
       state.noteMeta(site, name, deviceMetaSchema.parse({ name, manufacturer: 'Lattice', model: 'Virtual device' })),
     forget: (removed) => tasks.forget(removed),
+    guard: (device, metric, formula, apply) =>
+      parts.features.get(scopeFacts)?.beforeFormula(device, metric, formula, apply) ?? apply(),
   });
   const invalid = new InvalidValues({
     settings,

@@ -26,6 +26,8 @@ export interface SiteFormulasOptions {
   /** Lists a virtual device before its first reading. */
   create: (device: string) => void;
   forget: (removed: Formula) => void;
+  /** Calls `apply` once the formula's results will be hidden from the users who may not see its inputs. */
+  guard: <T>(device: string, metric: string, formula: string, apply: () => Promise<T>) => Promise<T>;
 }
 
 /** Checks, adds and removes the formulas of the site's devices. */
@@ -38,7 +40,7 @@ export class SiteFormulas {
 
   /** Adds a formula or replaces one. The result has its present value. Throws USAGE, METRIC_UNKNOWN, ACCOUNT_NOT_FOUND. */
   async add(device: string, request: AddRequest, audit: Audit): Promise<MetricChanged> {
-    const { site, state, metrics, create } = this.#options;
+    const { site, state, metrics, create, guard } = this.#options;
     const { metric, label, maxAgeMs = null } = request;
     const text = respell(request.formula, (input) => metrics.nameOf(input.device ?? device, input.metric));
     const formula = compileFormula(deviceKey(site, device), metric, { formula: text });
@@ -55,11 +57,13 @@ export class SiteFormulas {
     if (unit) checkUnit(metric, unit, undefined);
     const change = { formula: text, virtual: virtual || null, maxAgeMs, unit, label };
     const changed = await metrics.change(device, metric, change, (apply) =>
-      audit(() => {
-        if (entry === undefined) create(device);
-        for (const input of formula.inputs) this.#seed(input);
-        return apply();
-      }),
+      guard(device, metric, text, () =>
+        audit(() => {
+          if (entry === undefined) create(device);
+          for (const input of formula.inputs) this.#seed(input);
+          return apply();
+        }),
+      ),
     );
     const added = state.formulas.get(formula.output) ?? formula;
     const raw = this.#resultOf(added);

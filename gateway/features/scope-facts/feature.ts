@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { FACTS_ACCOUNT, type ScopeFacts } from '../../../core/auth/index.ts';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { FACTS_ACCOUNT, isDeviceDeny, type ScopeFacts } from '../../../core/auth/index.ts';
+import { shellQuote } from '../../../core/command/shell-quote.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { HUB_MEMBERS } from '../../../core/operations/hub.ts';
+import { deviceKey } from '../../../core/protocol/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
+import { delay, OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
@@ -15,20 +17,42 @@ const RETRY_MS = 1_000;
  * failing if, for example, the facts exceed the brokers' packet size limit.
  */
 const FAILURES_MAX = 5;
+const PUBLISHED_MS_MAX = 10_000;
+
+interface RunningFacts extends Running {
+  /** Calls `apply` once the brokers know what a formula reads, so that no result precedes the facts that hide it. Throws UNREACHABLE. */
+  beforeFormula<T>(device: string, metric: string, formula: string, apply: () => Promise<T>): Promise<T>;
+}
 
 /**
  * While any user is restricted to some devices (has a scope), publishes what brokers and stores need to enforce that: device locations,
  * metric formulas and renames, in the FACTS_ACCOUNT record. Every gateway writes the record when its own data changes, since there may be
  * no leader. Only the leader also overwrites a record that merely differs from its data, so that gateways cannot loop.
  */
-export const scopeFacts: Feature = { name: 'scope-facts', start };
+export const scopeFacts: Feature<RunningFacts> = { name: 'scope-facts', start };
 
-function start({ config, clock, authenticator: { directory }, cluster, devices, scopes, state }: Site): Running {
+function start({ config, clock, authenticator: { directory }, cluster, devices, scopes, state }: Site): RunningFacts {
   // A deny must follow a device's renames too.
   const needsFacts = (name: string): boolean =>
     directory.users.has(name) && !!(directory.users.get(name)?.scope ?? directory.records.get(name)?.acl?.deny.length);
   const scoped = new Set(directory.users.keys().filter(needsFacts));
-  const recorded = (): unknown => directory.records.get(FACTS_ACCOUNT)?.['facts'];
+  const recorded = () => directory.records.get(FACTS_ACCOUNT)?.['facts'] as ScopeFacts | undefined;
+  const isPublished = async (device: string, metric: string): Promise<boolean> => {
+    const ofMetric = (facts: ScopeFacts) => facts.formulas.filter((each) => each[0] === device && each[1] === metric);
+    const [own, published] = [await scopes.facts(), recorded()];
+    // Without facts, a user with a scope sees nothing.
+    if (published === undefined) return true;
+    return ofMetric(own).every((entry) => ofMetric(published).some((each) => isDeepStrictEqual(each, entry)));
+  };
+  // Such a deny is refused today, but an upgraded site or a demoted operator may have one.
+  const weakDenies = () =>
+    [...scoped].flatMap((user) => {
+      const { role, acl } = directory.records.get(user) ?? {};
+      const filter = role === 'reader' || role === 'staff' ? acl?.deny.find(isDeviceDeny) : undefined;
+      if (filter === undefined) return [];
+      const advice = ` Choose the user's devices with \`lattice user set ${user} --device NAME\`, then run \`lattice user acl ${user} --revoke ${shellQuote(filter)}\`.`;
+      return findingOf('DENY_INCOMPLETE', { user }, { filter }, advice);
+    });
   let isLeader = cluster.agreement === undefined;
   let written: ScopeFacts | undefined;
   let [failures, cause] = [0, ''];
@@ -84,7 +108,22 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
   update();
   return {
     onEdit: ({ kind }) => kind === 'moveSeen' && update(),
-    findings: () => (failures < FAILURES_MAX ? [] : [findingOf('PUBLISH_REFUSED', { aspect: 'scopes' }, { cause })]),
+    beforeFormula(device, metric, formula, apply) {
+      if (scoped.size === 0) return apply();
+      return state.settings.whilePlanned(deviceKey(config.site, device), metric, formula, async () => {
+        const deadlineMs = clock.monotonicMs() + PUBLISHED_MS_MAX;
+        while (!(await isPublished(device, metric))) {
+          if (clock.monotonicMs() > deadlineMs)
+            throw new LatticeError('UNREACHABLE', 'The brokers have not learned which users may see this metric.');
+          await delay(clock, SETTLE_MS);
+        }
+        return apply();
+      });
+    },
+    findings: () => [
+      ...(failures < FAILURES_MAX ? [] : [findingOf('PUBLISH_REFUSED', { aspect: 'scopes' }, { cause })]),
+      ...weakDenies(),
+    ],
     stop: () => [timer.cancel(), retry.cancel(), unwatch?.()],
   };
 }

@@ -55,6 +55,7 @@ export function formulaNode(shared: SharedState, time = { nowMs: NOW_MS }, isOwn
     forget: (name, metric) => registry.find('home', name)?.forgetMetric(metric),
   });
   const formulas = new SiteFormulas({
+    guard: (_device, _metric, _formula, apply) => apply(),
     site: 'home',
     state,
     metrics,

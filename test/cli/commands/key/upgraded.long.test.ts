@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest';
-import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
-import { loadEndpoints, readSecrets, updateBuiltInUser } from '../../../../core/local-mesh/index.ts';
+import { commandBrokerUrl, loadEndpoints, readSecrets, updateBuiltInUser } from '../../../../core/local-mesh/index.ts';
+import { changeAccount } from '../../../../gateway/admin/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite } from '../../../support/in-process/index.ts';
 
 it('keeps the grants of built-in users from release 0.6.0, unless that release ignored them', async () => {
   const { node } = await startSite();
-  const account = loadEndpoints(node.dataDir);
+  const { site, brokers } = loadEndpoints(node.dataDir);
+  const target = { site, siteKey: readSecrets(node.dataDir)!.siteKey, brokers: brokers.map(commandBrokerUrl) };
   const [updatedMs, acl] = [Date.now(), { publish: ['granted/#'], subscribe: [], deny: ['denied/#'] }];
   for (const name of ['operator', 'reader'] as const) {
     const passwordHash = readSecrets(node.dataDir)?.[name]?.passwordHash;
-    const body = { name, record: { role: name, passwordHash, isRemoved: false, updatedMs, acl } };
-    await gatewayRequest(`${account.gateways[0]?.http}/v1/admin/accounts`, { account, method: 'POST', body });
+    await changeAccount(target, name, { role: name, passwordHash, isRemoved: false, updatedMs, acl });
   }
   // That release ignored a record that a password change had also saved in secrets.json.
   await updateBuiltInUser(node.dataDir, 'reader', { updatedMs });
@@ -25,4 +25,11 @@ it('keeps the grants of built-in users from release 0.6.0, unless that release i
     ['denied', 'granted'],
     ['denied'],
   ]);
+
+  // The reader's deny hides nothing over HTTP.
+  const status = () => node.cli('status').catch(({ message }: Error) => message);
+  await eventually(async () => expect(await status()).toContain("lattice user acl reader --revoke 'denied/#'"));
+  expect(await status()).not.toContain('The user operator is denied');
+  await node.cli('user acl reader --revoke denied/#');
+  await eventually(async () => expect(await status()).not.toContain('DENY_INCOMPLETE'));
 });

@@ -21,16 +21,25 @@ async function startGateways(leaders: boolean[]) {
   cleanup(follower.stop);
   const listeners: (() => void)[] = [];
   let facts: ScopeFacts = FACTS;
+  const whilePlanned = (_key: string, metric: string, _formula: string, work: () => Promise<unknown>) => {
+    facts = { ...facts, formulas: [['bench', metric, [['vault', 'temperature']]]] };
+    for (const listener of listeners) listener();
+    return work();
+  };
   const running = await Promise.all(
     leaders.map((isLeader) =>
       scopeFacts.start({
         config,
-        clock: { wallMs: Date.now, setTimer: (ms: number, run: () => void) => systemClock.setTimer(ms / 10, run) },
+        clock: {
+          wallMs: Date.now,
+          monotonicMs: () => 10 * performance.now(),
+          setTimer: (ms: number, run: () => void) => systemClock.setTimer(ms / 10, run),
+        },
         authenticator: { directory },
         cluster: { agreement: isLeader ? undefined : { onLeadership() {} } },
         devices: { labels: { isLoaded: true, onMoved: (listener: () => void) => listeners.push(listener) } },
         scopes: { facts: async () => facts },
-        state: { shared: {}, settings: { onChange() {} } },
+        state: { shared: {}, settings: { onChange() {}, whilePlanned } },
       } as unknown as Site),
     ),
   );
@@ -41,6 +50,7 @@ async function startGateways(leaders: boolean[]) {
   return {
     directory,
     seen,
+    running,
     findings: () => running.flatMap((each) => each?.findings?.() ?? []),
     locate(count: number): void {
       facts = { ...FACTS, locations: Array.from({ length: count }, (_, at) => [`soil-sensor-${at}`, 'Greenhouse']) };
@@ -60,6 +70,12 @@ it.each([true, false])('keeps the facts while three gateways see many changes (a
   locate(count);
   await eventually(() => expect(seen()).toBe(40), 45_000);
   expect(faults).toEqual([]);
+});
+
+it('applies a formula only once the brokers hide its results', async () => {
+  const { directory, running } = await startGateways([true]);
+  const hidden = async () => scopeViewOf(directory, GREENHOUSE)?.hiddenMetrics('bench');
+  expect(await running[0]?.beforeFormula('bench', 'drop', 'temperature@vault', hidden)).toEqual(['drop']);
 });
 
 it('carries 50,000 locations, and withdraws the facts while they exceed the packet limit', async () => {
