@@ -50,7 +50,7 @@ async function restart(node: TestNode): Promise<void> {
 describeWithNtfy("the site's contact", () => {
   it('hears of a problem once, across a restart, and of its end', async () => {
     const { node, pass, next, unread } = await ownedSite();
-    await expect(node.cli('site set --notify stranger')).rejects.toThrow('There is no contact nobody');
+    await expect(node.cli('site set --notify stranger')).rejects.toThrow('There is no contact stranger');
     await expect(node.cli('alert contact remove owner')).rejects.toThrow("hears of the site's problems");
     await publish(node, '{broken');
     expect(await next()).toMatchObject({
