@@ -7,7 +7,8 @@ RUN npm ci --ignore-scripts && npm pack && npm install --global --prefix /opt/la
 FROM node:26-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates openssh-client rclone && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/lattice /opt/lattice
-ENV PATH=/opt/lattice/bin:$PATH
+# The recovery key that `lattice backup` saves in the configuration folder must outlive the container.
+ENV PATH=/opt/lattice/bin:$PATH XDG_CONFIG_HOME=/data/.config
 RUN install -d -o node -g node /data
 USER node
 # The data folder is /data/.lattice, where `docker exec CONTAINER lattice ...` finds it by default.

@@ -13,7 +13,7 @@ import { makePrivateDirectory, writeFileAtomic } from '../../core/files/index.ts
 export const LOCAL = 'local';
 export const URL_FILE = 'login-url';
 
-const configDir = (): string => resolve(process.env['XDG_CONFIG_HOME'] || join(homedir(), '.config'), 'lattice');
+export const configDir = (): string => resolve(process.env['XDG_CONFIG_HOME'] || join(homedir(), '.config'), 'lattice');
 const currentPath = (): string => join(configDir(), 'current-context');
 export const contextDir = (name: string): string => join(configDir(), 'contexts', name);
 export const isContext = (dataDir: string): boolean => existsSync(join(dataDir, URL_FILE));

@@ -36,6 +36,13 @@ export async function* sealed(
   if (text) yield take();
 }
 
+/** The id of the key that a backup is sealed with. Reads only its first records. */
+export async function sealKeyIdOf(records: AsyncIterable<BackupRecord>): Promise<string | undefined> {
+  for await (const record of records)
+    if (record.type !== 'site') return record.type === 'sealed' ? record.keyId : undefined;
+  return undefined;
+}
+
 /** The JSON of the records in a sealed one. Undefined if none of the keys is its own. Throws BACKUP_DAMAGED. */
 export function unsealed({ keyId, data }: { keyId: string; data: string }, keys: readonly EncryptionKey[]) {
   const key = keys.find(({ id }) => id.toString('hex') === keyId);

@@ -118,7 +118,7 @@ export async function recordAged(checkout: string, release: string): Promise<voi
     const arrives = (device: string, atMs: number): boolean => SENSORS[device]!(atMs);
     await runSensors(site, [START_MS, END_MS - 4 * HOUR_MS], arrives);
     // Continues from a snapshot, since four days of logs would add a megabyte to the archive.
-    await node.cli('backup --unencrypted --snapshot', join(scratch, 'early'));
+    await node.cli('backup --snapshot', join(scratch, 'early'));
     await node.interrupt();
     rmSync(node.dataDir, { recursive: true });
     await node.cli('restore', join(scratch, 'early'));
@@ -134,7 +134,7 @@ export async function recordAged(checkout: string, release: string): Promise<voi
     for (const line of READ_COMMANDS) recorded.outputs[line] = await outputOf(node, line);
     writeFileSync(join(scratch, 'key'), KEY, { mode: 0o600 });
     for (const [file, ...options] of [
-      ['snapshot.tar.gz', '--unencrypted'],
+      ['snapshot.tar.gz'],
       ['snapshot-encrypted.tar.gz', '--encryption-key-file', join(scratch, 'key')],
     ] as const) {
       await node.cli('backup --snapshot', join(scratch, file), ...options);

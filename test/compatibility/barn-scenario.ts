@@ -176,13 +176,13 @@ async function addMeters({ node, clock }: TestSite, barn: Barn, scratch: string)
 
 /** Takes snapshots, of which the first vanishes. */
 async function loseSnapshot({ node, clock }: TestSite, folder: string): Promise<void> {
-  await node.cli('backup --unencrypted --snapshot', folder);
+  await node.cli('backup --snapshot', folder);
   const first = globSync(join(folder, '*.{snapshot,mirror}'));
   await clock.advance(2_000);
-  await node.cli('backup --unencrypted --snapshot', folder);
+  await node.cli('backup --snapshot', folder);
   for (const file of first) rmSync(file);
   await clock.advance(2_000);
-  await node.cli('backup --unencrypted --snapshot', folder);
+  await node.cli('backup --snapshot', folder);
   await assert.rejects(node.cli('status'), /BACKUP_FAILED/);
 }
 

@@ -159,7 +159,7 @@ export async function recordFeatures(checkout: string, release: string): Promise
     site.outputs['boards'] = (await call<{ boards: unknown[] }>(node, 'GET', '/boards')).boards;
     // On a busy machine a poll may fail, which adds fields that a healthy site lacks.
     const fields = (await featureFields(node)).filter((line) => !line.includes('.poll.error'));
-    await command(node, 'backup', fixturePath(release, 'features.backup'), '--force', '--unencrypted');
+    await command(node, 'backup', fixturePath(release, 'features.backup'), '--force');
     await killUnderLoad(node, site);
     const recorded: FeatureSite = { ...site, uploads, links, fields };
     writeFileSync(join(node.dataDir, 'recorded.json'), JSON.stringify(recorded, null, 2));

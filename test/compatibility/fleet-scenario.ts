@@ -104,7 +104,7 @@ export async function recordFleet(checkout: string, release: string): Promise<vo
     }
     await cli(node, `alert ack warm --device fr-1 --comment 'On my way'`);
     site.outputs['definitions'] = [await definitions(node)];
-    await command(node, 'backup', fixturePath(release, 'fleet.backup'), '--force', '--unencrypted');
+    await command(node, 'backup', fixturePath(release, 'fleet.backup'), '--force');
     await killUnderLoad(node, site);
     writeFileSync(join(node.dataDir, 'recorded.json'), JSON.stringify(site, null, 2));
     archiveData(node.dataDir, fixturePath(release, 'fleet.tar.gz'));

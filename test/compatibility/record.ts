@@ -80,6 +80,8 @@ if (release === undefined) throw new Error(`releases.ts does not list the commit
 const archive = fixturePath(release, 'data.tar.gz');
 const snapshot = fixturePath(release, 'surface.json');
 mkdirSync(dirname(archive), { recursive: true });
+// The recovery keys that `lattice backup` saves belong with the recorded backups.
+process.env['XDG_CONFIG_HOME'] = fixturePath(release, 'config');
 console.log(`Recording ${release} into ${dirname(archive)}`);
 if (!existsSync(snapshot)) writeFileSync(snapshot, `${JSON.stringify(await surfaceOf(checkout), null, 2)}\n`);
 if (!existsSync(archive)) await recordData(checkout, archive);

@@ -20,7 +20,7 @@ import {
   TOTALS,
   WEBHOOK_PORT,
 } from './aged-scenario.ts';
-import { type Archive, extractData, releases } from './releases.ts';
+import { type Archive, extractData, releases, useSavedKeys } from './releases.ts';
 import { KEY, prepareNode, recordedSite, rows, startNode } from './serve-scenario.ts';
 
 const OPENED_MS = END_MS + 2 * MINUTE_MS;
@@ -29,6 +29,7 @@ async function restore(release: string, file: Archive, node: TestMesh): Promise<
   const folder = mkdtempSync(join(tmpdir(), 'lattice-snapshot-'));
   try {
     extractData(release, folder, file);
+    useSavedKeys(release);
     if (file === 'snapshot.tar.gz') return void (await node.cli('restore', folder));
     writeFileSync(join(folder, 'key'), KEY, { mode: 0o600 });
     const options = ['--encryption-key-file', join(folder, 'key'), '--data', node.dataDir];

@@ -26,7 +26,7 @@ import {
   zigbeeLists,
   zwaveMessages,
 } from './barn-scenario.ts';
-import { extractData, fixturePath, releases } from './releases.ts';
+import { backupOf, extractData, releases } from './releases.ts';
 import { connectTo } from './scenario.ts';
 import { HISTORY, prepareNode, recordedSite, rows } from './serve-scenario.ts';
 
@@ -150,7 +150,7 @@ describe.each(releases('trial.tar.gz'))('the backup of %s', (release) => {
     const [original, node] = [await scratchFolder(), await TestNode.prepare()];
     onTestFinished(() => node.destroy());
     extractData(release, original, 'serve.tar.gz');
-    await node.cli('restore', fixturePath(release, 'site.backup'));
+    await node.cli('restore', backupOf(release, 'site.backup'));
     await node.up();
     const pinsIn = (folder: string): string[] =>
       ['server.pem', 'server-rsa.pem'].map((name) =>

@@ -6,7 +6,7 @@ import { patiently } from '../support/patiently.ts';
 import { firstOf } from '../support/tier.ts';
 import { type Peers, startPeers } from './feature-peers.ts';
 import { call, cli, DAY, type FeatureSite, featureFields, plugIn, report, upload } from './feature-scenario.ts';
-import { extractData, fixturePath, releases } from './releases.ts';
+import { backupOf, extractData, releases } from './releases.ts';
 import { HISTORY, publishAs, recordedSite, rows } from './serve-scenario.ts';
 
 const FIXTURES = ['features.tar.gz', 'features.backup'] as const;
@@ -25,8 +25,7 @@ describe.each(firstOf(CASES))('%s of %s', (file, release) => {
     peers = await startPeers(300);
     node = await TestNode.prepare();
     if (file === 'features.tar.gz') extractData(release, node.dataDir, file);
-    else
-      expect(await lattice('restore', fixturePath(release, file), '--data', node.dataDir)).toMatchObject({ code: 0 });
+    else expect(await lattice('restore', backupOf(release, file), '--data', node.dataDir)).toMatchObject({ code: 0 });
     await node.up();
   });
   afterAll(async () => {

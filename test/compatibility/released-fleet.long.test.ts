@@ -9,7 +9,7 @@ import { describeWithPeers } from '../support/peers.ts';
 import { firstOf, sweep } from '../support/tier.ts';
 import { call, report } from './feature-scenario.ts';
 import { definitions, RECORDED_MS, startContact } from './fleet-scenario.ts';
-import { extractData, fixturePath, releases } from './releases.ts';
+import { backupOf, extractData, releases } from './releases.ts';
 import { HOUR_MS, prepareNode, publishAs, recordedSite, rows } from './serve-scenario.ts';
 
 const KILL_AT_WRITE = { NODE_OPTIONS: `--require=${join(import.meta.dirname, '../support/kill-at-write.cjs')}` };
@@ -42,7 +42,7 @@ function suite(release: string): void {
     onTestFinished(() => node.destroy().finally(() => clock.destroy()));
     if (!isBackup) extractData(release, node.dataDir, 'fleet.tar.gz');
     else
-      expect(await lattice('restore', fixturePath(release, 'fleet.backup'), '--data', node.dataDir)).toMatchObject({
+      expect(await lattice('restore', backupOf(release, 'fleet.backup'), '--data', node.dataDir)).toMatchObject({
         code: 0,
       });
     return node;

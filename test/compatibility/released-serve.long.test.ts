@@ -10,7 +10,7 @@ import { lattice, type TestMesh } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';
 import { sweep } from '../support/tier.ts';
 import { Outputs } from './outputs.ts';
-import { extractData, fixturePath, releases } from './releases.ts';
+import { backupOf, extractData, fixturePath, releases } from './releases.ts';
 import { isRemoved } from './removed.ts';
 import { command, connectTo } from './scenario.ts';
 import {
@@ -38,8 +38,7 @@ describe.each(sweep(FEW, CASES))('%s of %s under lattice serve', (file, release)
     // An encrypted node runs as a separate process, since an encryption key applies to the whole process.
     node = await (isEncrypted ? prepareNode() : TestNode.prepare());
     if (file !== 'site.backup') extractData(release, node.dataDir, file);
-    else
-      expect(await lattice('restore', fixturePath(release, file), '--data', node.dataDir)).toMatchObject({ code: 0 });
+    else expect(await lattice('restore', backupOf(release, file), '--data', node.dataDir)).toMatchObject({ code: 0 });
     keyFolder = await startNode(node, isEncrypted);
   });
   afterAll(async () => {

@@ -1,8 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, globSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
+import { savedKeysDir } from '../../cli/commands/backup/saved-keys.ts';
+import { errnoOf } from '../../core/errors/index.ts';
 
 /** The commit of each release, oldest first. */
 export const RELEASES: Record<string, string> = {
@@ -19,6 +21,7 @@ export type Archive =
   `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop' | 'aged' | 'snapshot' | 'snapshot-encrypted' | 'barn' | 'barn-hub' | 'trial' | 'fleet'}.tar.gz`;
 type Fixture =
   | Archive
+  | 'config'
   | 'surface.json'
   | 'outputs.json'
   | 'site.backup'
@@ -48,6 +51,23 @@ export function releases(file: Fixture = 'data.tar.gz'): string[] {
 
 export function fixturePath(release: string, file: Fixture): string {
   return join(import.meta.dirname, 'releases', release, file);
+}
+
+/** Gives the test's user the recovery keys that the release's `lattice backup` saved. A link appears whole, also to parallel tests. */
+export function useSavedKeys(release: string): void {
+  mkdirSync(savedKeysDir(), { recursive: true });
+  for (const file of globSync(join(fixturePath(release, 'config'), 'lattice/recovery-keys/*')))
+    try {
+      symlinkSync(file, join(savedKeysDir(), basename(file)));
+    } catch (error) {
+      if (errnoOf(error) !== 'EEXIST') throw error;
+    }
+}
+
+/** The path of a backup file that `lattice restore` can open. */
+export function backupOf(release: string, file: Extract<Fixture, `${string}.backup`>): string {
+  useSavedKeys(release);
+  return fixturePath(release, file);
 }
 
 /** The dashboards that the release pushed to Grafana, in both query languages. From 0.5.0, the embedded store has its own. */

@@ -80,7 +80,7 @@ export async function recordServe(checkout: string, release: string, isEncrypted
     await addReadings(node, site, scratch);
     await command(node, 'device', 'set', 'freezer', '--label', 'Tiefkühler', '--location', 'Cold room');
     for (const line of READ_COMMANDS) site.outputs[line] = await command(node, ...line.split(' '));
-    if (!isEncrypted) await command(node, 'backup', fixturePath(release, 'site.backup'), '--force', '--unencrypted');
+    if (!isEncrypted) await command(node, 'backup', fixturePath(release, 'site.backup'), '--force');
     await killUnderLoad(node, site);
     writeFileSync(join(node.dataDir, 'recorded.json'), JSON.stringify(site, null, 2));
     archiveData(node.dataDir, fixturePath(release, isEncrypted ? 'serve-encrypted.tar.gz' : 'serve.tar.gz'));

@@ -81,12 +81,12 @@ it('leads from an empty folder to a sensor, an alert, a fan and a backup', async
   expect(plug()).toContain('Fan ON');
   await follow(/fan:relay +off +off /);
   expect(plug()).toMatch(/Fan ON.*Fan OFF/s);
-  await follow(/need the recovery key/);
+  await follow(/1 alert rule/);
   await follow(/Balanced/);
   expect(steps).toEqual([]);
 
   const backups = join(home, 'site/greenhouse-backups');
-  await run(process.execPath, [ENTRY, 'restore', backups, '--without-key', '--data', join(home, 'copy')]);
+  expect(await type([`lattice restore ${backups} --data ${join(home, 'copy')}`])).toMatch(/1 alert rule/);
   const engine = await openHere(join(home, 'copy/store'));
   let points = '';
   for (const database of engine.databases()) for await (const text of exportDatabase(database)) points += text;

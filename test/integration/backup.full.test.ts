@@ -69,7 +69,7 @@ beforeAll(async () => {
   );
   await device.endAsync();
 
-  expect(await json('backup --unencrypted site.backup')).toMatchObject({
+  expect(await json('backup site.backup')).toMatchObject({
     readings: READINGS,
     keys: 1,
     alertRules: 1,

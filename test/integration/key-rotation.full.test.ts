@@ -133,7 +133,7 @@ describe('key rotation under `up`', () => {
 
   it('restores a backup of the rotated site', async () => {
     const file = join(laptop.folder, 'site.backup');
-    await mesh.json(`backup --unencrypted ${file}`);
+    await mesh.json(`backup ${file}`);
     await mesh.interrupt();
     mesh = await (IS_FULL ? TestMesh : TestNode).prepare();
     meshes.push(mesh);

@@ -97,11 +97,9 @@ it('restores three nodes as one, from a snapshot that a login context took', asy
   await shell.output(`login ${gateways[0]?.http} --password ${password}`);
   const before = await contentsOf(site.node);
   const folder = join(shell.folder, 'usb');
-  expect(await shell.json(`backup --unencrypted --snapshot ${folder}`)).toMatchObject({ missing: [] });
+  expect(await shell.json(`backup --snapshot ${folder}`)).toMatchObject({ missing: [] });
   await site.nodes[2]?.interrupt();
-  await patiently(async () =>
-    expect((await shell.run(`backup --unencrypted --snapshot ${folder}`)).stdout).toContain('snapshot 2'),
-  );
+  await patiently(async () => expect((await shell.run(`backup --snapshot ${folder}`)).stdout).toContain('snapshot 2'));
   await Promise.all(site.nodes.splice(0).map((node) => node.destroy()));
   site.nodes.push(await TestNode.prepare());
   await site.node.cli(`restore ${folder} --snapshot ${sweep(2, 1)}`);

@@ -69,7 +69,7 @@ it('retires a node with damaged hour rollups, and loses no reading [full]', asyn
 it('repairs a sealed month from a restored snapshot, although nothing has noticed the damage', async () => {
   const [node, spare, drive] = [await startWithHistory(() => {}), await TestNode.prepare(), tempFolder()];
   onTestFinished(() => spare.destroy().then(drive.remove));
-  await node.cli('backup --unencrypted --snapshot', drive.path);
+  await node.cli('backup --snapshot', drive.path);
   await spare.cli('restore', drive.path);
   await spare.up();
   const { store, username, password } = spare.endpoints;

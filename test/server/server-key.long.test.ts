@@ -51,7 +51,7 @@ it('keeps the key through an upgrade, a renewal, a restore and a join, until it 
   const rsa = await pinOf(node, 0, TASMOTA);
 
   const backup = join(await scratchFolder(), 'backup');
-  await node.cli('backup --unencrypted', backup);
+  await node.cli('backup', backup);
   await node.interrupt();
   rmSync(node.dataDir, { recursive: true });
   await node.cli('restore', backup);

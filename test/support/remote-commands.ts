@@ -158,7 +158,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['gateway remove spare', /spare is not a member/, 1],
   ['key status', /never been rotated.*node-1/s],
   ['key end-grace', /never been rotated/],
-  ['backup --unencrypted site.backup', /Backed up the site home/],
+  ['backup site.backup', /Backed up the site home/],
   ['store check', /nothing is damaged.*store is unreachable/s, 3],
   ['node remove node-1', /Removed node-1/],
   ['audit revoke gateway-1', /gateway-1/],

@@ -13,7 +13,7 @@ import { sealed } from '../../../server/backup/sealed.ts';
 import { externalStoreOf, fileRecords } from '../../../server/backup/site-records.ts';
 import { Summary } from '../../../server/backup/summary.ts';
 import { type StoreRemote, withStores } from '../store/remote.ts';
-import { adviceFor, type KeyOptions, type Protection, protectionOf, reportBackup } from './keys.ts';
+import { adviceFor, type KeyOptions, keyFacts, type Protection, protectionOf, reportBackup } from './keys.ts';
 
 interface BackupOptions extends KeyOptions {
   json: boolean;
@@ -37,7 +37,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
     throw new LatticeError('REFUSED_FOR_SAFETY', `${file} exists; add --force to replace it.`);
   const endpoints = loadEndpoints(resolve(options.data));
   const guard = await guardSpace(options.data, dirname(file));
-  const protection = await protectionOf(options, endpoints);
+  const protection = await protectionOf(options, endpoints, dirname(file));
   const { key, sealKey } = protection;
   const save: Save = (records) =>
     writeArchive(file, whileRoom(sealed(records, sealKey), guard), key).catch((cause: unknown) => {
@@ -51,7 +51,7 @@ export async function backup(path: string, options: BackupOptions): Promise<numb
   const { size } = statSync(file);
   const text = `Backed up the site ${summary.site} to ${file} (${bytes(size)}): ${summary}.\n${adviceFor('file', endpoints, protection)}`;
   io().stdout.write(
-    `${options.json ? JSON.stringify({ file, bytes: size, encrypted: key !== undefined, ...summary, missing: [...missing] }) : text}\n`,
+    `${options.json ? JSON.stringify({ file, bytes: size, ...keyFacts(protection), ...summary, missing: [...missing] }) : text}\n`,
   );
   return missing.size === 0 ? EXIT.ok : EXIT.failed;
 }

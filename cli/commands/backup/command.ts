@@ -42,10 +42,12 @@ export function addBackupCommands(program: Command): void {
     .addOption(
       new Option('--unencrypted', "encrypt nothing, not even the site's secrets").conflicts('encryptionKeyFile'),
     )
+    .option('--no-saved-key', 'do not save the recovery key in your configuration folder')
     .details(`
 Covers readings, keys, accounts, the KV store, shadows, retained messages, artifacts and settings. Without a key file,
 all but the readings is encrypted with the recovery key, which \`lattice backups --sheet\` prints, and so are the
-readings of an encrypted site. Exit code 1 if it was written but lacks something; a warning says what.
+readings of an encrypted site. For other sites, that key is saved in ~/.config/lattice, where \`lattice restore\` finds it.
+Exit code 1 if it was written but lacks something; a warning says what.
 
 Examples:
   $ lattice backup --snapshot /mnt/usb/lattice
@@ -130,6 +132,7 @@ Examples:
       new Option('--unencrypted', 'restore an encrypted site without encryption').conflicts('encryptionKeyFile'),
     )
     .option('--recovery-key', 'ask for the recovery key, or read it from standard input')
+    .option('--no-saved-key', 'do not use a recovery key that `lattice backup` saved in your configuration folder')
     .addOption(
       new Option('--without-key', 'the recovery key is lost: restore only the readings, into a new site').conflicts([
         'recoveryKey',

@@ -17,7 +17,6 @@ import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import {
   AUTOMATIC_FOLDER,
   DRIVE_FOLDER,
-  isRevocationFile,
   type Logins,
   prefixOf,
   readRecoveryKey,
@@ -28,6 +27,7 @@ import { fillEmptyFolder } from '../../../server/backup/restore/data-folder.ts';
 import { rebuildFolder } from '../../../server/backup/restore/rebuild.ts';
 import { loginsOfBackup, readRevocations, revivedLogins } from '../../../server/backup/restore/revocations.ts';
 import { restoreStore } from '../../../server/backup/restore/store.ts';
+import { sealKeyIdOf } from '../../../server/backup/sealed.ts';
 import { chooseSnapshot, openRepository } from '../../../server/backup/snapshots/choose.ts';
 import { bytesOf, refsOf } from '../../../server/backup/snapshots/manifest.ts';
 import { type ReadOptions, SnapshotReader } from '../../../server/backup/snapshots/reader.ts';
@@ -39,6 +39,7 @@ import { keyToRead } from '../encryption/encryption.ts';
 import { replacingEmptySite } from '../serve/replace-site.ts';
 import { asksForTrial, withRemote } from './prompts.ts';
 import type { ReadingsOptions } from './restore-readings.ts';
+import { savedKeys, savedKeysDir } from './saved-keys.ts';
 
 /** The options of `lattice restore`. Feature-specific restore hooks (RESTORE_POLICIES) read further options from the same object. */
 export interface RestoreOptions extends ReadOptions, ReadingsOptions {
@@ -46,6 +47,7 @@ export interface RestoreOptions extends ReadOptions, ReadingsOptions {
   list?: boolean;
   trial?: boolean;
   recoveryKey?: boolean;
+  savedKey?: boolean;
   withoutKey?: boolean;
   unencrypted?: boolean;
   unverified?: boolean;
@@ -61,8 +63,18 @@ export interface RestoreOptions extends ReadOptions, ReadingsOptions {
 interface Later {
   known: Logins[];
   recoveryKeys: EncryptionKey[];
-  /** The place has revocations that no given key opens. */
+  /** The place may have revocations of this site that no given key opens. */
   isUnread: boolean;
+  /** The folder of saved keys, if one of them opens the backup. */
+  savedKeyIn: string | undefined;
+}
+
+interface Source {
+  target: Target;
+  /** The backup's records, still sealed. */
+  records(): AsyncIterable<BackupRecord>;
+  /** The site's newest snapshot, if an older one is restored. */
+  newest?: SnapshotReader | undefined;
 }
 
 const LISTED_MAX = 50;
@@ -104,7 +116,8 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
     total = lines;
     replaceLine(io().stderr, `Verifying: ${count(summary.readings)} readings`);
   };
-  const later = await laterIn(folderTarget(dirname(file)), [key ?? keyToRead(file), typed], typed);
+  const source = { target: folderTarget(dirname(file)), records: () => readArchive(file, keyOf) };
+  const later = await laterIn(source, key ?? keyToRead(file), typed, options);
   const read = () => readArchive(file, keyOf, later.recoveryKeys);
   for await (const _record of summary.track(read(), onVerified))
     if ((options.unverified && summary.readings > 0) || (summary.needsKey && lacksKey(options))) break;
@@ -118,26 +131,29 @@ export async function restore(path: string, options: RestoreOptions): Promise<nu
 
 /** A newer recovery key also opens older backups, since the revocations and the newest snapshot name the keys before it. */
 async function laterIn(
-  target: Target,
-  keys: (EncryptionKey | undefined)[],
+  { target, records, newest }: Source,
+  key: EncryptionKey | undefined,
   typed: EncryptionKey | undefined,
-  newest?: SnapshotReader,
+  { savedKey, withoutKey }: RestoreOptions,
 ): Promise<Later> {
-  const known = await readRevocations(target, keys).catch((): Logins[] => []);
-  const isUnread =
-    known.length === 0 && [...(await target.list().catch(() => new Map())).keys()].some(isRevocationFile);
-  const keysOf = () => [...(typed ? [typed] : []), ...known.flatMap((each) => each.recoveryKeys.map(readRecoveryKey))];
+  // A typed key stands alone, so that a restore with it also tests the sheet.
+  const saved = savedKey && !typed && !withoutKey ? savedKeys() : [];
+  const given = typed ? [typed] : saved;
+  const { known, isUnread } = await readRevocations(target, [key, ...given]);
+  const keysOf = () => [...given, ...known.flatMap((each) => each.recoveryKeys.map(readRecoveryKey))];
   // A damaged newest snapshot may be the reason for restoring an older one.
   if (newest) known.push(...(await loginsOfBackup(newest.records(keysOf())).catch(() => [])));
-  return { known, recoveryKeys: keysOf(), isUnread };
+  const [recoveryKeys, keyId] = [keysOf(), saved.length > 0 && (await sealKeyIdOf(records()))];
+  const isUsed = recoveryKeys.some(({ id }) => id.toString('hex') === keyId);
+  return { known, recoveryKeys, isUnread, savedKeyIn: isUsed ? savedKeysDir() : undefined };
 }
 
 const lacksKey = ({ dryRun, withoutKey }: RestoreOptions): boolean => !dryRun && !withoutKey;
 
 /** Whether to ask for the recovery key at the terminal. Throws if the backup needs one that was not given. */
-function asksForKey({ needsKey }: Summary, options: RestoreOptions): boolean {
-  const remedy =
-    'Add --recovery-key, and give the key on your newest recovery sheet. If it is lost, --without-key restores the readings.';
+function asksForKey({ needsKey }: Summary, options: RestoreOptions, unsealed?: number): boolean {
+  const older = unsealed ? `, and --snapshot ${unsealed} an older state of the whole site` : '';
+  const remedy = `Add --recovery-key, and give a key on your newest recovery sheet. If it is lost, --without-key restores the readings${older}.`;
   if (needsKey && options.recoveryKey)
     throw new LatticeError('ENCRYPTION_KEY_WRONG', 'The backup has another recovery key.', { remedy });
   if (!needsKey || !lacksKey(options)) return false;
@@ -187,15 +203,16 @@ export async function restoreSnapshot(
   const [reader, summary] = [new SnapshotReader(repository, manifest, options), new Summary()];
   try {
     const newest = repository.snapshots.find(({ siteId }) => siteId === manifest.siteId) as typeof manifest;
-    const later = await laterIn(
+    const source = {
       target,
-      [key, typed],
-      typed,
-      newest === manifest ? undefined : new SnapshotReader(repository, newest, {}),
-    );
+      records: () => reader.storedRecords(),
+      newest: newest === manifest ? undefined : new SnapshotReader(repository, newest, {}),
+    };
+    const later = await laterIn(source, key, typed, options);
     const read = () => reader.records(later.recoveryKeys);
     for await (const _record of summary.track(read()));
-    if (withKey && asksForKey(summary, options)) return await withKey();
+    const unsealed = repository.snapshots.find(({ siteId, isSealed }) => siteId === manifest.siteId && !isSealed);
+    if (withKey && asksForKey(summary, options, unsealed?.number)) return await withKey();
     summary.addSnapshot(manifest);
     summary.missing = reader.missing;
     if (repository.newerFolders.length > 0) summary.newerFolders = repository.newerFolders;
@@ -253,7 +270,11 @@ async function restoreSite(
   const print = (result: object, text: string): number => {
     replaceLine(io().stderr);
     for (const what of summary.missing ?? []) io().stderr.write(`Warning: the backup lacks ${what}.\n`);
-    return printResult(options.json, result, text);
+    const { savedKeyIn } = later;
+    const note = savedKeyIn
+      ? `Used the recovery key that is saved in ${savedKeyIn}; elsewhere, you need the sheet.\n`
+      : '';
+    return printResult(options.json, { ...result, savedKeyIn }, note + text);
   };
   const contents = `the site ${summary.site} as of ${summary.createdAt}, with ${summary}${summary.externalStore ? `; its readings are in ${summary.externalStore}, not in the backup` : ''}`;
   const logins = summary.needsKey ? undefined : await revivedLogins(read(), later.known, options);

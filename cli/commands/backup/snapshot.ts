@@ -37,6 +37,7 @@ import { type StoreRemote, withStores } from '../store/remote.ts';
 import {
   adviceFor,
   type KeyOptions,
+  keyFacts,
   keyToWrite,
   type Protection,
   protectionOf,
@@ -86,7 +87,9 @@ async function snapshotToFolder(path: string, options: SnapshotOptions & KeyOpti
   const endpoints = loadEndpoints(resolve(options.data));
   // The automatic snapshots lie beside the site's secrets, so a key that the owner may never have seen would protect nothing.
   const isAutomatic = folder === resolve(options.data, AUTOMATIC_FOLDER);
-  const protection = isAutomatic ? { key: keyToWrite(options) } : await protectionOf(options, endpoints);
+  const protection = isAutomatic
+    ? { key: keyToWrite(options) }
+    : await protectionOf(options, endpoints, isNew ? dirname(folder) : folder);
   const [{ key }, bytesMax] = [protection, isAutomatic ? await automaticBytesMax(resolve(options.data)) : undefined];
   const user = await siteUser(options.data);
   const userOf = (path: string) => (statSync(path).uid === user?.uid ? user : undefined);
@@ -190,7 +193,7 @@ export async function takeSnapshot(
     ),
     adviceFor('snapshot', endpoints, { ...options, key }),
   ];
-  const result = { target: target.title, bytes: size, ...outcome, encrypted: key !== undefined, ...summary };
+  const result = { target: target.title, bytes: size, ...outcome, ...keyFacts({ ...options, key }), ...summary };
   printResult(
     options.json,
     { ...result, ...retention, held, missing: manifest.missing },

@@ -40,10 +40,11 @@ export async function commandResult(args: string[], run: Run, input?: string) {
 
 /**
  * A process of its own keeps a command's memory and CPU time away from ingestion. `ended` resolves with its warnings, or rejects with its
- * message. The error's fact `output` then also has the warnings and the command's error code.
+ * message. The error's fact `output` then also has the warnings and the command's error code. It acts for the site or for a person
+ * at the console, so it neither saves nor uses a recovery key in the home folder.
  */
 export function spawnCommand(args: string[], { signal, onProgress }: Run, input?: string) {
-  const all = [process.argv[1] as string, ...args, '--json', '--progress'];
+  const all = [process.argv[1] as string, ...args, '--json', '--progress', '--no-saved-key'];
   const env = { ...process.env, LATTICE_ERROR_JSON: '1' };
   const child = spawn(process.execPath, all, { env, signal, timeout: TIMEOUT_MS });
   child.stdin.on('error', () => {}).end(input);

@@ -29,6 +29,7 @@ import {
   isRevocationFile,
   type Logins,
   prefixOf,
+  readRecoveryKey,
   recoveryKeysOf,
   settingIn,
   withRecoveryKeys,
@@ -39,16 +40,26 @@ import type { Target } from '../snapshots/target.ts';
 /** The parts of a backup that hold logins. `retained` has journal records. */
 type Parts = { site: string; atMs: number; retained: Buffer[]; keys: KeyValue[] };
 
-/** The revocation files that these keys open. Undefined stands for no encryption. */
-export async function readRevocations(target: Target, keys: (EncryptionKey | undefined)[]): Promise<Logins[]> {
-  const found: Logins[] = [];
-  for (const name of [...(await target.list()).keys()].filter(isRevocationFile))
-    for (const key of new Set(keys.filter((each) => name.startsWith(prefixOf(each))))) {
+/**
+ * The revocation files that these keys open; undefined stands for no encryption. A file of a replaced key stays behind, outdated, so
+ * `isUnread` also says whether the same site has a file whose key is newer than all of these.
+ */
+export async function readRevocations(target: Target, keys: (EncryptionKey | undefined)[]) {
+  const names = [...(await target.list().catch(() => new Map<string, number>())).keys()].filter(isRevocationFile);
+  const opened = new Map<string, Logins>();
+  for (const name of names)
+    for (const key of keys.filter((each) => name.startsWith(prefixOf(each)))) {
       const bytes = await target.read(name).catch(() => undefined);
       const logins = bytes && decodeLogins(bytes, key);
-      if (logins) found.push(logins);
+      if (logins) opened.set(name, logins);
     }
-  return found;
+  const known = [...opened.values()];
+  const older = known.flatMap(({ recoveryKeys }) => recoveryKeys.map(readRecoveryKey)).map(prefixOf);
+  const siteOf = (name: string): string => name.slice(name.indexOf('-'));
+  const sites = [...opened.keys()].map(siteOf);
+  const isNewer = (name: string): boolean =>
+    sites.includes(siteOf(name)) && !opened.has(name) && !['plain', ...older].some((each) => name.startsWith(each));
+  return { known, isUnread: known.length === 0 ? names.length > 0 : names.some(isNewer) };
 }
 
 /** The logins in a backup. None if it stays sealed. */

@@ -43,7 +43,7 @@ export interface RunOptions extends Retention {
   /** The recovery key that the site's secrets are sealed with. */
   sealKey?: EncryptionKey | undefined;
   /** Whether the owner has that key. Only then are earlier snapshots sealed too, since they restore without it. */
-  isKeySaved?: boolean | undefined;
+  hasSheet?: boolean | undefined;
   /** The oldest snapshots are removed until the others fit in this. */
   bytesMax?: number | undefined;
   rereadAll?: boolean;
@@ -125,7 +125,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
       (name) =>
         `a snapshot's manifest is unreadable, so nothing is removed until you delete ${name} in ${target.title}, or if root owns it, make one snapshot there with sudo`,
     );
-    if (options.sealKey && options.isKeySaved)
+    if (options.sealKey && options.hasSheet)
       await sealEarlier(repository, manifest, options.sealKey).catch((error: unknown) =>
         warnings.push(`earlier snapshots still hold readable secrets: ${messageOf(error)}`),
       );

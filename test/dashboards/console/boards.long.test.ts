@@ -172,7 +172,7 @@ describeWithPeers('a board and its link', ['chromium'], () => {
   it('is restored from a backup, with its link', async () => {
     const file = join(backups, 'site.backup');
     const { boards } = (await api.send('GET', '/api/boards')).body;
-    expect(await lattice('backup', '--unencrypted', file, '--data', mesh.dataDir)).toMatchObject({ code: 0 });
+    expect(await lattice('backup', file, '--data', mesh.dataDir)).toMatchObject({ code: 0 });
     await mesh.destroy();
     expect(await lattice('restore', file, '--data', mesh.dataDir)).toMatchObject({ code: 0 });
     await mesh.up();

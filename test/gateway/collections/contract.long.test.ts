@@ -171,7 +171,7 @@ it('keeps the notes of a replaced sensor whose successor was once removed', asyn
 describe('after a restore', () => {
   beforeAll(async () => {
     const file = join(folder, 'backup');
-    await given('i', `backup --unencrypted ${file}`);
+    await given('i', `backup ${file}`);
     await node.destroy();
     site.nodes[0] = node = await TestNode.prepare();
     await node.cli('restore', file);

@@ -107,8 +107,8 @@ describeWithPeers('three nodes on etcd and VictoriaMetrics', ['etcd', 'victoria-
     await third.interrupt();
     expect(await command(first, 'node remove node-3')).toContain('Removed node-3');
     const file = join(first.dataDir, 'site.backup');
-    expect(await command(second, `backup --unencrypted ${file}`)).toMatch(/It has no readings.*vmbackup/);
-    expect(await command(second, `backup --unencrypted --snapshot ${file}s`)).toMatch(/It has no readings.*vmbackup/);
+    expect(await command(second, `backup ${file}`)).toMatch(/It has no readings.*vmbackup/);
+    expect(await command(second, `backup --snapshot ${file}s`)).toMatch(/It has no readings.*vmbackup/);
     expect(await command(restored, `restore ${file}s --dry-run`)).toContain('its readings are in VictoriaMetrics');
     await command(first, 'kv put plan winter');
     await Promise.all([first.interrupt(), second.interrupt()]);

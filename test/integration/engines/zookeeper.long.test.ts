@@ -95,7 +95,7 @@ describeWithPeers('with a ZooKeeper ensemble', [ZOOKEEPER_JAR, 'java'], () => {
       await command(first, 'kv put plan summer');
       const token = Number(await command(first, 'lock job -- printenv LATTICE_FENCING_TOKEN'));
       const file = join(first.dataDir, 'site.backup');
-      await command(first, `backup --unencrypted ${file}`);
+      await command(first, `backup ${file}`);
       await command(first, 'kv put plan winter');
       await Promise.all([first.interrupt(), second.interrupt()]);
       await command(restored, `restore ${file}`);

@@ -43,7 +43,7 @@ describe('a heater on one node', () => {
     node = site.node;
     house = new Greenhouse(node);
     await house.start();
-    await cli(node, `backup --unencrypted ${folder}/before`);
+    await cli(node, `backup ${folder}/before`);
   });
 
   afterAll(async () => {
@@ -80,7 +80,7 @@ describe('a heater on one node', () => {
     house.reboot('ON');
     await house.expect('OFF');
     await house.openDoor();
-    await cli(node, `backup --unencrypted ${folder}/with-rule`);
+    await cli(node, `backup ${folder}/with-rule`);
   });
 
   it('can be switched off after the restore of a backup from before its rule, which says so', async () => {

@@ -37,19 +37,16 @@ async function start() {
   return { node, edits, publish, path: join(await scratchFolder(), 'backup') };
 }
 
-it.for(['backup --unencrypted', 'backup --unencrypted --snapshot'])(
-  'restores all of a rename that ran during `%s`',
-  async (command) => {
-    const { node, edits, publish, path } = await start();
-    edits.push(() => node.cli('device rename probe cellar'));
-    await node.cli(command, path);
-    await node.interrupt();
-    rmSync(node.dataDir, { recursive: true });
-    await node.cli('restore', path);
-    await node.up();
-    expect(await publish(2)).toEqual(['cellar']);
-  },
-);
+it.for(['backup', 'backup --snapshot'])('restores all of a rename that ran during `%s`', async (command) => {
+  const { node, edits, publish, path } = await start();
+  edits.push(() => node.cli('device rename probe cellar'));
+  await node.cli(command, path);
+  await node.interrupt();
+  rmSync(node.dataDir, { recursive: true });
+  await node.cli('restore', path);
+  await node.up();
+  expect(await publish(2)).toEqual(['cellar']);
+});
 
 it("lets a restored hub undo a site's deletion that arrived during its backup [full]", async () => {
   const estate = await Estate.start();

@@ -1,14 +1,16 @@
-import { existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { queryStore } from '../../../../cli/clients/store-query.ts';
+import { siteKeys } from '../../../../cli/commands/backup/keys.ts';
 import { callGateways } from '../../../../core/gateway-client/index.ts';
 import { readSecrets } from '../../../../core/local-mesh/index.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
 import { BOARDS } from '../../../../core/operations/boards.ts';
 import { decodeLogins, prefixOf, readRecoveryKey } from '../../../../gateway/jobs/backups/index.ts';
+import { scratchFolder } from '../../../core/wal/support.ts';
 import { mqttLogin } from '../../../server/served-node.ts';
 import { ENTRY } from '../../../support/entry.ts';
 import { startSite, TestClock, TestCommand, TestNode } from '../../../support/in-process/index.ts';
@@ -37,7 +39,14 @@ describe('a drive with backups', () => {
   async function restore(source: string, key?: string, ...args: string[]) {
     const restored = await TestNode.prepare();
     onTestFinished(() => restored.destroy());
-    const line = ['restore', source, ...(key ? ['--recovery-key'] : []), ...args, '--data', restored.dataDir];
+    const line = [
+      'restore',
+      source,
+      ...[key ? '--recovery-key' : '--no-saved-key'],
+      ...args,
+      '--data',
+      restored.dataDir,
+    ];
     return { restored, ...(await new TestCommand(line, key).ended) };
   }
   const working = async (site: TestNode): Promise<string[]> => {
@@ -64,6 +73,36 @@ describe('a drive with backups', () => {
   afterAll(async () => {
     await node?.destroy();
     rmSync(drive, { recursive: true });
+  });
+
+  it('is restored without the sheet by the user who made the backup, who also sees the key', async () => {
+    const scratch = await scratchFolder();
+    vi.stubEnv('XDG_CONFIG_HOME', join(scratch, 'config'));
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const [own, present] = [join(scratch, 'own'), (await siteKeys(node.endpoints)).recoveryKeys[0] as string];
+    const run = (...args: string[]) => new TestCommand(args).ended;
+    const backUp = (...args: string[]) => new TestCommand(['backup', ...args, '--data', node.dataDir]);
+
+    const logged = await backUp(own, '--no-saved-key').ended;
+    expect(logged.stdout).toContain('needs the recovery key');
+    expect(logged.stdout + logged.stderr).not.toContain(present);
+    expect((await run('restore', own, '--data', join(scratch, 'a'))).stderr).toContain('ENCRYPTION_KEY_MISSING');
+
+    const atTerminal = backUp('--snapshot', `${own}s`, '--json');
+    Object.assign(atTerminal.stderr, { isTTY: true });
+    const { stdout, stderr } = await atTerminal.ended;
+    const { needsRecoveryKey, savedKeyFile } = JSON.parse(stdout);
+    expect([needsRecoveryKey, statSync(savedKeyFile).mode & 0o777]).toEqual([true, 0o600]);
+    expect(stderr).toContain(present);
+    for (const source of [own, `${own}s`]) {
+      const restored = await run('restore', source, '--data', `${source}.data`);
+      expect(restored.stdout).toContain(`Used the recovery key that is saved in ${join(scratch, 'config')}`);
+      expect(readSecrets(`${source}.data`)?.siteKey).toBe(readSecrets(node.dataDir)?.siteKey);
+    }
+
+    writeFileSync(join(scratch, 'no-folder'), '');
+    vi.stubEnv('XDG_CONFIG_HOME', join(scratch, 'no-folder'));
+    expect(await backUp(own, '--force').ended).toMatchObject({ code: 0, stderr: expect.stringContaining('not saved') });
   });
 
   it('gives no secret, and loses those of earlier snapshots once the owner has the key', async () => {
@@ -122,11 +161,13 @@ describe('a drive with backups', () => {
     await node.cli('key reset --grace 0 --yes');
     ({ recoveryKey } = await node.json('backups --sheet'));
     await expect.poll(savedLogins, POLL).toBeDefined();
-    const { restored } = await restore(drive, recoveryKey);
+    const { restored, stdout } = await restore(drive, recoveryKey);
+    expect(stdout).not.toContain('newer key');
     await restored.up();
     expect(readSecrets(restored.dataDir)?.siteKey).toBe(readSecrets(node.dataDir)?.siteKey);
     expect(await mqttLogin(restored, node.endpoints)).not.toBe(0);
     expect(await working(restored)).toEqual(['bob']);
+    expect((await restore(file, oldKey)).stdout).toContain('revocations that need a newer key');
     expect(await node.cli('restore --readings --device pump', drive)).toContain('no such readings');
     await node.cli('backup --snapshot', drive);
     expect((await restore(drive, oldKey)).stderr).toContain('ENCRYPTION_KEY_WRONG');

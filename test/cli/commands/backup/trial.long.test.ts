@@ -84,7 +84,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
     await node.cli('alert heartbeat set --every 10s', heartbeat.url);
     await vi.waitFor(async () => expect(await report(2).then(() => heater.get(1, 'coil', 0))).toEqual([1]), POLL);
     await node.cli('backups --schedule daily --kind files');
-    await node.cli('backup --unencrypted --snapshot', drive);
+    await node.cli('backup --snapshot', drive);
   });
 
   afterAll(async () => {
@@ -173,7 +173,7 @@ describeWithPeers('a copy of a site with a heater', [...MODBUS_PEERS, 'chromium'
   it('asks in the browser which site and which kind, and marks every page [full]', async () => {
     const [{ username, password }, before] = [node.endpoints, await wipe()];
     await node.up();
-    await node.cli('backup --unencrypted --snapshot', drive);
+    await node.cli('backup --snapshot', drive);
     const browser = await launchBrowser();
     onTestFinished(browser.close);
     const page = await browser.context.newPage();

@@ -79,7 +79,7 @@ const ofPassword =
 /** Everything that grants access in a backup, or follows from it. */
 async function fromBackup(): Promise<Record<string, Credential>> {
   const [path, files] = [join(folder, 'site.backup'), new Map<string, string>()];
-  await first.cli('backup --unencrypted', path);
+  await first.cli('backup', path);
   for await (const record of readArchive(path)) if (record.type === 'file') files.set(record.name, atob(record.data));
   const secrets: MeshSecrets = JSON.parse(String(files.get('secrets.json')));
   // A new file or field may be a new secret, which `key reset` must replace or name.

@@ -81,7 +81,7 @@ it('prints the old address in a restore, and reports the devices until the site 
   await report(node, 'freezer');
   await eventually(async () => expect(await node.cli('device list')).toContain('freezer'));
   await clock.advance(20_000);
-  await node.cli('backup --unencrypted', file);
+  await node.cli('backup', file);
   await node.interrupt();
   await clock.advance(100 * HOUR_MS, { stepMs: HOUR_MS });
   expect(await restored.cli('restore', file)).toContain(`Its devices connect to ${OLD}.`);

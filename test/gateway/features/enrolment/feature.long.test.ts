@@ -117,7 +117,7 @@ it('is void after a new site key or a restore', async () => {
   ];
   site.nodes.push(restored);
   expect(await ask(node, token, 'b')).toHaveProperty('id');
-  await node.cli('backup --unencrypted', file);
+  await node.cli('backup', file);
   await node.interrupt();
   await restored.cli('restore', file);
   await restored.up();

@@ -210,7 +210,7 @@ it('keeps a month through a raised limit, 5,000 alerts and a restore [full]', as
 
   const file = `${node.dataDir}.backup`;
   onTestFinished(() => rmSync(file, { force: true }));
-  await node.cli('backup --unencrypted', file);
+  await node.cli('backup', file);
   await node.interrupt();
   rmSync(node.dataDir, { recursive: true });
   await node.cli('restore', file);
@@ -268,7 +268,7 @@ it('says what it cannot check: before a rule, across a restore, and before a cha
   const file = `${node.dataDir}.backup`;
   onTestFinished(() => rmSync(file, { force: true }));
   const backupMs = Math.floor(clock.wallMs());
-  await node.cli('backup --unencrypted', file);
+  await node.cli('backup', file);
   await node.cli('alert edit warm --when', 'any temperature > 3');
   await node.interrupt();
   const ts = Math.floor(clock.wallMs()) + 30_000;

@@ -46,7 +46,7 @@ it('voids every token at a rotation of the site key, even with a grace period, a
   await node.cli('user remove ada --yes');
   const [restored, file] = [await TestNode.prepare(), join(node.dataDir, 'site.backup')];
   site.nodes.push(restored);
-  await node.cli('backup --unencrypted', file);
+  await node.cli('backup', file);
   expect(await eventually(fresh.working)).toEqual(ALL);
   await node.interrupt();
   await restored.cli('restore', file);

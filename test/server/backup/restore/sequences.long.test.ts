@@ -54,8 +54,8 @@ it("counts as missing only a shim's readings between the backup and the restore"
     await reports(stored, missing).finally(() => shim.stop());
   };
   await send(5, 5, 0);
-  await node.cli('backup --unencrypted', join(folder, 'file'));
-  await node.cli('backup --unencrypted --snapshot', join(folder, 'snapshots'));
+  await node.cli('backup', join(folder, 'file'));
+  await node.cli('backup --snapshot', join(folder, 'snapshots'));
   await restore('file');
   await send(3, 8, 0);
   await restore('snapshots');
@@ -79,7 +79,7 @@ it('reports a hole in the backup and the losses of a renamed device, but no decl
   await reports(9, 1);
   await node.cli(`data delete --device edited --from ${time(2)} --to ${time(3)} --yes`);
   await node.cli('device rename old new');
-  await node.cli('backup --unencrypted', join(folder, 'file'));
+  await node.cli('backup', join(folder, 'file'));
   await restore('file');
   await reports(8, 1);
   await send('late', 2);
@@ -114,7 +114,7 @@ describeWithPeers('with an external store [full]', ['influxd', 'victoria-metrics
         500,
       );
     await send('pi', 0, 1, 2);
-    await node.cli('backup --unencrypted', join(folder, 'file'));
+    await node.cli('backup', join(folder, 'file'));
     await node.cli('pub mesh/v1/home/pi/gap {"boot":"b1","fromSeq":4,"toSeq":5,"cause":"BUFFER_FULL"}');
     await send('pi', 1, 1, 3, 6);
     for (const device of ['retrying', 'rebooted', 'level']) await send(device, 1, 1, 2, 3);

@@ -17,7 +17,7 @@ it('issues no credential that works on the real site', async () => {
   const sensor: Login = await real.json('device add bed');
   await real.cli('device add logger --kind http');
   const drive = join(await scratchFolder(), 'drive');
-  await real.cli('backup --unencrypted --snapshot', drive);
+  await real.cli('backup --snapshot', drive);
   // A trial copy confines its whole process.
   const trial = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
   onTestFinished(() => trial.destroy());

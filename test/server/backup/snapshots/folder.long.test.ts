@@ -34,7 +34,7 @@ const filesIn = (folder: string): string[] => readdirSync(folder).filter((name) 
 async function siteAndFolder() {
   const folder = await scratchFolder();
   const { node, clock } = await startSite();
-  const backUp = (...options: string[]) => node.json('backup --unencrypted --snapshot', folder, ...options);
+  const backUp = (...options: string[]) => node.json('backup --snapshot', folder, ...options);
   const numbers = async (): Promise<number[]> =>
     (await node.json('restore --list', folder)).snapshots.map(({ snapshot }: { snapshot: number }) => snapshot);
   return { node, clock, folder, backUp, numbers };
@@ -56,7 +56,7 @@ it("gives nothing to a folder's other owner, and no other site's files to the si
   onTestFinished(() => other.destroy());
   const ownedBy = (uid: number) => filesIn(folder).filter((name) => statSync(join(folder, name)).uid === uid);
   chownSync(folder, 1_234, 1_234);
-  await other.cli('backup --unencrypted --snapshot', folder);
+  await other.cli('backup --snapshot', folder);
   const foreign = filesIn(folder);
   chownSync(join(node.dataDir, 'mesh.json'), NOBODY, NOBODY);
   await backUp();
@@ -66,7 +66,7 @@ it("gives nothing to a folder's other owner, and no other site's files to the si
   expect(await backUp('--keep=1', '--no-history')).toMatchObject({ removed: 1 });
   const [theirs] = (await new Repository(folderTarget(folder), undefined).load()).snapshots.slice(-1);
   for (const { hash } of theirs!.state) expect(ownedBy(0).join()).toContain(hash);
-  await other.cli('backup --unencrypted --snapshot', folder);
+  await other.cli('backup --snapshot', folder);
   for (const each of [node, other]) expect((await each.json('backups')).problem).toBeUndefined();
 });
 
@@ -77,7 +77,7 @@ it('finds blocks that went bad below a mounted drive', async ({ skip }) => {
   skip(spawnSync('sh', ['-ec', script, image, folder]).status !== 0, 'needs root and a loop device');
   onTestFinished(() => void spawnSync('umount', ['-l', folder]));
   const file = join(folder, 'site.backup');
-  await node.cli('backup --unencrypted', file);
+  await node.cli('backup', file);
   await backUp();
   for (const name of filesIn(folder).filter((one) => /\.(data|backup)$/.test(one))) {
     // Fills the page cache.

@@ -33,7 +33,7 @@ it("audits a site's deletion, waits for disk space, and undoes it from a backup"
   const [{ id }] = (await hub.json('hub deletions')).deletions;
   expect(await hub.cli('hub deletions shop')).toMatch(/shop .* delete a +1 /);
   const backup = join(shop.dataDir, 'hub.backup');
-  await hub.cli(sweep('backup --unencrypted --snapshot', 'backup --unencrypted'), backup);
+  await hub.cli(sweep('backup --snapshot', 'backup'), backup);
 
   await expect(hub.cli('hub undo --site shop')).rejects.toThrow('--since');
   expect(await hub.cli('hub undo', id)).toContain('1 of 1');

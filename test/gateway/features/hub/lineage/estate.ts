@@ -52,7 +52,7 @@ export class Estate {
 
   async backUp(node: TestNode): Promise<string> {
     const file = join(this.#folder, `${this.#files++}.backup`);
-    await node.cli(this.#files % 2 ? 'backup --unencrypted --snapshot' : 'backup --unencrypted', file);
+    await node.cli(this.#files % 2 ? 'backup --snapshot' : 'backup', file);
     return file;
   }
 

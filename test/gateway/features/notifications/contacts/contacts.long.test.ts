@@ -260,7 +260,7 @@ it('restores the services, and whose contacts still count', async () => {
   await cli('alert add smoke --contact gus --contact hal --when', 'soot > 5');
   const [file, services] = [`${site.node.dataDir}.backup`, await api('/alerts/services')];
   onTestFinished(() => rm(file, { force: true }));
-  await cli('backup --unencrypted', file);
+  await cli('backup', file);
   await site.node.interrupt();
   await rm(site.node.dataDir, { recursive: true });
   await cli('restore', file);
