@@ -25,7 +25,7 @@ export interface Directory {
   names?(): string[];
   entry(device: string): DeviceEntry | undefined;
   locationOf(device: string): string | undefined;
-  limitsOf?(entry: DeviceEntry): Pick<DeviceLimits, 'whole' | 'device' | 'metric'>;
+  limitsOf?(entry: DeviceEntry): Pick<DeviceLimits, 'whole' | 'device' | 'metric' | 'staleAfterMs'>;
   /** The present name of the device that has this name in its topics. */
   nameOf(ownName: string): string;
 }

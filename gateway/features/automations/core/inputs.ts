@@ -191,7 +191,9 @@ export function staleMsOf(rule: Rule, entry: DeviceEntry | undefined, metric: st
   // A learned limit may come from a burst of readings, and a declared one may be that of a faster metric.
   const { intervalMs } = limits.metric(metric).pace;
   const leastMs = { set: 0, learned: rule.staleMs, declared: Math.min(rule.staleMs, limitForGapMs(intervalMs)) };
-  return Math.min(STALE_MS_MAX, Math.max(silence.limitMs, leastMs[silence.source]));
+  // An inverter may be silent all night, but its last power does not count for that long.
+  const limitMs = Math.min(silence.limitMs, limits.staleAfterMs(metric));
+  return Math.min(STALE_MS_MAX, Math.max(limitMs, leastMs[silence.source]));
 }
 
 /**
