@@ -131,7 +131,7 @@ it("audits the owner's limit, warns of shorter rules, and keeps it through a ren
   expect((await callGateways(node.endpoints, DEVICES.labels)).labels).toEqual([['cold', { label: 'Dairy' }]]);
 
   const warning = 'Warning: cold counts as silent only after 1 hour';
-  expect(await node.cli('alert add dead --when silent --device cold')).toContain(warning);
+  expect(await node.cli('alert add dead --when silent --for 5m --device cold')).toContain(warning);
   expect(await node.cli('alert edit dead --for 1h')).not.toContain(warning);
   const add = 'automation add cool --switch fan --device cold --when temperature>8';
   expect(await eventually(() => node.cli(`${add} --stale 15m`))).toContain(warning);
