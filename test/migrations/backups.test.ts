@@ -46,10 +46,10 @@ it.each([[[]], [[{ type: 'database' }]]])(
 
 it('writes backup files of a version that 0.7.0 refuses', async () => {
   const bytes = Buffer.concat(await Array.fromAsync(archiveOf(Readable.from([]))));
-  expect(gunzipSync(bytes).toString()).toMatch(/^\{"format":"lattice-backup","version":2\}\n/);
+  expect(gunzipSync(bytes).toString()).toMatch(/^\{"format":"lattice-backup","version":3\}\n/);
 });
 
-it('adds snapshots of version 2 to a folder of version 1, and reuses its objects', async () => {
+it('adds snapshots of version 3 to a folder of version 1, and reuses its objects', async () => {
   const [site, target] = [await openSite(), new MemoryTarget()];
   await site.write('m v=1 1');
   const { manifest } = await site.backUp(target);
@@ -60,7 +60,7 @@ it('adds snapshots of version 2 to a folder of version 1, and reuses its objects
   const before = contentsOf(site.engine);
   await site.write('m v=2 2');
   const next = await site.backUp(target);
-  expect((await target.load()).snapshots.map(({ version }) => version)).toEqual([2, 1]);
+  expect((await target.load()).snapshots.map(({ version }) => version)).toEqual([3, 1]);
   expect(refsOf(next.manifest)).toContainEqual(old.stores[0]?.files[0]?.pieces[0]);
   expect(contentsOf((await target.restore(1)).engine)).toEqual(before);
   expect(contentsOf((await target.restore(2)).engine)).toEqual(contentsOf(site.engine));

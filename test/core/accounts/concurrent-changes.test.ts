@@ -84,7 +84,7 @@ const changing =
 const GRANT = changing({ acl: { ...NO_GRANTS, publish: ['a', 'b', 'new'] } });
 const EDITS: [string, Step][] = [
   ['an ACL grant', GRANT],
-  ['an ACL restriction', changing({ acl: { ...NO_GRANTS, publish: ['a', 'b'], deny: ['x'] } })],
+  ['an ACL restriction', changing({ acl: { ...NO_GRANTS, publish: ['a', 'b'], deny: ['$SYS/x'] } })],
 ];
 
 describe.each([...EDITS, ['new poll settings', changing({ poll: {} })], ['a rotation', (node) => node.rotate()]] as [
@@ -148,8 +148,8 @@ describe.each([
   });
 
   it('a withdrawn grant leaves it withdrawn', async () => {
-    const { record } = await healed(changing({ acl: { ...NO_GRANTS, publish: ['a'], deny: ['y'] } }));
-    expect(record.acl).toMatchObject({ publish: ['a'], deny: expect.arrayContaining(['y']) });
+    const { record } = await healed(changing({ acl: { ...NO_GRANTS, publish: ['a'], deny: ['$SYS/y'] } }));
+    expect(record.acl).toMatchObject({ publish: ['a'], deny: expect.arrayContaining(['$SYS/y']) });
   });
 });
 
@@ -244,7 +244,7 @@ function rightsOf({ directory, record, user }: Node, issues: number[]): string[]
   const rights = [
     'an account',
     ...publish.map((topic) => `publish ${topic}`),
-    ...TOPICS.filter((topic) => !deny.includes(topic)).map((topic) => `undenied ${topic}`),
+    ...DENIABLE.filter((topic) => !deny.includes(topic)).map((topic) => `undenied ${topic}`),
     ...(user
       ? [...roles.slice(0, roles.indexOf(user.role) + 1), ...(user.scope?.locations ?? [...PLACES, 'all'])]
       : []),
@@ -273,7 +273,7 @@ it.each(['user', 'device'])('never returns a right to a %s through a concurrent 
       if (dice === 0) return kind === 'user' ? node.removeUser() : node.removeDevice();
       if (dice < 3) return kind === 'user' ? node.write({ passwordHash }) : issues.push(await node.rotate());
       if (dice < 5 || kind === 'device')
-        return node.write({ acl: { publish: some(TOPICS), subscribe: [], deny: some(TOPICS) } });
+        return node.write({ acl: { publish: some(TOPICS), subscribe: [], deny: some(DENIABLE) } });
       const role = pick(['reader', 'staff', 'operator'] as const);
       return node.write({ role, scope: role === 'operator' ? undefined : pick([undefined, scopeOf(...some(PLACES))]) });
     };

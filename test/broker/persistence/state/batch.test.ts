@@ -107,7 +107,8 @@ describe('a batch in the state', () => {
     state.apply(2, batch([waited(2_000)], { link: { ...LINK, peer: 'other' }, stampMs: 30_000 }));
     state.apply(3, batch([waited(3_000), waited(12_000)], { link: LINK, stampMs: 30_000 }));
     const deliveries = [...(state.sessions.get('c')?.queue.deliveries() ?? [])];
-    expect(deliveries.map(({ message }) => message.receivedMs)).toEqual([9_000, 2_000, 9_000, 12_000]);
+    // The third is the repeat of the first, which the other broker's older message has followed.
+    expect(deliveries.map(({ message }) => message.receivedMs)).toEqual([9_000, 2_000, 9_000, 9_000, 12_000]);
   });
 
   it('is accepted from a link atomically', () => {
@@ -148,7 +149,7 @@ describe('a batch in the state', () => {
   });
 });
 
-it('reads the receive time of each ingested packet, whenever its batch was sealed', () => {
+it('reads the receive time of each ingested packet, and dates the others by their batch', () => {
   const packet = generate({
     cmd: 'publish',
     topic: 't',
@@ -163,5 +164,5 @@ it('reads the receive time of each ingested packet, whenever its batch was seale
   const writer = new ReceiptsWriter(256);
   for (const [at, shard] of [NO_SHARD, 0, 1, NO_SHARD, 2].entries())
     writer.add(packet, 0, packet.length, shard, at < 3 ? first : second);
-  expect(messagesOf(writer.seal(99)).map(({ receivedMs }) => receivedMs)).toEqual([undefined, 10, 10, undefined, 20]);
+  expect(messagesOf(writer.seal(99)).map(({ receivedMs }) => receivedMs)).toEqual([99, 10, 10, 99, 20]);
 });

@@ -5,7 +5,7 @@ import { fieldsOf, readingOf } from '../payload/support.ts';
 it.each([
   ['{"pressure":100150,"temperature":5}', ['pressure']],
   ['{"pressure":99.7,"power_factor":97}', ['pressure', 'power_factor']],
-  ['{"in":{"humidity":4850},"temperature_2":6553.5}', ['in.humidity', 'temperature_2']],
+  ['{"in":{"humidity":4850},"temperature_2":6553.5}', ['temperature_2', 'in.humidity']],
   ['{"pressure":"2.5 bar","temperature":1200,"humidity":100.4,"level":1e9}', []],
 ])('finds the values of %s that are out of range', (payload, fields) => {
   expect((issuesWithRanges(readingOf(payload)) ?? []).map(({ field }) => field)).toEqual(fields);

@@ -14,7 +14,7 @@ const NO_DATA = { code: 'ALERT_NO_DATA', rule: 'rule' };
 it.each([
   [NO_DATA, {}, 'told'],
   [NO_DATA, { contacts: ['alias'] }, 'told'],
-  [NO_DATA, { contacts: [], secret: secretOf('bob', 'ann') }, 'told'],
+  [NO_DATA, { contacts: [], destinations: [{}, {}], secret: secretOf('bob', 'ann') }, 'told'],
   [NO_DATA, { contacts: [], escalations: [{ contact: 'owner' }], secret: secretOf('bob') }, undefined],
   [{ code: 'NODE_DOWN', part: 'broker-2' }, { condition: { kind: 'node down' } }, 'told'],
   [{ code: 'NODE_DOWN', part: 'broker-3' }, { condition: { kind: 'node down' } }, undefined],
@@ -24,7 +24,18 @@ it.each([
 ])('finds whether a rule reports %j, case %#', (problem, rule, expected) => {
   const mirror = {
     rules: new Map([
-      ['rule', { name: 'rule', condition: { kind: 'disk' }, contacts: ['owner'], secret: secretOf(), ...rule }],
+      [
+        'rule',
+        {
+          name: 'rule',
+          condition: { kind: 'disk' },
+          contacts: ['owner'],
+          destinations: [],
+          escalations: [],
+          secret: secretOf(),
+          ...rule,
+        },
+      ],
     ]),
     contacts: new Map(['owner', 'alias'].map((name) => [name, { secret: secretOf('ann') }])),
     alertsOf: () => Object.entries({ 'gateway-2': { phase: 'firing', sinceMs: 0 }, heater: { phase: 'pending' } }),
