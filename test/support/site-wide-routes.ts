@@ -23,6 +23,7 @@ export const SITE_WIDE = {
     'GET /devices/:site/:device/shadow',
     'GET /v1/fleet/desired/:site/:device',
     'GET /v1/fleet/status',
+    'GET /unknown-units',
     'GET /dead-letters',
     'GET /gaps',
     'GET /v1/store/count',

@@ -232,6 +232,8 @@ const [PLACES, TOPICS] = [
   ['barn', 'shop', 'shed'],
   ['a', 'b', 'c'],
 ];
+/** Readers and staff can be denied only these topics. */
+const DENIABLE = TOPICS.map((topic) => `$SYS/${topic}`);
 
 function rightsOf({ directory, record, user }: Node, issues: number[]): string[] {
   if (!record) return [];
