@@ -9,7 +9,7 @@ import type { Feature, Running, Site } from '../../wiring/index.ts';
 import type { ProbeState } from '../alerts/core/index.ts';
 import { notifications } from '../notifications/feature.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
-import { isConfirmed, mayHaveStoodStill, SCHEDULE_ERROR_MS_MAX, thisMachine } from './power-cut.ts';
+import { isConfirmed, SCHEDULE_ERROR_MS_MAX, thisMachine, waitForTimeMs } from './power-cut.ts';
 import { automationRoutes } from './routes.ts';
 
 /** How often a doubted time is checked again. */
@@ -62,7 +62,8 @@ async function start(site: Site): Promise<Running> {
   });
   const restoredMs = await readFile(join(config.dataDir, 'restored'), 'utf8').then(Number, () => 0);
   if (restoredMs > 0) effects.outages.noteRestore(restoredMs);
-  const machine = await thisMachine(clock);
+  const [machine, last] = await Promise.all([thisMachine(clock), file.load()]);
+  const waitEndMs = clock.monotonicMs() + (config.time.waitAfterPowerCut ? waitForTimeMs(last, machine) : 0);
   const engine = new Engine({
     gateway: config.id,
     get timeZone() {
@@ -76,7 +77,9 @@ async function start(site: Site): Promise<Running> {
       entry: (device) => effects.outages.apply(directory.entry(device)),
     },
     effects,
-    save: (state) => file.save({ ...state, boot: machine.boot }),
+    // A saved doubt has no time limit, so one that has a limit is not saved.
+    save: (state) =>
+      file.save({ ...state, boot: machine.boot, ...(Number.isFinite(waitEndMs) && { isTimeDoubted: false }) }),
     onNewRules: (rules) => {
       tap.seed(rules);
       if (rules.some(({ locations }) => locations.length > 0)) void labels.load().then(() => tap.seed(rules));
@@ -104,13 +107,14 @@ async function start(site: Site): Promise<Running> {
     liveOf: devices.live,
     probes,
   });
-  const last = await file.load();
-  const isTimeSure = async (): Promise<boolean> =>
-    cluster.time?.meshAt(clock.monotonicMs()).kind === 'absolute' || isConfirmed(clock, systemClock);
-  engine.start(last, config.time.waitAfterPowerCut && mayHaveStoodStill(last, machine) && !(await isTimeSure()));
+  const isWaitOver = async (): Promise<boolean> =>
+    clock.monotonicMs() >= waitEndMs ||
+    cluster.time?.meshAt(clock.monotonicMs()).kind === 'absolute' ||
+    isConfirmed(clock, systemClock);
+  engine.start(last, !(await isWaitOver()));
   const timeCheck = repeat(clock, TIME_CHECK_MS, async () => {
     if (!engine.isTimeDoubted) timeCheck.cancel();
-    else if (await isTimeSure()) engine.trustTime();
+    else if (await isWaitOver()) engine.trustTime();
   });
   const book = new RuleBook({
     group: agreement.coordinator,

@@ -15,6 +15,8 @@ import type { Saved } from './engine.ts';
 const RESUMED_MS_MAX = 3 * MINUTE_MS;
 /** Counts no more of the uptime, since the data may have moved to a machine that has long been running. */
 const START_MS_MAX = 30 * MINUTE_MS;
+/** NTP sets the clock within this time of a boot, even if the router has to boot too. */
+const FIRST_SYNC_MS = 5 * MINUTE_MS;
 /** A clock that is wrong by less than this is good enough for a schedule. */
 export const SCHEDULE_ERROR_MS_MAX = MINUTE_MS;
 const RTC_FILE = '/sys/class/rtc/rtc0/since_epoch';
@@ -33,14 +35,16 @@ export async function thisMachine(clock: Clock): Promise<Machine> {
   return { boot: await machineBoot(), uptimeMs: uptime() * 1_000, wallMs: clock.wallMs(), hasTimeDaemon };
 }
 
-/** Whether the clock may have stood still since the save. A clean stop counts only where NTP can end the doubt, as it is usually a reboot. */
-export function mayHaveStoodStill(
-  saved: Saved | undefined,
-  { boot, uptimeMs, wallMs, hasTimeDaemon }: Machine,
-): boolean {
-  if (saved?.isTimeDoubted) return true;
-  if (!saved?.boot || saved.boot === boot || (saved.isStopped && !hasTimeDaemon)) return false;
-  return wallMs - Math.min(uptimeMs, START_MS_MAX) - saved.wallMs <= RESUMED_MS_MAX;
+/**
+ * How long schedules wait at most for the time to be confirmed: 0 unless the clock may have stood still since the save. A clean stop is
+ * usually a reboot, which must not end the schedules of a site without Internet. It may also be a UPS's shutdown, so NTP gets its chance.
+ */
+export function waitForTimeMs(saved: Saved | undefined, { boot, uptimeMs, wallMs, hasTimeDaemon }: Machine): number {
+  if (saved?.isTimeDoubted) return Number.POSITIVE_INFINITY;
+  if (!saved?.boot || saved.boot === boot) return 0;
+  if (wallMs - Math.min(uptimeMs, START_MS_MAX) - saved.wallMs > RESUMED_MS_MAX) return 0;
+  if (!saved.isStopped) return Number.POSITIVE_INFINITY;
+  return hasTimeDaemon ? Math.max(0, FIRST_SYNC_MS - uptimeMs) : 0;
 }
 
 /** Whether NTP or a real-time clock confirms the mesh time. A real-time clock without a battery starts in 1970 or 2000. */

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { mayHaveStoodStill } from '../../../../gateway/features/automations/power-cut.ts';
+import { waitForTimeMs } from '../../../../gateway/features/automations/power-cut.ts';
 import { Site } from './site.ts';
 
 const A = 'gateway-1';
@@ -100,16 +100,22 @@ describe('after a power cut', () => {
   const machine = { boot: 'b', uptimeMs: 90_000, wallMs: 1e12 + 100_000, hasTimeDaemon: false };
 
   test.each([
-    ['resumes from the cut', {}, {}, true],
-    ['resumes from an hour before', {}, { wallMs: 1e12 - 3_600_000 }, true],
-    ['has counted the cut', {}, { wallMs: 1e12 + 600_000 }, false],
-    ['is that of the same boot', {}, { boot: 'a' }, false],
-    ['is that of a long-running machine', {}, { uptimeMs: 1e9, wallMs: 1e12 + 3_600_000 }, false],
-    ['was doubted before a restart', { isTimeDoubted: true }, { boot: 'a' }, true],
-    ['resumes from a clean stop, in a container', { isStopped: true }, {}, false],
-    ['resumes from a clean stop, beside timesyncd', { isStopped: true }, { hasTimeDaemon: true }, true],
-  ])('a clock that %s', (_, last, now, isDoubted) => {
-    expect(mayHaveStoodStill({ ...saved, ...last }, { ...machine, ...now })).toBe(isDoubted);
+    ['resumes from the cut', {}, {}, Infinity],
+    ['resumes from an hour before', {}, { wallMs: 1e12 - 3_600_000 }, Infinity],
+    ['has counted the cut', {}, { wallMs: 1e12 + 600_000 }, 0],
+    ['is that of the same boot', {}, { boot: 'a' }, 0],
+    ['is that of a long-running machine', {}, { uptimeMs: 1e9, wallMs: 1e12 + 3_600_000 }, 0],
+    ['was doubted before a restart', { isTimeDoubted: true }, { boot: 'a' }, Infinity],
+    ['resumes from a clean stop, in a container', { isStopped: true }, {}, 0],
+    ['resumes from a clean stop, beside timesyncd', { isStopped: true }, { hasTimeDaemon: true }, 210_000],
+    [
+      'resumes from a reboot that NTP has not followed',
+      { isStopped: true },
+      { hasTimeDaemon: true, uptimeMs: 400_000 },
+      0,
+    ],
+  ])('a clock that %s', (_, last, now, waitMs) => {
+    expect(waitForTimeMs({ ...saved, ...last }, { ...machine, ...now })).toBe(waitMs);
   });
 
   test('neither a run nor a manual on resumes once the clock is corrected', async () => {
