@@ -9,11 +9,13 @@ import { setArguments, type ToolsVersion, toolsVersion } from './tools.ts';
 /** libgpiod 1 does not confirm success but fails at once, so no error within this time means success. */
 const SET_WITHIN_MS = 150;
 
+const isRunning = ({ exitCode, signalCode }: ChildProcess): boolean => exitCode === null && signalCode === null;
+
 /** The gpioset processes that hold the outputs' values. Calls for one output must not overlap. */
 export class HeldLines {
   readonly #clock: Clock;
   readonly #folder: string;
-  readonly #holders = new Map<string, { line: GpioLine; holder: ChildProcess }>();
+  readonly #holders = new Map<string, { line: GpioLine; value: boolean; holder: ChildProcess }>();
   #version: Promise<ToolsVersion> | undefined;
 
   constructor(clock: Clock, folder = '') {
@@ -23,6 +25,9 @@ export class HeldLines {
 
   /** Rejects with DEVICE_CALL_FAILED. */
   async hold(name: string, line: GpioLine, value: boolean): Promise<void> {
+    // The site repeats its command, and a released line may drop out until the next gpioset has it.
+    const held = this.#holders.get(name);
+    if (held?.value === value && isDeepStrictEqual(held.line, line) && isRunning(held.holder)) return;
     const [folder, clock] = [this.#folder, this.#clock];
     this.#version ??= toolsVersion(folder);
     this.#version.catch(() => {
@@ -46,7 +51,7 @@ export class HeldLines {
     const reason = await Promise.race([failed, set]);
     timeout.abort();
     if (reason !== undefined) throw new LatticeError('DEVICE_CALL_FAILED', `${reason.replace(/\.$/, '')}.`);
-    this.#holders.set(name, { line, holder });
+    this.#holders.set(name, { line, value, holder });
   }
 
   /** Turns off and releases the outputs that `lines` lacks or wires differently. A Pi would keep a released line on. */
@@ -65,7 +70,7 @@ export class HeldLines {
   async #release(name: string): Promise<void> {
     const holder = this.#holders.get(name)?.holder;
     this.#holders.delete(name);
-    if (holder === undefined || holder.exitCode !== null || holder.signalCode !== null) return;
+    if (holder === undefined || !isRunning(holder)) return;
     const ended = once(holder, 'exit');
     holder.kill('SIGTERM');
     await ended;

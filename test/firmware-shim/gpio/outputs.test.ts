@@ -83,6 +83,7 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
     await elapse(20);
     await confirm(5);
     await pulse;
+    await outputs.set('fan', true);
     const all = ['18=1', '18 released', '18=0', '18 released', '18=1'];
     expect(await tools.log()).toEqual(all);
     await outputs.stop();
