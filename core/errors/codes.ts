@@ -568,7 +568,7 @@ export const ERROR_CODES = {
     remedy: 'Free some space on its disk, or replace the disk.',
   },
   AUTOMATION_FAULT: {
-    what: 'An automation has a stale input, is locked out, was stopped for switching too often, or its switch does not obey.',
+    what: 'An automation has a stale input, is locked out, was stopped for switching too often, could not run an action, or its switch does not obey.',
     remedy:
       'See `lattice automation history`. Check that the device is online, and that its account may read its command topic.',
   },

@@ -24,7 +24,7 @@ Arguments are a JSON object. Built-in methods, where supported:
   identify                         describe the device and list its methods
   read                             return current values
   logs {"lines":20}                return recent log lines
-  gpio {"output":"fan","value":1}  set an output; "pulseMs":500 reverts it after 500 ms
+  gpio {"output":"fan","value":1}  set an output; "pulseMs":500 reverts it after 500 ms, and "leaseMs" does so without waiting
   reboot                           reboot the machine
 
 A call is retried every second and executed at most once. If the response is lost, retry with the --id from the

@@ -128,7 +128,7 @@ export const SENTENCES: { [Kind in AutomationFact['kind']]: Sentence<Kind> } = {
     `${deviceName(fact, lookup)} has no timer that Lattice can rely on, so it may stay on if Lattice fails. ${ruleName(fact)} still runs. Save it again without the timer, or use another plug`,
   actionFailed: ({ action, error }) => `the ${action} action failed: ${error}`,
   actionMissed: (fact) =>
-    `${ruleName(fact)} could not run its ${fact.action} action: ${fact.error.replace(/\.$/, '')}. ${fact.isWaiting ? 'It runs when the device is back' : 'Check the device'}`,
+    `${ruleName(fact)} could not run its ${fact.action} action: ${fact.error.replace(/\.$/, '')}. ${fact.isWaiting ? 'It runs when the device is back' : 'It is not repeated, and this clears when the automation next turns on or off'}`,
   unregistered: ({ broker, error }, lookup) =>
     `The switches could not be registered with ${lookup ? 'a broker' : `the broker ${broker} (${error})`}, so they may stay on if it stops or its disk fails`,
   unsaved: ({ error = 'the disk does not respond' }, lookup) =>

@@ -210,6 +210,8 @@ export function faultHeadline(fault: AutomationFault): string | undefined {
     lockedOut: `${name} is locked out after its maximum run time`,
     unconfirmed: `The automation ${name} is unconfirmed`,
     noTimer: `The switch of ${name} has no timer that Lattice can rely on`,
+    actionMissed: `${name} could not run an action`,
+    scheduleUnknown: `${name} cannot follow its schedule`,
     unsaved: 'The state of the automations cannot be saved',
   };
   return headlines[fault.kind];

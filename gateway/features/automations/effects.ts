@@ -15,7 +15,7 @@ import {
 import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../../core/protocol/index.ts';
 import { factText } from '../../../core/protocol/wording/automation-text.ts';
 import { serial } from '../../../core/structures/index.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { type Clock, MINUTE_MS, waitAtMost } from '../../../core/time/index.ts';
 import { adminAccount } from '../../admin/accounts.ts';
 import type { Shadows } from '../../devices/shadows/index.ts';
 import { decryptDestinations, type Sender } from '../notifications/index.ts';
@@ -117,8 +117,9 @@ export class MeshEffects implements Effects {
   }
 
   faults(): AutomationFault[] {
+    const { clock, connector } = this.#options;
     return [...this.#unlisted].flatMap(([url, { overdueMs, error }]) =>
-      this.#options.clock.monotonicMs() < overdueMs
+      clock.monotonicMs() < overdueMs || !connector.urls.includes(url)
         ? []
         : { kind: 'unregistered', broker: URL.parse(url)?.host ?? '', error },
     );
@@ -292,8 +293,11 @@ export class MeshEffects implements Effects {
     const [client, id] = [this.#connected(), randomUUID()];
     const replyTopic = meshTopic(site, device, 'reply');
     const replied = Promise.withResolvers<void>();
+    // A device replies to a pulse when it has ended.
+    const pulseMs = method === 'gpio' && 'pulseMs' in params ? Math.min(Number(params.pulseMs) || 0, MINUTE_MS) : 0;
+    const waitS = EXPIRY_S + Math.ceil(pulseMs / 1_000);
     let fault: { reason: string; code?: string } | undefined = {
-      reason: `${device} did not reply within ${EXPIRY_S} s`,
+      reason: `${device} did not reply within ${waitS} s`,
     };
     const hear = (topic: string, payload: Buffer): void => {
       const reply = topic === replyTopic ? tryParseJson(payload, deviceReplySchema) : undefined;
@@ -308,7 +312,7 @@ export class MeshEffects implements Effects {
       // There is no need to await the subscription, since the broker handles it before the call.
       client.subscribe(replyTopic, () => {});
       await this.#publish({ topic: meshTopic(site, device, 'cmd'), payload });
-      await waitAtMost(clock, EXPIRY_S * 1_000, replied.promise);
+      await waitAtMost(clock, waitS * 1_000, replied.promise);
     } finally {
       for (const each of clients) each.off('message', hear);
     }

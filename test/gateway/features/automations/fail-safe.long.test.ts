@@ -111,6 +111,11 @@ it("ends a program's lease when the site's commands no longer arrive, and ignore
   await pass(12_000);
   expect(states.lastIndexOf(false)).toBe(0);
   await node.cli('automation remove well');
+  await add('dose', '--between 00:00-24:00 --on-enter', 'call well gpio {"output":"pump","value":1,"pulseMs":8000}');
+  await pass(7_000);
+  expect([states.at(-1), (await listed('dose')).problem]).toEqual([true, undefined]);
+  await pass(3_000);
+  await node.cli('automation remove dose');
   await operator.publishAsync('mesh/v1/home/gauge/state', '{"level":1}', { qos: 1 });
   await add('well', '--device gauge --switch well --max-run 30s --when', 'level > 0');
   await eventually(() => expect(states.at(-1)).toBe(true));
