@@ -1,9 +1,10 @@
-import { resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { hasCertificates, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { urlForLogin } from '../../core/net/http/plaintext.ts';
-import { isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
+import { hostOf, isLoopback, isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { trustCa } from '../../core/tls/index.ts';
@@ -40,10 +41,20 @@ export function openSite({ data, gateway }: SiteOptions, login?: Pick<HttpTarget
   const { LATTICE_USERNAME: username, LATTICE_PASSWORD: password } = process.env;
   const target =
     gateway !== undefined && username !== undefined && password !== undefined
-      ? { gateways: gateway.map((url) => urlForLogin(url, { username })), username, password }
+      ? { gateways: gateway.map((url) => gatewayUrl(url, dataDir, username)), username, password }
       : targetIn(dataDir, gateway);
   const caller = new GatewaysCaller({ ...target, ...login }, DEPS);
   return { target, caller, coordinator: new HttpCoordinator(caller), operator: target.username, dataDir };
+}
+
+/** A gateway of the saved site is reached over TLS by every user, since a command does not know the user's role. */
+function gatewayUrl(url: string, dataDir: string, username: string): string {
+  if (isLoopback(hostOf(url))) return url;
+  const site = existsSync(join(dataDir, 'mesh.json')) ? loadEndpoints(dataDir, { allowsCopy: true }) : undefined;
+  const hosts = [site?.floatingAddress, ...(site?.gateways.map(({ http }) => hostOf(http)) ?? [])];
+  if (!hasCertificates(site) || !hosts.includes(hostOf(url))) return urlForLogin(url, { username });
+  trustCa(site?.ca ?? '');
+  return remoteTlsUrl(url);
 }
 
 function targetIn(dataDir: string, gateway: string[] | undefined): HttpTarget {

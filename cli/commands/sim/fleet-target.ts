@@ -38,8 +38,12 @@ export async function fleetTarget(options: TargetOptions): Promise<FleetTarget> 
   const target = await brokersAndLogin(options);
   const [first, ...others] = target.brokers.map((url) => meshOf(url, data));
   const mesh = others.every(Boolean) ? first : undefined;
-  // Some simulated devices log in as the operator, who needs TLS to another node.
-  const isRemote = mesh?.brokers.some(({ host, usesTls }) => usesTls && target.brokers.map(hostOf).includes(host));
+  // Some simulated devices log in as the operator, who needs TLS to another node. Any node may hold the floating address.
+  const remoteHosts = [
+    mesh?.floatingAddress,
+    ...(mesh?.brokers.flatMap(({ host, usesTls }) => (usesTls ? host : [])) ?? []),
+  ];
+  const isRemote = target.brokers.some((url) => remoteHosts.includes(hostOf(url)));
   const isAutomatic = mesh?.ca !== undefined && (mesh.tlsRequired || isContext(data) || isRemote);
   const isTls = tls || isAutomatic || (caFile ?? certFile) !== undefined;
   return {
