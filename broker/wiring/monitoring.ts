@@ -4,6 +4,7 @@ import { healthMeter } from '../monitoring/health.ts';
 import { MetricsServer } from '../monitoring/metrics/server.ts';
 import { MosquittoTopics } from '../monitoring/mosquitto-topics.ts';
 import { SystemTopics } from '../monitoring/system-topics.ts';
+import { incompleteDenies } from '../mqtt/auth/index.ts';
 import type { Ingress, MqttServer } from '../mqtt/server/index.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
 import type { SessionDrain } from './session-drain.ts';
@@ -26,7 +27,10 @@ export function createMonitoring(context: BrokerContext, options: MonitoringOpti
   const publishSystem = (topic: string, payload: Buffer): void => messageRouter.publishSystem(topic, payload);
   const systemTopics = new SystemTopics(publishSystem);
   const mosquittoTopics = new MosquittoTopics(publishSystem);
-  const measureHealth = healthMeter(context, reports);
+  const measureHealth = healthMeter(context, () => [
+    ...reports(),
+    { problems: incompleteDenies(config.acl, context.directory) },
+  ]);
   const retention = new HealthRetention();
   const balancer = new Balancer({
     ...context,

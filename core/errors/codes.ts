@@ -310,9 +310,8 @@ export const ERROR_CODES = {
     remedy: 'Run `lattice device rotate NAME --certificate` and install the new files, or remove the device.',
   },
   DENY_INCOMPLETE: {
-    what: 'A reader or staff user has a deny in their ACL, which hides nothing in the console or over HTTP.',
-    remedy:
-      "Choose the user's devices with `lattice user set NAME --device`, and remove the deny with `lattice user acl NAME --revoke`.",
+    what: 'A reader or staff user has a deny, in their ACL or in a broker rule that names them, which hides nothing in the console or over HTTP.',
+    remedy: "Choose the user's devices with `lattice user set NAME --device`, and remove the deny.",
   },
   CERTIFICATE_INVALID: {
     what: 'A certificate, key or CA file is unreadable or invalid, or a server has another CA than expected.',

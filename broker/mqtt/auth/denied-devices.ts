@@ -2,11 +2,13 @@ import {
   type AccountDirectory,
   FACTS_ACCOUNT,
   filtersOverlap,
+  isDeviceDeny,
   parentsOf,
   scopeFactsSchema,
 } from '../../../core/auth/index.ts';
 import {
   entityDeviceFinder,
+  type Finding,
   filterMatches,
   isStreamTopic,
   MESH_ROOT,
@@ -15,6 +17,7 @@ import {
   parseMeshTopic,
   streamTopic,
 } from '../../../core/protocol/index.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { AclRule } from '../../config/acl.ts';
 
 interface Policy {
@@ -27,6 +30,19 @@ interface Policy {
 const KINDS = ['state', 'backfill', 'decoded', 'alert'];
 /** The cache is cleared at this size, since publishers choose the names. */
 const CACHED_MAX = 100_000;
+
+const ADVICE = " Choose the user's devices with `lattice user set`, and take the rule out of `broker.acl`.";
+
+/** The broker rules that single out readers or staff for a deny, which hides nothing from them over HTTP. */
+export function incompleteDenies(rules: readonly AclRule[], directory: Pick<AccountDirectory, 'users'>): Finding[] {
+  return rules.flatMap(({ deny: filter, access, users, roles }) => {
+    if (filter === undefined || !isDeviceDeny(filter) || access === 'publish') return [];
+    if (!(roles?.includes('reader') ?? users)) return [];
+    const names = users ?? [...directory.users.keys()];
+    const user = names.find((name) => ['reader', 'staff'].includes(directory.users.get(name)?.role ?? ''));
+    return user === undefined ? [] : findingOf('DENY_INCOMPLETE', { user, filter }, undefined, ADVICE);
+  });
+}
 
 /**
  * The devices that a client's denies hide. Gateways copy readings to other topics, so a deny of the topic on which a device reports must

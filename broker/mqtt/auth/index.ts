@@ -3,6 +3,7 @@ export { announcerTest } from './announcers.ts';
 export { looksLikeBridge, separatedTopic } from './bridged-topics.ts';
 export { ClientAuthenticator, connackCodeOf, WrongPasswordError } from './client-authenticator.ts';
 export { type ClientCertificate, clientCertificateReader } from './client-certificate.ts';
+export { incompleteDenies } from './denied-devices.ts';
 export { type AccessPolicy, mayPublish, maySubscribe, Permissions, permissionsOf } from './permissions.ts';
 export { followRetainedAccounts, type RetainedAccounts } from './retained-accounts.ts';
 export { forbiddenShares, identityOf, restrictStoredSessions, storedPermissions } from './stored-sessions.ts';
