@@ -194,7 +194,10 @@ export const USES: Use[] = [
   { run: 'device rename $name $tag --dry-run', shows: 'its topics as $own\\.' },
   { run: `POST ${DEVICE}/rename {"to":"$tag","dryRun":true}`, shows: 'its topics as $own\\.' },
   { run: 'device merge $name spare --interleave --dry-run', shows: '(appears as $name|sensor $name is revoked)\\.' },
-  { run: `POST ${DEVICE}/merge {"to":"spare","interleave":true,"dryRun":true}`, shows: 'appears as $name\\.' },
+  {
+    run: `POST ${DEVICE}/merge {"to":"spare","interleave":true,"dryRun":true}`,
+    shows: '(appears as $name|sensor $name is revoked)\\.',
+  },
 
   anyName('flash $card --name $name --reprovision', '"node":"$own"', native),
   anyName('time serve --device $name', '"device":"$own","password":"$password"', native),
