@@ -1,7 +1,9 @@
+import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { allSiteKeys, decryptSecret, encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import { isRemoteAddress, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { addressOf, isRemoteAddress, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import { type Backups, backupsSchema } from '../../../core/operations/backups.ts';
 import type { KeyValue } from '../../cluster/coordination/index.ts';
 import { isAutomatic } from './automatic.ts';
@@ -57,6 +59,24 @@ export const keepOption = ({ keep, snapshots }: Setting): string[] =>
 export const secretsOf = (setting: Pick<Setting, 'snapshots'> | undefined, keys: SiteKeyRing) =>
   decryptSecret('backups', setting?.snapshots.secret ?? '', keys) as Secrets | undefined;
 
+/** A remote's secrets, its address, and the input that `lattice backup` and `restore` need for it. Throws BACKUP_FAILED. */
+export function remoteOf(setting: Setting, keys: SiteKeyRing) {
+  const { login, recoveryKey = '', hostKeys } = secretsOf(setting, keys) ?? {};
+  if (!login)
+    throw new LatticeError('BACKUP_FAILED', "The remote's saved password cannot be read. Set the remote again.");
+  const input = [login.password, recoveryKey, hostKeys ?? ''].join('\n');
+  return { login, recoveryKey, hostKeys, address: addressOf(login), input };
+}
+
+export function isSameTarget(a: Setting, b: Setting): boolean {
+  return (
+    a.gateway === b.gateway &&
+    a.folder === b.folder &&
+    kindOf(a) === kindOf(b) &&
+    a.snapshots.secret === b.snapshots.secret
+  );
+}
+
 /**
  * The recovery key of new backups, and then those of older ones. One that was saved before a site key rotation is not the first: it may
  * have leaked with the old site key, and a new backup contains the new one.
@@ -103,6 +123,8 @@ const ownerSchema = z.object({
   neededKey: z.object({ id: z.string(), sinceMs: z.number() }).optional(),
 });
 export type Owner = z.output<typeof ownerSchema>;
+
+export const idOf = (recoveryKey: string): string => hash('sha256', recoveryKey).slice(0, 16);
 
 export const ownerIn = (records: readonly Pick<KeyValue, 'key' | 'value'>[]): Owner =>
   tryParseJson(records.find(({ key }) => key === OWNER_KEY)?.value ?? '', ownerSchema) ?? {};
