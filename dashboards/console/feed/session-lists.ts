@@ -73,6 +73,18 @@ export class SessionLists {
     await this.#saving.idle();
   }
 
+  /** Adds a session that this copy lacks. A gateway is asked first, since a restore may have ended it. */
+  async adopt(username: string, entry: SessionEntry): Promise<void> {
+    const { gateways, clock } = this.#options;
+    const answer = gateways.read(USERS.mergeSessions, { body: { username, sessions: [entry], isLocal: true } });
+    await waitAtMost(
+      clock,
+      SYNC_MS,
+      answer.then((stored) => this.change(username, stored)).catch(() => {}),
+    );
+    await this.change(username, [entry]);
+  }
+
   async refresh(username: string): Promise<void> {
     const ageMs = this.#options.clock.monotonicMs() - this.#copyOf(username).triedMs;
     if (ageMs >= STALE_MS) await waitAtMost(this.#options.clock, SYNC_MS, this.#sync(username));

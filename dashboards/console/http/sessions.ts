@@ -86,7 +86,7 @@ export class Sessions {
       // older cookie is not added, because its session may have been ended in a list that has since been lost.
       const isRecent = this.#options.clock.wallMs() - entry.openedMs < SHORT_MS;
       if (isRecent && !this.lists.of(username).some(({ id }) => id === entry.id))
-        await this.lists.change(username, [entry]);
+        await this.lists.adopt(username, entry);
     }
     return this.find(cookieHeader);
   }

@@ -7,7 +7,7 @@ import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { type BuiltInChange, editDevices, shareBuiltInUser } from '../../admin/index.ts';
 import { adminAccess, assertConsole, auditedRequest, confirmedRequest, router, writeBack } from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
-import { SESSIONS, storeSessions } from './console-sessions.ts';
+import { SESSIONS, sinceRestore, storeSessions } from './console-sessions.ts';
 import { INVITATIONS, invitations } from './invitations.ts';
 import { RECOVERY_CODES, recoveryCodes } from './recovery-codes.ts';
 
@@ -185,9 +185,10 @@ function serve(
       .catch(() => {});
     return { ...written, username };
   });
-  route(USERS.mergeSessions, ({ body }, request) => {
+  route(USERS.mergeSessions, async ({ body }, request) => {
     assertConsole(request);
-    return storeSessions(collections.of(SESSIONS), body);
+    const sessions = await sinceRestore(body.sessions, cluster.agreement?.coordinator, clock.wallMs());
+    return storeSessions(collections.of(SESSIONS), { ...body, sessions });
   });
 }
 

@@ -24,6 +24,7 @@ import { lossMark } from '../../../gateway/cluster/audit-log/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { restored } from '../../../gateway/features/restore.ts';
+import { withRestoreTime } from '../../../gateway/features/users/console-sessions.ts';
 import type { Logins } from '../../../gateway/jobs/backups/index.ts';
 import type { BackupRecord } from '../archive.ts';
 import { applyRevocations } from './revocations.ts';
@@ -81,11 +82,12 @@ export async function rebuildFolder(
   const counts = options.singleNode ? ONE_NODE : (readCounts(dataDir) ?? ONE_NODE);
   await saveCounts(dataDir, counts);
   const { brokers, gateways } = planMesh({ ...counts, devices: 0, demo: false });
+  const nowMs = Math.round(systemClock.wallMs());
   for (const { id } of gateways) {
     await makePrivateDirectory(join(dataDir, id));
-    await writeSeed(join(dataDir, id), keys.concat(lossMark(keys)), revision);
+    await writeSeed(join(dataDir, id), withRestoreTime(keys, nowMs).concat(lossMark(keys)), revision);
     // Saves the time of the restore. Automations treat all earlier time as an outage, since the backup's device states may be outdated.
-    await writeFileAtomic(join(dataDir, id, 'restored'), String(Math.round(systemClock.wallMs())));
+    await writeFileAtomic(join(dataDir, id, 'restored'), String(nowMs));
   }
   await restoreSequences(dataDir, gateways, hasExternalStore && !options.trial);
   // Restores the retained messages to every broker, so that each knows the revoked passwords before it accepts a client.
