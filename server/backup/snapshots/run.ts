@@ -10,8 +10,8 @@ import { copyState, copyStores, type SourceStore } from './copy.ts';
 import { heldOf, idOf, lastCopies } from './holds.ts';
 import { withLock } from './lock.ts';
 import { bytesOf, MANIFEST_VERSION, type Manifest, type Ref, refsOf } from './manifest.ts';
-import { SnapshotReader } from './reader.ts';
 import { Repository } from './repository.ts';
+import { sealEarlier } from './seal-earlier.ts';
 import type { Target } from './target.ts';
 import { keptOf, type Retention } from './thinning.ts';
 
@@ -126,9 +126,7 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
         `a snapshot's manifest is unreadable, so nothing is removed until you delete ${name} in ${target.title}, or if root owns it, make one snapshot there with sudo`,
     );
     if (options.sealKey && options.hasSheet)
-      await sealEarlier(repository, manifest, options.sealKey).catch((error: unknown) =>
-        warnings.push(`earlier snapshots still hold readable secrets: ${messageOf(error)}`),
-      );
+      warnings.push(...(await sealEarlier(repository, manifest, options.sealKey)));
     const removed = await thin(manifest).catch((error: unknown) => {
       warnings.push(`old snapshots were not removed: ${messageOf(error)}`);
       return 0;
@@ -147,20 +145,6 @@ export function runSnapshot(target: Target, key: EncryptionKey | undefined, sour
     replaced -= manifest.damaged.length;
     return { manifest, addedBytes: repository.addedBytes, rereadBytes, replaced, removed, warnings };
   });
-}
-
-/** Replaces each of the site's snapshots whose secrets are readable with a sealed one. The copy is durable before the original goes. */
-async function sealEarlier(repository: Repository, { siteId, origin }: Manifest, key: EncryptionKey): Promise<void> {
-  for (const old of repository.snapshots) {
-    if (old.isSealed || (old.siteId !== siteId && old.origin !== origin)) continue;
-    if (!old.state.every((ref) => repository.has(ref))) continue;
-    // An interrupted run may have left both.
-    if (!repository.snapshots.some((one) => one.isSealed && idOf(one) === idOf(old))) {
-      const state = await copyState(repository, new SnapshotReader(repository, old, {}).storedRecords(), key);
-      await repository.commit({ ...old, ...state, version: MANIFEST_VERSION });
-    }
-    await repository.prune([old]);
-  }
 }
 
 /** The oldest of `snapshots`, which is newest first, that do not fit in `bytesMax` together with the newer ones. */

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { EncryptionKey } from '../../../../core/files/index.ts';
 import { bytesOf, refsOf } from '../../../../server/backup/snapshots/manifest.ts';
+import { SnapshotReader } from '../../../../server/backup/snapshots/reader.ts';
 import { keptOf } from '../../../../server/backup/snapshots/thinning.ts';
 import { contentsOf } from '../../../store/engine/engine-support.ts';
 import { DAY_MS, MemoryTarget, openSite } from './support.ts';
@@ -180,4 +181,31 @@ it('removes the oldest snapshots that exceed its share, and skips one that canno
   expect((await target.load()).snapshots.map(({ number }) => number)).not.toContain(1);
   await expect(site.backUp(target, { bytesMax: 1 })).rejects.toMatchObject({ code: 'DISK_FULL' });
   expect([...target.files.keys()]).toEqual([]);
+});
+
+const SEALING = { sealKey: new EncryptionKey(Buffer.alloc(32, 7), 'sheet'), hasSheet: true };
+
+it('keeps an earlier snapshot whole wherever its sealing is interrupted, and finishes that later', async () => {
+  const [site, before] = [await openSite('c2VjcmV0'), new MemoryTarget()];
+  await site.backUp(before);
+  for (let after = 0, isInterrupted = true; isInterrupted; after++) {
+    const target = new MemoryTarget();
+    for (const file of before.files) target.files.set(...file);
+    const copies = async () => {
+      const repository = await target.load();
+      const first = repository.snapshots.filter(({ number }) => number === 1);
+      for (const one of first) {
+        const records = await Array.fromAsync(new SnapshotReader(repository, one, {}).records([SEALING.sealKey]));
+        expect([repository.stateOf(one), records]).toMatchObject(['complete', [{ data: 'c2VjcmV0' }]]);
+      }
+      return first.map(({ isSealed }) => isSealed);
+    };
+    target.fault = { kind: 'kill', after };
+    await site.backUp(target, SEALING).catch(() => {});
+    [isInterrupted, target.fault] = [target.fault.after < 0, undefined];
+    expect(await copies()).not.toEqual([]);
+    for (const name of target.files.keys()) if (!name.startsWith('plain-')) target.files.delete(name);
+    await site.backUp(target, SEALING);
+    expect(await copies()).toEqual([true]);
+  }
 });
