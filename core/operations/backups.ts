@@ -103,6 +103,10 @@ export const sheetSchema = z.object({
   address: z.string().optional(),
   password: z.string().optional(),
   recoveryKey: z.string(),
+  otherKeys: z
+    .array(z.string())
+    .optional()
+    .describe('For backups that the recovery key does not open, such as older ones.'),
   steps: z.array(z.string()),
 });
 export type RecoverySheet = z.output<typeof sheetSchema>;

@@ -62,10 +62,10 @@ export async function backups(
   return view.problem === undefined || isChange ? EXIT.ok : EXIT.failed;
 }
 
-function sheetText({ site, address, password, recoveryKey, steps }: RecoverySheet): string {
+function sheetText({ site, address, password, recoveryKey, otherKeys = [], steps }: RecoverySheet): string {
   return `Recovery sheet of the Lattice site ${site}
 
-${address ? `Address       ${address}\nPassword      ${password}\n` : ''}Recovery key  ${recoveryKey}
+${address ? `Address       ${address}\nPassword      ${password}\n` : ''}Recovery key  ${recoveryKey}${otherKeys.map((key) => `\nEarlier key   ${key}`).join('')}
 
 ${steps.map((step, at) => `${at + 1}. ${step}`).join('\n')}
 

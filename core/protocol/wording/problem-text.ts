@@ -155,6 +155,10 @@ const BY_ASPECT = {
     'The recovery sheet is out of date or was never printed, and no new backup can be restored without it.',
     'Print it under Backups in the console.',
   ],
+  'backup-revocations': ({ places }) => [
+    `Changes to logins could not be saved with the backups in ${places} for an hour, so a restore could bring back revoked ones.`,
+    'Connect or check that drive or server.',
+  ],
   'backup-damage': ({ places }) => [
     `Earlier backups in ${places} are damaged, unreadable or gone.`,
     'Check or replace that drive or server, then acknowledge this under Backups in the console.',

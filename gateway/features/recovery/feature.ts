@@ -26,6 +26,7 @@ export const recovery: Feature = {
         readingsRoutes(app, site);
       },
       status: () => ({ backups: backups?.advice }),
+      findings: () => revocations?.findings ?? [],
       close: () => revocations?.stop(),
     };
   },

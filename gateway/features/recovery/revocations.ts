@@ -7,7 +7,9 @@ import { writeFileAtomic } from '../../../core/files/index.ts';
 import { readSecrets } from '../../../core/local-mesh/index.ts';
 import { HUB_KEYS, type HubMember } from '../../../core/operations/hub.ts';
 import type { Board } from '../../../core/protocol/boards.ts';
-import { delay, type Timer, waitAtMost } from '../../../core/time/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
+import { delay, HOUR_MS, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import { follow, type KeyValue } from '../../cluster/coordination/index.ts';
 import { withFields } from '../../collections/index.ts';
 import {
@@ -26,6 +28,9 @@ type Entry = Pick<KeyValue, 'key' | 'value'>;
 const GRANT_PREFIXES = [BOARD_RECORDS.prefix, HUB_KEYS.members];
 /** The pause after a write is long enough for the writes to take at most `share` of the time, as during an import of many devices. */
 const PAUSE = { share: 0.1, retryMs: 60_000 };
+/** How often to look for a drive that holds only backups made by hand. It may be away for good, which is no problem. */
+const ABSENT_RETRY_MS = 15 * 60_000;
+const LATE_MS = HOUR_MS;
 const STOP_WAIT_MS = 3_000;
 
 /** The access that a KV entry grants and a restore keeps. A restore ends every other kind of token. */
@@ -51,6 +56,8 @@ export class RevocationWriter {
   #grants: Map<string, string[]> | undefined;
   /** By place, a digest of what it holds. */
   readonly #written = new Map<string, string>();
+  /** By place, its name and the monotonic time since when writing to it fails. */
+  readonly #failing = new Map<string, { title: string; sinceMs: number }>();
   #isDue = false;
   #retry: Timer | undefined;
   #running: Promise<void> | undefined;
@@ -72,6 +79,13 @@ export class RevocationWriter {
     if (this.#running) await waitAtMost(this.#site.deps.clock, STOP_WAIT_MS, this.#running);
   }
 
+  get findings(): Finding[] {
+    const nowMs = this.#site.deps.clock.monotonicMs();
+    const late = [...this.#failing.values()].filter(({ sinceMs }) => nowMs - sinceMs >= LATE_MS);
+    const places = late.map(({ title }) => title).join(' and ');
+    return places ? [findingOf('BACKUP_FAILED', { aspect: 'backup-revocations' }, { places })] : [];
+  }
+
   readonly #wake = (): void => {
     this.#isDue = true;
     if (!this.#stopped.signal.aborted && this.#backups.hasBackups) this.#running ??= this.#run();
@@ -84,23 +98,26 @@ export class RevocationWriter {
       const beganMs = clock.monotonicMs();
       // Yields first, so that one write covers a burst of changes.
       await new Promise(setImmediate);
-      await this.#writeAll().catch((error: unknown) => {
-        this.#site.log.warn({ reason: messageOf(error) }, 'failed to save the revocations beside the backups');
-        this.#retry?.cancel();
-        if (!signal.aborted) this.#retry = clock.setTimer(PAUSE.retryMs, this.#wake);
-      });
+      const isDone = await this.#writeAll().catch(this.#warn);
+      this.#retry?.cancel();
+      if (!isDone && !signal.aborted)
+        this.#retry = clock.setTimer(this.#failing.size > 0 ? PAUSE.retryMs : ABSENT_RETRY_MS, this.#wake);
       if (this.#isDue)
         await delay(clock, Math.min(PAUSE.retryMs, (clock.monotonicMs() - beganMs) / PAUSE.share), signal);
     }
     this.#running = undefined;
   }
 
-  async #writeAll(): Promise<void> {
+  readonly #warn = (error: unknown): void =>
+    this.#site.log.warn({ reason: messageOf(error) }, 'failed to save the revocations beside the backups');
+
+  /** Resolves with whether every place is up to date. */
+  async #writeAll(): Promise<boolean> {
     const { config, authenticator, clock } = this.#site;
     this.#grants ??= this.#followGrants();
     const [{ directory }, grants] = [authenticator, this.#grants];
     const secrets = readSecrets(config.admin?.meshDir as string);
-    if (!secrets || !directory.isComplete || grants.size < GRANT_PREFIXES.length) return;
+    if (!secrets || !directory.isComplete || grants.size < GRANT_PREFIXES.length) return false;
     const state = {
       secrets,
       recoveryKeys: this.#backups.recoveryKeys,
@@ -113,9 +130,17 @@ export class RevocationWriter {
       { version: 1, atMs: clock.wallMs(), ...state } as const,
     ];
     const due = this.#backups.destinations().filter(({ place }) => this.#written.get(place) !== digest);
-    const writes = due.map(async (each) => (await write(each, logins)) && this.#written.set(each.place, digest));
-    await Promise.allSettled(writes);
-    await Promise.all(writes);
+    for (const place of this.#failing.keys())
+      if (!due.some((each) => each.place === place)) this.#failing.delete(place);
+    const writes = due.map(async (destination) => {
+      const { place, title = place, isRequired } = destination;
+      const isWritten = await write(destination, logins).catch(this.#warn);
+      if (isWritten) this.#written.set(place, digest);
+      if (isWritten || (isWritten === false && !isRequired)) this.#failing.delete(place);
+      else this.#failing.getOrInsert(place, { title, sinceMs: this.#site.deps.clock.monotonicMs() });
+      return isWritten;
+    });
+    return (await Promise.all(writes)).every(Boolean);
   }
 
   #followGrants(): Map<string, string[]> {

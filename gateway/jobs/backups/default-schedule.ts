@@ -27,8 +27,7 @@ export function defaultSetting({ gateway, host, timeZone, meshDir, clock }: Here
 export async function tendAutomatic(current: Setting | undefined, records: BackupRecords, here: Here): Promise<void> {
   const { meshDir, gateway, clock, log } = here;
   const own = join(meshDir, AUTOMATIC_FOLDER);
-  const isOn = (setting?: Setting): boolean =>
-    !setting || (isAutomatic(setting.folder) && setting.schedule !== 'off');
+  const isOn = (setting?: Setting): boolean => !setting || (isAutomatic(setting.folder) && setting.schedule !== 'off');
   const isOrphaned = (setting?: Setting): boolean =>
     !setting ||
     (isOn(setting) &&

@@ -3,7 +3,7 @@ import { dirname, isAbsolute, join, sep } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../core/files/index.ts';
 import { guardSpace } from '../../../core/local-mesh/index.ts';
-import { AUTOMATIC_FOLDER } from './automatic.ts';
+import { AUTOMATIC_FOLDER, isAutomatic } from './automatic.ts';
 import type { Run, WriteBackup } from './command.ts';
 import { guardDrive, isMountPoint, isOffDisk, isUnmounted, whyUnwritable } from './drives.ts';
 import { keepOption, kindOf, type Setting } from './setting.ts';
@@ -21,6 +21,7 @@ export async function checkFolder(folder: string, meshDir: string, old?: Setting
   if (!isAbsolute(folder) || /\p{Cc}/u.test(folder)) refuse('give an absolute path');
   const own = ['backups', AUTOMATIC_FOLDER];
   if (own.some((each) => folder === join(meshDir, each))) await makePrivateDirectory(folder);
+  else if (isAutomatic(folder)) refuse(`the name ${AUTOMATIC_FOLDER} is reserved for a site's own daily snapshots`);
   if (await isUnmounted(folder)) refuse('its disk is not mounted');
   const reason = await whyUnwritable(folder);
   if (reason !== undefined) refuse(reason);
@@ -55,7 +56,9 @@ async function writeSnapshot(setting: Setting, run: FolderRun, isDrive: boolean)
   const file = isDrive ? join(folder, DRIVE_FOLDER) : folder;
   // `--force` skips the command's check for an unmounted drive, since `writeToFolder` has already checked this folder.
   const force = file === folder ? ['--force'] : [];
-  const { bytes, warnings, keep } = await run.write(['--snapshot', file, ...keepOption(setting), ...force], run);
+  // Nobody has chosen the automatic snapshots, so they must not keep deleted or expired readings for a year.
+  const kept = [...keepOption(setting), ...(isAutomatic(folder) ? ['--no-history'] : [])];
+  const { bytes, warnings, keep } = await run.write(['--snapshot', file, ...kept, ...force], run);
   return { file, bytes, warnings, keep };
 }
 

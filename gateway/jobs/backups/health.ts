@@ -36,7 +36,11 @@ export interface Node {
 export type Advice = Pick<BackupsView, 'asksForCopy' | 'needsSheet' | 'lacksRoom'>;
 
 /** What `lattice status` asks of the owner, without failing. */
-export function adviceOf(setting: Setting | undefined, owner: Owner, { clock, keys, meshDir, isReplicated }: Node): Advice {
+export function adviceOf(
+  setting: Setting | undefined,
+  owner: Owner,
+  { clock, keys, meshDir, isReplicated }: Node,
+): Advice {
   const { copyMs = -Infinity, isCopyDeclined, savedKey, neededKey } = owner;
   const lastCopyMs = Math.max(copyMs, setting?.last?.isOffDisk ? setting.last.atMs : -Infinity);
   const hasCopy = isReplicated || clock.wallMs() - lastCopyMs < COPY_AGE_MS_MAX;
@@ -83,7 +87,12 @@ export function sheetProblem(setting: Setting | undefined, owner: Owner, node: N
 }
 
 /** `progressMs` is the monotonic time at which a running backup last made progress. */
-export function problemOf(setting: Setting, node: Node, withError: boolean, progressMs = -Infinity): Finding | undefined {
+export function problemOf(
+  setting: Setting,
+  node: Node,
+  withError: boolean,
+  progressMs = -Infinity,
+): Finding | undefined {
   const { schedule, error, dueMs, last, gateway, host } = setting;
   if (schedule === 'off') return undefined;
   if (isPaused(setting, node)) return RESTORED;

@@ -52,7 +52,8 @@ export class BackupRunner {
     this.#retry?.cancel();
     this.#schedule = undefined;
     if (backups?.gateway !== gateway || backups.schedule === 'off' || this.#signal.aborted) return;
-    if (this.running !== undefined || isPaused(backups, this.#options) || predatesRotation(backups, this.#options)) return;
+    if (this.running !== undefined || isPaused(backups, this.#options) || predatesRotation(backups, this.#options))
+      return;
     // A restored or copied site must not write into the original's data folder.
     if (isAutomatic(backups.folder) && backups.folder !== join(this.#options.meshDir, AUTOMATIC_FOLDER)) return;
     const run = (): void => {

@@ -1,12 +1,20 @@
+import { realpathSync } from 'node:fs';
+import { join } from 'node:path';
 import { messageOf } from '../../../core/errors/index.ts';
 import { type EncryptionKey, findKeyNote, keyFor } from '../../../core/files/index.ts';
 import { isRemoteAddress, parseAddress, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
-import type { BackupsChange, BackupsView, Drive, RecoverySheet, SnapshotReport } from '../../../core/operations/backups.ts';
+import type {
+  BackupsChange,
+  BackupsView,
+  Drive,
+  RecoverySheet,
+  SnapshotReport,
+} from '../../../core/operations/backups.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
 import type { Timer } from '../../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../../cluster/coordination/index.ts';
-import { isAutomatic } from './automatic.ts';
+import { AUTOMATIC_FOLDER, isAutomatic } from './automatic.ts';
 import { defaultSetting, type Here, TEND_MS, tendAutomatic } from './default-schedule.ts';
 import { changeDestination } from './destination.ts';
 import { listDrives } from './drives.ts';
@@ -16,13 +24,28 @@ import { BackupRecords } from './records.ts';
 import { readRecoveryKey, sheetOf } from './recovery.ts';
 import { prefixOf } from './revocations.ts';
 import { BackupRunner, RETRY_MS, type RunnerOptions } from './runner.ts';
-import { idOf, isSameTarget, KEY, kindOf, type Owner, ownerIn, recoveryKeysOf, remoteOf, type Setting, settingIn } from './setting.ts';
+import {
+  idOf,
+  isSameTarget,
+  KEY,
+  kindOf,
+  type Owner,
+  ownerIn,
+  recoveryKeysOf,
+  remoteOf,
+  type Setting,
+  settingIn,
+} from './setting.ts';
 
 const LARGE_FILE_BYTES = 50_000_000;
 /** A place with backups of the site, and the key that their secrets need. */
 export interface Destination {
   place: string;
+  /** Default: `place`. */
+  title?: string;
   key: EncryptionKey | undefined;
+  /** The schedule writes there, so its drive should be present. */
+  isRequired?: boolean | undefined;
   remote?: { login: RemoteLogin; hostKeys?: string | undefined };
 }
 
@@ -78,7 +101,9 @@ export class ScheduledBackups {
     const { clock, log } = this.#options;
     this.#tending = clock.setTimer(waitMs, async () => {
       if (this.#known && !this.#runner.running)
- await tendAutomatic(this.#runner.setting, this.#records, this.#options).catch((error) => log.debug({ reason: messageOf(error) }, 'failed to tend the snapshots'));
+        await tendAutomatic(this.#runner.setting, this.#records, this.#options).catch((error) =>
+          log.debug({ reason: messageOf(error) }, 'failed to tend the snapshots'),
+        );
       if (!this.#stopped.signal.aborted) this.tendAfter(TEND_MS.every);
     });
   }
@@ -97,11 +122,15 @@ export class ScheduledBackups {
     const found = damageIn(this.#known?.inventory ?? []);
     const damage = found && { ...found, reason: `${found.reason} Or run \`lattice backups --ack\`.` };
     const own = isOwn ? [damage, sheetProblem(backups, this.#known?.owner ?? {}, this.#options)] : [];
-    return [backups && problemOf(backups, this.#options, isOwn, this.#runner.progress?.atMs), ...own].filter((finding) => finding !== undefined);
+    return [backups && problemOf(backups, this.#options, isOwn, this.#runner.progress?.atMs), ...own].filter(
+      (finding) => finding !== undefined,
+    );
   }
 
   get advice(): Advice | undefined {
-    return this.#known && this.#options.hasDefault ? adviceOf(this.#runner.setting, this.#known.owner, this.#options) : undefined;
+    return this.#known && this.#options.hasDefault
+      ? adviceOf(this.#runner.setting, this.#known.owner, this.#options)
+      : undefined;
   }
 
   get hasBackups(): boolean {
@@ -120,21 +149,26 @@ export class ScheduledBackups {
     const folders = known.map(({ place }) => place);
     const isOwn = setting?.last && setting.gateway === gateway && !isPaused(setting, this.#options);
     if (isOwn && kindOf(setting) === 'files') folders.push(setting.folder);
-    const all = [...new Set(folders)].map(
-      (place): Destination => ({ place, key: dataKey ?? (isAutomatic(place) ? undefined : recoveryKey) }),
-    );
+    const [own, isOn] = [join(realpathSync(meshDir), AUTOMATIC_FOLDER), isOwn && setting.schedule !== 'off'];
+    const isScheduled = (place: string): boolean =>
+      place === setting?.folder || known.some((each) => each.place === place && each.isScheduled);
+    const all = [...new Set(folders)].map((place): Destination => {
+      if (place === own) return { place, key: dataKey };
+      return { place, key: dataKey ?? recoveryKey, isRequired: isOn && isScheduled(place) };
+    });
     if (!isOwn || !isRemoteAddress(setting.folder) || predatesRotation(setting, this.#options)) return all;
-    return [
-      ...all,
-      { place: `${setting.folder} ${prefixOf(recoveryKey)}`, key: recoveryKey, remote: remoteOf(setting, this.#options.keys) },
-    ];
+    const [title, remote] = [setting.folder, remoteOf(setting, this.#options.keys)];
+    return [...all, { place: `${title} ${prefixOf(recoveryKey)}`, title, key: recoveryKey, remote }];
   }
 
   async view(): Promise<BackupsView> {
     const { needsCopy, hasDefault } = this.#options;
     const keyValues = await this.#records.all();
     const setting = settingIn(keyValues) ?? (hasDefault ? defaultSetting(this.#options, TEND_MS.first) : undefined);
-    const [advice, damage] = [adviceOf(setting, ownerIn(keyValues), this.#options), damageIn(inventoryIn(keyValues))?.reason];
+    const [advice, damage] = [
+      adviceOf(setting, ownerIn(keyValues), this.#options),
+      damageIn(inventoryIn(keyValues))?.reason,
+    ];
     const hasDamage = damage !== undefined || undefined;
     const last = setting?.last;
     const lacksCopy = (advice.asksForCopy && (await needsCopy?.())) || undefined;
@@ -207,7 +241,9 @@ export class ScheduledBackups {
         dueMs: isDue ? Math.min(old.dueMs, Math.floor(this.#options.clock.wallMs())) : old.dueMs,
         snapshots: { ...old.snapshots, needsSheet: undefined, sheetDueMs: undefined },
       }));
-    return sheetOf(this.#options.site, remote?.login, recoveryKey, remote?.hostKeys);
+    const otherKeys = recoveryKeys.filter((each) => each !== recoveryKey);
+    const sheet = sheetOf(this.#options.site, remote?.login, recoveryKey, remote?.hostKeys);
+    return { ...sheet, ...(otherKeys.length > 0 && { otherKeys }) };
   }
 
   /** Choosing a destination moves the backups to this gateway. The first one there starts at once. Throws USAGE. */
@@ -251,5 +287,4 @@ export class ScheduledBackups {
       return { ...old, timeZone, dueMs: isWaiting ? this.#runner.nextMs({ ...old, timeZone }) : old.dueMs };
     });
   }
-
 }

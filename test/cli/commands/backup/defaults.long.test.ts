@@ -1,4 +1,14 @@
-import { existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -10,7 +20,10 @@ import { readSecrets } from '../../../../core/local-mesh/index.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
 import { BOARDS } from '../../../../core/operations/boards.ts';
 import { decodeLogins, prefixOf, readRecoveryKey } from '../../../../gateway/jobs/backups/index.ts';
+import { Repository } from '../../../../server/backup/snapshots/repository.ts';
+import { folderTarget } from '../../../../server/backup/snapshots/target.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
+import { consoleUrlOf, logIn } from '../../../dashboards/support/session.ts';
 import { mqttLogin } from '../../../server/served-node.ts';
 import { ENTRY } from '../../../support/entry.ts';
 import { startSite, TestClock, TestCommand, TestNode } from '../../../support/in-process/index.ts';
@@ -144,6 +157,10 @@ describe('a drive with backups', () => {
     const { tokens } = await node.json('token list');
     await node.cli('token revoke', tokens.find(({ subject }: { subject: string }) => subject.endsWith('door')).id);
     await expect.poll(() => savedLogins()?.grants.length, POLL).toBe(1);
+    const session = await logIn(node, { username: 'bob', password: logins.bob!.password });
+    const statusAt = async (site: TestNode, { cookie } = session) =>
+      (await fetch(`${consoleUrlOf(site)}/api/session`, { headers: { cookie } })).status;
+    expect(await statusAt(node)).toBe(200);
 
     for (const [source, ...args] of [[drive, '--snapshot', '2'], [file]] as [string][]) {
       const { restored, stdout } = await restore(source, recoveryKey, ...args);
@@ -152,6 +169,8 @@ describe('a drive with backups', () => {
       );
       await restored.up();
       expect(await working(restored)).toEqual(['bob', 'pump']);
+      // The backup cannot know whether a later session has ended.
+      expect([await statusAt(restored), await statusAt(restored, await logIn(restored))]).toEqual([401, 200]);
       expect((await restored.json('token list')).tokens).toMatchObject([{ subject: 'Barn: wall' }]);
     }
   });
@@ -160,6 +179,7 @@ describe('a drive with backups', () => {
     oldKey = recoveryKey;
     await node.cli('key reset --grace 0 --yes');
     ({ recoveryKey } = await node.json('backups --sheet'));
+    expect(await node.cli('backups --sheet')).toContain(`Earlier key   ${oldKey}`);
     await expect.poll(savedLogins, POLL).toBeDefined();
     const { restored, stdout } = await restore(drive, recoveryKey);
     expect(stdout).not.toContain('newer key');
@@ -200,10 +220,32 @@ it('makes daily snapshots by default, which give way to readings, and asks for a
   await clock.advance(2 * MINUTE_MS, { stepMs: MINUTE_MS });
   await expect.poll(async () => (await view()).backups?.last, POLL).toBeDefined();
   expect(await node.cli('restore --dry-run', join(node.dataDir, 'backups'))).toMatch(/intact.*1 readings, 0 KV keys/);
+  const { snapshots } = await new Repository(folderTarget(folder), undefined).load();
+  expect(snapshots).toMatchObject([{ retention: { keep: 7, history: false } }]);
+
+  expect(await node.cli('backups --folder', join(await scratchFolder(), 'backups/automatic')).catch(String)).toContain(
+    'reserved',
+  );
 
   await node.cli('backups --decline-copy');
   expect(await node.cli('status')).not.toContain('Backups');
   expect((await node.json('site checklist')).done.backup).toBe(true);
+
+  // A chosen drive that is away misses revocations, and gets them once it is back.
+  const drive = join(await scratchFolder(), 'drive');
+  const status = async () => (await new TestCommand(['status', '--data', node.dataDir]).ended).stdout;
+  await node.cli('backups --schedule', '0 0 29 2 *', '--folder', drive);
+  await expect.poll(async () => (await view()).backups?.last?.file, POLL).toBe(drive);
+  await expect.poll(() => globSync('*.revocations', { cwd: drive }), POLL).toHaveLength(1);
+  renameSync(drive, `${drive}.away`);
+  await node.cli('user passwd reader');
+  await clock.advance(55 * MINUTE_MS, { stepMs: 5 * MINUTE_MS });
+  expect(await status()).not.toContain('could not be saved');
+  await clock.advance(15 * MINUTE_MS, { stepMs: 5 * MINUTE_MS });
+  expect(await status()).toContain(`could not be saved with the backups in ${drive}`);
+  renameSync(`${drive}.away`, drive);
+  await clock.advance(2 * MINUTE_MS, { stepMs: MINUTE_MS });
+  await expect.poll(status, POLL).not.toContain('could not be saved');
 
   await node.cli('backups --schedule off');
   node.disk.fill(100 * 1024 * 1024);

@@ -48,7 +48,7 @@ export function SecretDialog<Data>(
 export function SheetDialog(props: Closing & { loaded?: RecoverySheet }) {
   return (
     <SecretDialog {...props} title="Recovery sheet" load={(password) => gateway(BACKUPS.sheet, { body: { password } })}>
-      {({ site, address, password, recoveryKey, steps }) => (
+      {({ site, address, password, recoveryKey, otherKeys, steps }) => (
         <>
           <p>Keep this in another building, and keep it private: it opens all data of the Lattice site {site}.</p>
           <Facts
@@ -56,6 +56,7 @@ export function SheetDialog(props: Closing & { loaded?: RecoverySheet }) {
               Address: address,
               'Server password': password,
               'Recovery key': recoveryKey,
+              'Keys of earlier backups': otherKeys?.join(', '),
             }).filter(([, value]) => value)}
           />
           <ol>
