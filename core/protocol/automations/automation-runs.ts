@@ -1,5 +1,8 @@
-/* An automation's start times, as cron expressions and as people write them. */
+/* An automation's start times, as cron expressions and as people write them, and the defaults that the console shows. It needs no zod. */
 
+export const SAFE_DEFAULT = 'off';
+export const DEVICE_TIMER_MS_DEFAULT = 300_000;
+export const OVERRIDE_MS_DEFAULT = 3_600_000;
 export const RUNS_MAX = 24;
 export const DAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
 const DAILY = /^(\d+) (\d+) \* \* (\*|[1-7](?:,[1-7])*)$/;

@@ -2,13 +2,11 @@ import { z } from 'zod';
 import { DAY_MS } from '../../time/units.ts';
 import { alertNameSchema, shownLimitsSchema } from '../alerts/alert-rules.ts';
 import { automationFactSchema, faultsSchema, reasonSchema } from './automation-facts.ts';
-import { RUNS_MAX } from './automation-runs.ts';
+import { RUNS_MAX, SAFE_DEFAULT } from './automation-runs.ts';
 
 export const AUTOMATIONS_MAX = 100;
 /** The stale time of a sensor whose silence limit is not known. */
 export const STALE_MS_DEFAULT = 900_000;
-export const DEVICE_TIMER_MS_DEFAULT = 300_000;
-export const OVERRIDE_MS_DEFAULT = 3_600_000;
 
 const span = (minMs: number, days: number): z.ZodInt =>
   z
@@ -61,7 +59,7 @@ export const automationRequestSchema = z.strictObject({
     .optional()
     .describe('Replaces `staleMs` for inputs such as `power@solar`.'),
   deviceTimerMs,
-  safe: onOff.default('off'),
+  safe: onOff.default(SAFE_DEFAULT),
   onEnter: actions,
   onLeave: actions,
   isPaused: z.boolean().optional().describe('Default: as it was. Only `resume` ends a pause.'),

@@ -4,12 +4,9 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { shortWaitWarning } from '../../../core/liveness/words.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
+import { OVERRIDE_MS_DEFAULT } from '../../../core/protocol/automations/automation-runs.ts';
 import type * as api from '../../../core/protocol/automations/automations.ts';
-import {
-  AUTOMATIONS_MAX,
-  OVERRIDE_MS_DEFAULT,
-  STALE_MS_DEFAULT,
-} from '../../../core/protocol/automations/automations.ts';
+import { AUTOMATIONS_MAX, STALE_MS_DEFAULT } from '../../../core/protocol/automations/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { factText, faultsText } from '../../../core/protocol/wording/automation-text.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';

@@ -1,4 +1,4 @@
-import { DEVICE_TIMER_MS_DEFAULT } from '../../../../core/protocol/automations/automations.ts';
+import { DEVICE_TIMER_MS_DEFAULT } from '../../../../core/protocol/automations/automation-runs.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isLeftOn, type Override } from './controller.ts';
 import { SWITCHING } from './route.ts';

@@ -1,9 +1,11 @@
-import { DAYS, dailyCron, dailyOf, runsOf } from '../../../../../core/protocol/automations/automation-runs.ts';
 import {
-  type Automation,
-  type AutomationRequest,
-  automationRequestSchema,
-} from '../../../../../core/protocol/automations/automations.ts';
+  DAYS,
+  dailyCron,
+  dailyOf,
+  runsOf,
+  SAFE_DEFAULT,
+} from '../../../../../core/protocol/automations/automation-runs.ts';
+import type { Automation, AutomationRequest } from '../../../../../core/protocol/automations/automations.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { exactDuration } from '../../format.ts';
 import { durationMsOf, FieldError, numberOf, optional } from '../../input.ts';
@@ -60,7 +62,7 @@ export const NEW_FORM: Form = {
   days: DAYS,
   time: '06:00',
   more: [],
-  safe: automationRequestSchema.shape.safe.parse(undefined),
+  safe: SAFE_DEFAULT,
 };
 
 const opposite = (test: string): string => OPPOSITES[OPPOSITES.indexOf(test) ^ 1]!;

@@ -1,12 +1,11 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import { DAYS, finalState } from '../../../../../core/protocol/automations/automation-runs.ts';
-import {
-  type Automation,
-  type AutomationRequest,
-  type AutomationsView,
-  DEVICE_TIMER_MS_DEFAULT,
+import { DAYS, DEVICE_TIMER_MS_DEFAULT, finalState } from '../../../../../core/protocol/automations/automation-runs.ts';
+import type {
+  Automation,
+  AutomationRequest,
+  AutomationsView,
 } from '../../../../../core/protocol/automations/automations.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';

@@ -1,11 +1,7 @@
 import { useState } from 'preact/hooks';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
-import {
-  type Automation,
-  OVERRIDE_MS_DEFAULT,
-  type SwitchRequest,
-  type SwitchView,
-} from '../../../../../core/protocol/automations/automations.ts';
+import { OVERRIDE_MS_DEFAULT } from '../../../../../core/protocol/automations/automation-runs.ts';
+import type { Automation, SwitchRequest, SwitchView } from '../../../../../core/protocol/automations/automations.ts';
 import type { DeviceRow, TileData } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Badge, Card, FormDialog, Table, TextField, Time } from '../../components/index.ts';
