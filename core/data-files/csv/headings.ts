@@ -19,11 +19,16 @@ export const HEADINGS = {
 export const END =
   /(?<![a-z])(?:to|until|bis|tot|till?|fine?|hasta|do|au)(?:date|time|dato)?(?![a-z])|(?<![a-z])(?:ei?nd|stop|slut|loppu)|(?:period|interval)end/i;
 
-/** Whether a heading names one of several figures of a quantity, which share the unit in the row's unit column. */
-export const isStatistic = (heading: string): boolean =>
-  /^(?:value)?(?:m(?:in|ax)(?:imum)?|mean|avg|average|median|mittel|first|last|low|high|sum|state|value)(?:value|wert)?$/.test(
-    keyOf(heading),
-  );
+const STATISTIC =
+  /^(?:value)?(?:m(?:in|ax)(?:imum)?|mean|avg|average|median|mittel|first|last|low|high|sum|value)(?:value|wert)?$/;
+
+/** The columns with several figures of one quantity, which share the unit in the row's unit column. */
+export function statisticColumns(headings: readonly string[]): number[] {
+  const keys = headings.map(keyOf);
+  // Beside `sum`, `state` is a meter's reading, as in Home Assistant's statistics. Elsewhere it is mostly a status.
+  const hasSum = keys.includes('sum');
+  return [...keys.keys()].filter((at) => STATISTIC.test(keys[at] as string) || (hasSum && keys[at] === 'state'));
+}
 
 /** A heading without case, punctuation, unit and time zone. */
 export function keyOf(heading: string): string {
@@ -62,8 +67,9 @@ export function splitUnit(written: string): { quantity: string; unit: string } {
   const bracketed = /^(.{1,100}?)[ _]?[([](.{1,20})[)\]]$/.exec(heading);
   const [, quantity = '', unit = ''] =
     bracketed ?? /^(.{1,100}?)(?:,| in| \/)? (?![A-Z]$)(\S{1,12})$/.exec(heading) ?? [];
-  // Only brackets make a looser spelling a unit, since a heading's last word may be anything.
-  if (bracketed && unit.length > 1 && !isUnit(unit) && isConvertible(standardUnit(unit)))
+  // Only brackets make a looser spelling a unit, since a heading's last word may be anything. `(In)` is a place or a
+  // direction, and a temperature's `(Grad)` is no angle.
+  if (bracketed && !/^(?:.|in|grad)$/i.test(unit) && !isUnit(unit) && isConvertible(standardUnit(unit)))
     return { quantity, unit: standardUnit(unit) };
   return isUnit(unit) ? { quantity, unit: unit.replace('º', '°').normalize('NFKC') } : { quantity: heading, unit: '' };
 }

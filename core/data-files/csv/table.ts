@@ -9,7 +9,7 @@ import { type Columns, findColumns, timeText } from './columns.ts';
 import { findDayTable, unpivotDays } from './day-rows.ts';
 import { fieldNames } from './field-names.ts';
 import { joinFluxTables } from './flux-tables.ts';
-import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport, isStatistic, splitUnit } from './headings.ts';
+import { END, findColumn, HEADINGS, isFluxHeader, isOwnExport, splitUnit, statisticColumns } from './headings.ts';
 import { endReader, hourColumn } from './intervals.ts';
 import { findLayout, HEAD_LINES, type Layout } from './layout.ts';
 import { nem12Layout } from './nem12.ts';
@@ -182,7 +182,7 @@ class RowReader {
       !this.#time || oneSeries || influxTags ? undefined : new SeriesFinder(layout, columns, isRepeatedHour);
     const isLong = (metric.length > 0 || layout.isUnpivoted) && value !== undefined;
     const before = (unit ?? 0) - 1;
-    const statistics = [...headings.keys()].filter((at) => unit !== undefined && isStatistic(cellAt(headings, at)));
+    const statistics = unit === undefined ? [] : statisticColumns(headings);
     this.#unitOwners = [isLong ? value : recognize(headings[before] ?? '') && before, ...statistics];
     this.#meterUnits = meterUnitColumns(layout);
     this.#endOf = this.#time && endReader(layout, columns, report);

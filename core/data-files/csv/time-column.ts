@@ -14,6 +14,8 @@ const EPOCH_S_MIN = 1e8;
 const FIXED_ZONE = /^(?:UTC|GMT)?[+-](?:0?\d|1[0-4])(?::?[0-5]\d)?$/i;
 const NAMED_ZONE =
   /(?<![a-z])(?:Africa|America|Antarctica|Asia|Atlantic|Australia|Canada|Etc|Europe|Indian|Pacific|US)(?:\/[\w+-]+)+/i;
+/** 1 January and 1 July 2026. */
+const WINTER_AND_SUMMER_MS = [20_454 * DAY_MS, 20_635 * DAY_MS];
 const MARKET_ZONES: Record<string, string> = { W: 'Europe/Lisbon', C: 'Europe/Brussels', E: 'Europe/Helsinki' };
 
 type Kind = 'date' | 'epoch' | 'serial' | 'elapsed';
@@ -62,6 +64,9 @@ export class TimeColumn {
   #previous: number | undefined;
   #kind: Kind = 'date';
   #order: DateOrder = 'dmy';
+  /** Why the zone that the file states cannot be used. That matters only for times without an offset. */
+  readonly #doubt: string | undefined;
+  #hasLocalDates = false;
 
   constructor(heading: string, options: TimeOptions, report: FileReport, titles: readonly CsvRecord[] = []) {
     this.#heading = heading;
@@ -73,40 +78,14 @@ export class TimeColumn {
         undefined,
         'timeZone',
       );
+    // A title may describe the place or the account, so the heading and the option both win over it.
     const title = titles.map(({ cells }) => cells.join(' ')).find((text) => /time ?zone|zeitzone/i.test(text));
-    const text = `${heading} ${title ?? ''}`;
-    const named = NAMED_ZONE.exec(text)?.[0];
-    if (named !== undefined && options.timeZone === undefined && !isTimeZone(named))
-      throw report.error(
-        `the time zone "${named}" is unknown; set ${report.option('timeZone', 'AREA/CITY')}`,
-        undefined,
-        'timeZone',
-      );
-    // Take a fixed offset from the heading. `(CEST)` is one, but `(CET)` is ignored, because it often means local time.
-    const stated = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?|(?<=[([])(?:[ECMP]DT|CEST|MESZ)(?=[)\]])/i.exec(
-      named ? '' : text,
-    );
-    this.#headingZone = stated?.[0].trim() ?? fixed ?? '';
-    // Power exchanges head their local times `CET/CEST`.
-    const market = MARKET_ZONES[/\b([CEW])ET\/\1EST\b/.exec(heading)?.[1] ?? ''];
-    this.#options = { ...options, timeZone: options.timeZone ?? named ?? market };
-    // Any other abbreviation may mean standard time or local time, so it is accepted only as a name for the site's own zone.
-    const short = /\b(?:[A-Z]{1,2}[SD]T|[CEW]ET|MEZ|[ECMP]T)\b/.exec(text)?.[0];
-    const isOwn = (offsetMs?: number): boolean =>
-      [0, 180].some((day) => utcOffsetMs(options.defaultTimeZone, (20_454 + day) * DAY_MS) === offsetMs);
-    const offsetMs = short && zoneOffsetMs(short.replace(/^(.)T$/, '$1ST'));
-    if (
-      typeof offsetMs === 'number' &&
-      !stated &&
-      !this.#options.timeZone &&
-      !options.allowsElapsed &&
-      !isOwn(offsetMs)
-    )
-      throw report.error(
-        `the times are in ${short}, which is ambiguous; set ${report.option('timeZone', 'AREA/CITY')}`,
-        undefined,
-        'timeZone',
-      );
+    const stated =
+      zoneIn(heading, options.defaultTimeZone) ??
+      (options.timeZone === undefined ? zoneIn(title ?? '', options.defaultTimeZone) : undefined);
+    this.#headingZone = stated?.offset ?? fixed ?? '';
+    this.#doubt = options.timeZone === undefined && !options.allowsElapsed ? stated?.doubt : undefined;
+    this.#options = { ...options, timeZone: options.timeZone ?? stated?.zone };
     this.#report = report;
   }
 
@@ -133,6 +112,14 @@ export class TimeColumn {
   /** Chooses the timestamp format. Throws FILE_INVALID, naming the option that resolves an ambiguity. */
   settle(): void {
     this.#kind = this.#settledKind();
+    const isLocal =
+      this.#kind === 'serial' || (this.#kind === 'date' && this.#counts.compact > 0) || this.#hasLocalDates;
+    if (this.#doubt !== undefined && isLocal)
+      throw this.#report.error(
+        `${this.#doubt}; set ${this.#report.option('timeZone', 'AREA/CITY')}`,
+        undefined,
+        'timeZone',
+      );
     const { dateFormat, allowsElapsed } = this.#options;
     this.#order = dateFormat === undefined || dateFormat === 'serial' ? this.#provenOrder() : dateFormat;
     if (!allowsElapsed) this.#checkGaps();
@@ -228,6 +215,7 @@ export class TimeColumn {
 
   #surveyDate({ localMs, zone }: DateCell, example: Example): void {
     this.#counts.date++;
+    this.#hasLocalDates ||= zone === '';
     if (zone !== '' && this.#offsetMs(zone) === undefined && this.#options.timeZone === undefined) {
       const option = this.#report.option('timeZone', 'AREA/CITY');
       throw this.#report.error(
@@ -417,4 +405,25 @@ function scaled(text: string, unit: Precision): bigint {
     (BigInt(`${whole}${fraction}`) * NS_PER_UNIT[unit] * 10n ** BigInt(exponent.slice(1))) /
     10n ** BigInt(fraction.length)
   );
+}
+
+/** The zone or the fixed offset that a heading or title states, or why it is unusable. Undefined if it states none. */
+function zoneIn(text: string, siteZone: string): { zone?: string; offset?: string; doubt?: string } | undefined {
+  const named = NAMED_ZONE.exec(text)?.[0];
+  if (named !== undefined)
+    return isTimeZone(named) ? { zone: named } : { doubt: `the time zone "${named}" is unknown` };
+  // Power exchanges head their local times `CET/CEST`.
+  const market = MARKET_ZONES[/\b([CEW])ET\/\1EST\b/.exec(text)?.[1] ?? ''];
+  // Windows names a zone with daylight saving by its standard offset and its cities, as in `(UTC+01:00) Amsterdam, Berlin`.
+  const standard = /zone\W*\(((?:UTC|GMT)(?:[+-][\d:]+)?)\) (?!Coordinated)\p{L}/iu.exec(text)?.[1];
+  // `(CEST)` is a fixed offset, but `(CET)` often means local time.
+  const offset = /(?:UTC|GMT) ?(?:[+-]\d\d?(?::?\d\d)?)?|(?<=[([])(?:[ECMP]DT|CEST|MESZ)(?=[)\]])/i.exec(text)?.[0];
+  if (offset !== undefined && standard === undefined) return { offset: offset.trim() };
+  if (market !== undefined) return { zone: market };
+  // Any other abbreviation may mean standard time or local time, so it is accepted only as a name for the site's own zone.
+  const short = standard ?? /\b(?:[A-Z]{1,2}[SD]T|[CEW]ET|MEZ|[ECMP]T)\b/.exec(text)?.[0];
+  const offsetMs = short === undefined ? undefined : zoneOffsetMs(short.replace(/^(.)T$/, '$1ST'));
+  if (offsetMs === undefined) return undefined;
+  const isOwn = WINTER_AND_SUMMER_MS.some((timeMs) => utcOffsetMs(siteZone, timeMs) === offsetMs);
+  return isOwn ? {} : { doubt: `the times are in ${short}, which is ambiguous` };
 }

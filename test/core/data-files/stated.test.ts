@@ -15,6 +15,9 @@ it.each([
   ['Time (Etc/GMT+5),v', '17:00'],
   ['Time America/Argentina/Buenos_Aires,v', '15:00'],
   ['Time zone: America/New_York\nTime,v', '16:00'],
+  ['Time zone: America/Chicago\nTime (UTC),v', '12:00'],
+  ['Time zone: (UTC+01:00) Amsterdam\nTime,v', '10:00'],
+  ['Time zone: UTC+01:00\nTime,v', '11:00'],
   ['Time [EDT],v', '16:00'],
   ['Time (CET),v', '10:00'],
   ['Date/Time,v', '10:00'],
@@ -26,6 +29,25 @@ it.each(['PST', 'ET', 'America/Gotham'])('needs the option for the zone %s', asy
   const text = `Time (${zone}),v\n2026-07-14 12:00,1`;
   await expect(read(text, BERLIN)).rejects.toThrow('--time-zone');
   expect((await read(text, { timeZone: 'America/Denver' })).timesMs).toEqual([Date.parse('2026-07-14T18:00Z')]);
+});
+
+it("prefers the option to a title, and a cell's own offset to an ambiguous zone", async () => {
+  const noon = [Date.parse('2026-07-14T12:00Z')];
+  expect((await read('Time zone: UTC\nTime,v\n2026-07-14 06:00,1', { timeZone: 'America/Denver' })).timesMs).toEqual(
+    noon,
+  );
+  for (const cell of ['2026-07-14 04:00-08:00', noon[0]! / 1_000])
+    expect((await read(`Time (PST),v\n${cell},1`, BERLIN)).timesMs).toEqual(noon);
+  await expect(read('Time zone: (UTC-06:00) Central Time\nTime,v\n2026-07-14 12:00,1', BERLIN)).rejects.toThrow(
+    '--time-zone',
+  );
+});
+
+it('gives no unit to a status, or to a place in brackets', async () => {
+  expect((await read('time,temperature,unit,state\n2026-07-14T12:00Z,68,°F,3')).values).toMatchObject([
+    { temperature: 20, state: 3 },
+  ]);
+  expect((await read('time,Temperature (In)\n2026-07-14T12:00Z,20')).report.mapping[0]?.unit).toBeFalsy();
 });
 
 it.each([
