@@ -61,8 +61,11 @@ export async function resultDeletions(
     for (const { input, result, span } of uses.filter((use) => selects(cause, use.input))) {
       // A result that is deleted in the same range needs no second deletion. That also ends a cycle of formulas.
       if (!hasCondition(cause) && selects(cause, result)) continue;
+      // Values from before a formula's first result must not count towards the limit.
+      const sinceMs = hasCondition(deletion) ? await firstValueMs(store, site, result, span[0]) : span[0];
+      if (sinceMs === undefined) continue;
       for await (const [startMs, endMs] of spansOf(store, site, cause, input)) {
-        const [fromMs, toMs] = [Math.max(startMs, span[0]), Math.min(endMs, span[1])];
+        const [fromMs, toMs] = [Math.max(startMs, sinceMs), Math.min(endMs, span[1])];
         const covers = (other: Planned): boolean =>
           !hasCondition(other) && selects(other, result) && other.fromMs <= fromMs && toMs <= other.toMs;
         if (fromMs >= toMs || all.some(covers)) continue;
@@ -80,23 +83,15 @@ export async function resultDeletions(
 }
 
 /** The times in which an input's latest value was one to delete: from each run of such values to the next value that stays. */
-async function* spansOf(
-  store: Reader,
-  site: string,
-  deletion: Planned,
-  { device, metric }: Name,
-): AsyncGenerator<Span> {
-  const column = quoteIdentifier(metric);
-  const firstMs = async (fromMs: number, condition = ''): Promise<number> => {
-    const where = `${ofDevice(site, device)} AND time >= ${fromMs}ms${condition}`;
-    const [found] = await store.query(
-      `SELECT ${column}, ${quoteIdentifier(textField(metric))} FROM ${sourceOf()} WHERE ${where} LIMIT 1`,
-    );
-    return Number(found?.values[0]?.[0] ?? Math.max(deletion.toMs, deletion.atMs + 1));
-  };
-  const endMs = await firstMs(deletion.toMs);
-  // Without a condition, the range may also cover rollups whose readings have expired.
-  const isFromStart = !hasCondition(deletion) && (await firstMs(0)) >= deletion.fromMs;
+async function* spansOf(store: Reader, site: string, deletion: Planned, input: Name): AsyncGenerator<Span> {
+  const column = quoteIdentifier(input.metric);
+  const firstMs = async (fromMs: number, condition = ''): Promise<number> =>
+    (await firstValueMs(store, site, input, fromMs, condition)) ?? Math.max(deletion.toMs, deletion.atMs + 1);
+  const oldestMs = await firstMs(0);
+  // Without a condition, the range may also cover rollups whose readings have expired. If it covers only those, the next raw value may be
+  // months later, and the results up to it came from values that stay.
+  const isFromStart = !hasCondition(deletion) && oldestMs >= deletion.fromMs;
+  const endMs = oldestMs < deletion.toMs ? await firstMs(deletion.toMs) : deletion.toMs;
   const inRange = ` AND time < ${deletion.toMs}ms`;
   for (let atMs = deletion.fromMs; atMs < deletion.toMs;) {
     const startMs = isFromStart ? atMs : await firstMs(atMs, inRange + conditionOf(deletion, [column]));
@@ -107,4 +102,11 @@ async function* spansOf(
     atMs = keptMs < deletion.toMs ? keptMs : endMs;
     yield [startMs, atMs];
   }
+}
+
+async function firstValueMs(store: Reader, site: string, { device, metric }: Name, fromMs: number, condition = '') {
+  const columns = [metric, textField(metric)].map(quoteIdentifier).join(', ');
+  const where = `${ofDevice(site, device)} AND time >= ${fromMs}ms${condition}`;
+  const [found] = await store.query(`SELECT ${columns} FROM ${sourceOf()} WHERE ${where} LIMIT 1`);
+  return found?.values[0]?.[0] as number | undefined;
 }
