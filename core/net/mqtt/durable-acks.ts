@@ -20,8 +20,8 @@ interface PendingAck {
  * Makes an MQTT.js client acknowledge QoS 1 messages once they are durable, with many in flight.
  *
  * MQTT.js reads the next packet only after the `handleMessage` callback, so waiting there would allow one message per fsync.
- * Instead the callback returns at once and only the PUBACK is delayed. PUBACKs keep message order (MQTT-4.6.0-2), because the
- * buffer resolves in order. Those for a closed connection are dropped, since the next one reuses packet ids.
+ * Instead the callback returns at once and only the PUBACK is delayed. Each waits for the one before, so that they keep message order
+ * (MQTT-4.6.0-2). Those for a closed connection are dropped, since the next one reuses packet ids.
  */
 export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOptions): void {
   const sendPacket = client['_sendPacket'].bind(client);
@@ -29,6 +29,7 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
   let connection = 0;
   let inFlight = 0;
   let resume: (() => void) | undefined;
+  let lastTurn: Promise<unknown> = Promise.resolve();
   /** The packet ids whose PUBACKs go out in the next socket write. */
   let acknowledged: number[] = [];
 
@@ -43,6 +44,7 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
     pendingAcks.clear();
     acknowledged = [];
     resume = undefined;
+    lastTurn = Promise.resolve();
   });
 
   client.handleMessage = (packet, callback) => {
@@ -74,10 +76,10 @@ export function acknowledgeWhenDurable(client: MqttClient, options: DurableAckOp
     const { messageId } = packet;
     const pending = pendingAcks.get(messageId);
     pendingAcks.delete(messageId);
-    void pending?.isDurable.then((isDurable) => {
-      if (!isDurable || pending.connection !== connection) return;
-      // Flush in a microtask, by which time all messages of one fsync have resolved, so that their PUBACKs share one write.
-      if (acknowledged.push(messageId) === 1) queueMicrotask(flush);
+    lastTurn = Promise.all([pending?.isDurable, lastTurn]).then(([isDurable]) => {
+      if (!isDurable || pending?.connection !== connection) return;
+      // Flush after the microtasks, by which time all messages of one fsync have resolved, so that their PUBACKs share one write.
+      if (acknowledged.push(messageId) === 1) process.nextTick(flush);
     });
     callback?.();
   };

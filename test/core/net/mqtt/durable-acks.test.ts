@@ -145,3 +145,13 @@ describe.each(Object.keys(WAYS))('%s', (way) => {
     expect(acknowledged).toEqual([]);
   });
 });
+
+it('acknowledges in order, although a later message is taken first', async () => {
+  const first = Promise.withResolvers<void>();
+  await connectBy('acknowledgeWhenDurable', async (payload) => {
+    if (payload === 'held') await first.promise;
+    else setImmediate(first.resolve);
+  });
+  for (const payload of ['held', 'prompt']) await publish(payload);
+  await eventually(() => expect(acknowledged).toEqual(['held', 'prompt']));
+});
