@@ -132,9 +132,9 @@ export class BrokerFederationPort implements FederationPort {
     return messagesOf(record).map(({ stampMs, receivedMs, ...message }) => {
       // Attach the receive time to a message that was delayed here. The peer then knows whether it has been overtaken, and a bridge there
       // can pass that time on to another site.
-      const hasWaited = isBacklog && message.qos > 0 && !message.retain && !message.topic.startsWith('$');
-      const queued = { properties: message.properties, receivedMs, position, hasWaited };
-      const properties = hasWaited || message.isFed ? this.#withReceiveTime(queued, 'link') : undefined;
+      const mayBeOvertaken = message.qos > 0 && !message.retain && !message.topic.startsWith('$');
+      const queued = { properties: message.properties, receivedMs, position, hasWaited: isBacklog && mayBeOvertaken };
+      const properties = mayBeOvertaken || message.isFed ? this.#withReceiveTime(queued, 'link') : undefined;
       if (properties !== undefined) message.properties = properties;
       return stampMs === undefined ? message : { ...message, stamp: { ms: stampMs, broker: this.brokerId } };
     });
