@@ -69,7 +69,8 @@ export async function joinSite(
     });
     // This node's etcd options override the site's, because certificate paths differ between machines.
     const etcd = engines.etcd && { ...engines.etcd, ...wanted.etcd, prefix: engines.etcd.prefix };
-    return { ...response, engines: { ...engines, etcd }, ca, key, joinedWith: hashOf(token.secret), network };
+    const own = { ...engines, etcd, storeOption: wanted.storeOption };
+    return { ...response, engines: own, ca, key, joinedWith: hashOf(token.secret), network };
   });
   await finishJoin(dataDir);
   return (await readState(dataDir)) as NodeState;

@@ -13,7 +13,7 @@ export type StoreChoice = z.infer<typeof storeChoiceSchema>;
 /** The saved `--store`, and `--etcd` or `--zookeeper`. Secret: it includes their credentials. */
 export const savedEnginesSchema = z.object({
   store: storeChoiceSchema.optional(),
-  /** The `--store` of this node's last start, without a login. It is outdated once another node has switched the site's store. */
+  /** The `--store` and `--store-database` of this node's last start, without a login. It is outdated once another node has switched the site's store. */
   storeOption: z.string().optional(),
   etcd: z
     .object({

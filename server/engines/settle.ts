@@ -42,9 +42,9 @@ export async function withEngineOptions(
   const isExternal = store !== undefined && store !== 'embedded';
   if (!isExternal && (storeDriver ?? storeQueryUrl ?? storeDatabase ?? storeOrg) !== undefined)
     throw new LatticeError('USAGE', 'The other --store-… options need --store URL.');
-  const storeOption = isExternal ? parseStore(store).url : store;
+  const storeOption = isExternal ? optionOf(parseStore(store).url, storeDatabase) : store;
   // A service repeats its options at each start, which must not undo a switch that was made on another node.
-  if (store !== undefined && (storeOption !== lastOption || storeOption === optionOf(engines))) {
+  if (store !== undefined && (storeOption !== lastOption || isCurrent(storeOption, engines))) {
     checkUnset(settings, 'store', '--store');
     const target = isExternal ? await chooseStore({ ...options, store }, engines.store?.target, env) : undefined;
     const chosenMs = Math.max(Math.round(systemClock.wallMs()), (engines.store?.chosenMs ?? 0) + 1);
@@ -55,7 +55,14 @@ export async function withEngineOptions(
   return { ...settings, engines: { ...others, ...(storeOption && { storeOption }), ...chosen } };
 }
 
-const optionOf = ({ store }: SavedEngines): string => store?.target?.url ?? 'embedded';
+const optionOf = (url: string, database: string | undefined): string =>
+  database === undefined ? url : `${url} --store-database ${database}`;
+
+/** Whether an option names the store that the site uses now. */
+function isCurrent(option: string | undefined, { store }: SavedEngines): boolean {
+  const { url = 'embedded', database } = store?.target ?? {};
+  return option === url || option === optionOf(url, database);
+}
 
 /** The saved coordinator with `--etcd` and `--zookeeper` applied. `off` concerns only the engine that it names. */
 async function chooseCoordinator(
@@ -95,7 +102,7 @@ export async function adoptEngines(dataDir: string, settings: SettingsFile, keep
   const previous = lastEndpoints(dataDir);
   const now = store && storeEndpointOf(store);
   const notes: string[] = [];
-  if (engines.storeOption !== undefined && engines.storeOption !== optionOf(engines))
+  if (engines.storeOption !== undefined && !isCurrent(engines.storeOption, engines))
     notes.push(
       `--store ${engines.storeOption} is ignored, since another node has switched the site's store. To switch back, first start once without it.`,
     );

@@ -81,6 +81,16 @@ describe('--store', () => {
     expect(await start(options)).toEqual({ notes: [], url: options.store });
   });
 
+  it('ignores an outdated --store-database too, but not a changed one', async () => {
+    const options = { store: await influx2(), storeOrg: 'home', storeDatabase: 'sensors' };
+    await adoptEngines(dataDir, await choose(options, TOKEN));
+    const saved = readEngines(dataDir);
+    const target = { ...saved.store!.target!, database: 'other', bucket: 'other' };
+    await saveEngines(dataDir, { ...saved, store: { chosenMs: Date.now() + 1_000, target } });
+    expect(await storeOf(options, TOKEN)).toMatchObject({ database: 'other' });
+    expect(await storeOf({ ...options, storeDatabase: 'lattice' }, TOKEN)).toMatchObject({ database: 'lattice' });
+  });
+
   it('detects InfluxDB 2 and 3', async () => {
     const options = { store: await influx2(), storeOrg: 'home', storeDatabase: 'sensors' };
     expect(await storeOf(options, TOKEN)).toMatchObject({
