@@ -8,7 +8,6 @@ import {
 } from '../../../core/auth/index.ts';
 import {
   entityDeviceFinder,
-  type Finding,
   filterMatches,
   isStreamTopic,
   MESH_ROOT,
@@ -17,6 +16,7 @@ import {
   parseMeshTopic,
   streamTopic,
 } from '../../../core/protocol/index.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { AclRule } from '../../config/acl.ts';
 
