@@ -182,9 +182,11 @@ describe.each(sweep(FEW, CASES))('a data folder of %s, killed mid-flow, opened %
     // The download password, as flashed shims compute it.
     const { valid } = recorded.issued;
     const mac = createHmac('sha256', valid).update('lattice/v1/releases').digest('base64url');
-    const headers = { authorization: `Basic ${btoa(`card:${valid.split('.')[0]}.${mac}`)}` };
-    const get = (path: string): Promise<Response> =>
-      fetch(`${mesh.endpoints.gateways[0]!.http}/artifacts/${path}`, { headers });
+    const { username, password, gateways } = mesh.endpoints;
+    const get = (path: string, login = `${username}:${password}`): Promise<Response> =>
+      fetch(`${gateways[0]!.http}/artifacts/${path}`, { headers: { authorization: `Basic ${btoa(login)}` } });
+    // The device's login is accepted, but no rollout has it as a target.
+    expect((await get('releases/firmware/1', `card:${valid.split('.')[0]}.${mac}`)).status).toBe(403);
     const { chunks } = (await (await get('releases/firmware/1')).json()) as { chunks: string[] };
     expect(await (await get(`chunks/${chunks[0]}`)).text()).toBe(ARTIFACT);
   });

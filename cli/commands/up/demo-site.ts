@@ -17,7 +17,7 @@ import {
   historyLines,
   THERMOSTAT,
 } from '../../../device-sim/demo/index.ts';
-import { FIRST_COOLING } from '../../../migrations/demo.ts';
+import { EARLIER_COOLINGS } from '../../../migrations/demo.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -40,7 +40,7 @@ const COOLING = settingsSchema.parse({
   devices: ['demo-cold'],
   switch: 'demo-cooler:relay',
 });
-const AS_ADDED = [COOLING, settingsSchema.parse({ ...COOLING, ...FIRST_COOLING })];
+const AS_ADDED = [{}, ...EARLIER_COOLINGS].map((earlier) => settingsSchema.parse({ ...COOLING, ...earlier }));
 
 /**
  * Returns the demo devices to run, and brings `model` to their last values. They are created once, and only on a site that is not in
@@ -104,7 +104,7 @@ export async function addCooling(data: string): Promise<void> {
 export async function withdrawCooling(data: string, site: string): Promise<void> {
   const { automations } = await callSite({ data }, AUTOMATIONS.view);
   const found = automations.find(({ name, isPaused }) => name === COOLING.name && !isPaused);
-  const settings = settingsSchema.safeParse(found).data;
+  const settings = settingsSchema.safeParse(found?.hasDefaultStale ? { ...found, staleMs: undefined } : found).data;
   if (!AS_ADDED.some((each) => JSON.stringify(each) === JSON.stringify(settings))) return;
   await writeFileAtomic(join(data, NEEDS_AUTOMATION), '');
   // An override would outlast the automation.

@@ -54,7 +54,7 @@ describe('lattice device call', () => {
     const unknown = await call(OPERATOR, 'nobody', 'ping');
     expect(unknown).toMatchObject({ code: 3, stderr: expect.stringMatching(/^DEVICE_UNKNOWN/) });
     const forbidden = await call(READER, device, 'ping');
-    expect(forbidden).toMatchObject({ code: 1, stderr: expect.stringMatching(/^PUBLISH_REFUSED/) });
+    expect(forbidden).toMatchObject({ code: 1, stderr: expect.stringMatching(/^TOPIC_FORBIDDEN/) });
 
     // The device is online but not subscribed.
     const deaf = await connect(port, credentials('device', 'deaf'));

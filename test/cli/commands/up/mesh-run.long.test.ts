@@ -53,7 +53,9 @@ describe('MeshRun', () => {
         .join(', '),
     );
     expect(stages).toEqual(['start broker, start store', 'start console, start gateway', 'start shim, start sim']);
-    expect(loadEndpoints(dataDir)).toEqual(endpoints);
+    // Each login link has the time of its issue.
+    const link = expect.stringContaining(`${new URL(endpoints.console).origin}/?token=`);
+    expect(loadEndpoints(dataDir)).toEqual({ ...endpoints, console: link });
     expect(readCounts(dataDir)).toEqual({ brokers: 1, gateways: 1, stores: 1 });
   });
 
