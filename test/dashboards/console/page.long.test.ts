@@ -60,6 +60,7 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     serve('GET /notes', () => []);
     serve('GET /device-sites', () => []);
     serve('GET /enrolments', () => []);
+    serve('GET /unknown-units', () => []);
     serve('GET /shards', () => ({ members: [], weights: {}, shards: [] }));
     serve('GET /dead-letters', () => ({ total: 0, letters: [] }));
     const nowMs = Date.now();

@@ -176,7 +176,11 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
       .locator('table[aria-label="Rules"] tr', { hasText: /is at or above -15 °C until .* below -18 °C.*1 firing/ })
       .filter({ hasText: NAME })
       .waitFor();
-    await eventually(() => expect(notifications[2]).toMatchObject({ when: 'any temperature >= -15', state: 'firing' }));
+    // The alarm continues without a message, so only a test shows that the destination is kept.
+    await press(button('Test warm'));
+    await page.getByRole('dialog').getByText('Delivered').first().waitFor();
+    expect(notifications.slice(2)).toMatchObject([{ when: 'any temperature >= -15' }]);
+    await page.keyboard.press('Escape');
   });
 
   it.each(PAGES)('has no serious accessibility fault and no overflow on %s', async (path, loaded) => {

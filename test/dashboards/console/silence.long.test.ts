@@ -59,6 +59,6 @@ describeWithPeers("a device's silence limit on a phone", ['chromium'], () => {
     await page.goto(`${url}/automations`);
     await click('New automation');
     await choose('When', 'cold');
-    await shows('Without a fresh reading for 35 min it is off.');
+    await shows("Without a fresh reading within the sensor's silence limit it is off.");
   });
 });

@@ -170,8 +170,9 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
       </details>
       <p class="hint">
         {rule && editNotes(rule, form, rows)}{' '}
-        {row && `Without a fresh reading${form.staleMs ? ` for ${form.staleMs}` : ''} it is ${form.safe}.`} This is no
-        safety system
+        {row &&
+          `Without a fresh reading ${form.staleMs ? `for ${form.staleMs}` : "within the sensor's silence limit"} it is ${form.safe}.`}{' '}
+        This is no safety system
         {hasTimer ? ': set the plug to start off after a power cut' : ': give the device a timeout of its own'}.
       </p>
     </FormDialog>
