@@ -83,7 +83,8 @@ export class OriginReader {
     this.#live = new LiveReader(origin, options);
     this.#startMs = options.clock.wallMs();
     const { slowRules: rules } = options;
-    this.#lane = rules && new SlowLane({ ...options, origin, rules, onFailed: () => this.interrupt() });
+    const isBlocked = (): boolean => options.live?.isBlocked() === true;
+    this.#lane = rules && new SlowLane({ ...options, origin, rules, isBlocked, onFailed: () => this.interrupt() });
   }
 
   /**
@@ -260,7 +261,10 @@ export class OriginReader {
       const ageMs = clock.wallMs() - batch.messages.receivedMs[batch.messages.length - 1]!;
       if (Math.min(ageMs, startMs - behindSinceMs) > FAR_BEHIND_MS) this.#live.skipBacklog(journal);
       await this.#ingest(journal, batch, stopped).finally(() => (this.#ingesting = undefined));
-      await this.#lane?.waitForRoom(signal, () => this.#live.skipBacklog(journal));
+      await this.#lane?.waitForRoom(signal, (isBlocked) => {
+        if (!isBlocked) this.#live.skipBacklog(journal);
+        else if (this.#options.live?.hasRules()) void this.#live.readAhead(journal, from);
+      });
       this.#retryMs = RETRY_MS.min;
       pacer.note(batch.messages);
       hasMore = batch.hasMore;

@@ -81,6 +81,8 @@ export interface SlowLaneOptions {
   owns: (shard: number) => boolean;
   clock: Clock;
   log: Logger;
+  /** Whether the buffer refuses readings. */
+  isBlocked: () => boolean;
   /** Called when messages have reached the buffer. */
   onBatch: () => void;
   /** Called if messages could not be ingested. The caller must then `abort`. */
@@ -121,10 +123,12 @@ export class SlowLane {
     };
   }
 
-  async waitForRoom(signal: AbortSignal, onFull: () => void): Promise<void> {
-    while (this.#bytes > HELD.bytesMax && !signal.aborted) {
-      onFull();
-      await delay(this.#options.clock, ROOM_POLL_MS, signal);
+  /** Waits while the lane is full, or cannot store what it holds. */
+  async waitForRoom(signal: AbortSignal, onFull: (isBlocked: boolean) => void): Promise<void> {
+    const { clock, isBlocked } = this.#options;
+    while (this.#bytes > 0 && (this.#bytes > HELD.bytesMax || isBlocked()) && !signal.aborted) {
+      onFull(isBlocked());
+      await delay(clock, ROOM_POLL_MS, signal);
     }
   }
 
@@ -195,7 +199,9 @@ export class SlowLane {
   }
 
   #report(): void {
-    const { origin, client, owns, clock } = this.#options;
+    const { origin, client, owns, clock, isBlocked } = this.#options;
+    // A full buffer is an outage, in which the journal takes the messages and no publisher is paused.
+    if (isBlocked()) return;
     const queues = [...this.#topics].sort(([, one], [, other]) => other.messages - one.messages);
     const limit = this.#bytes > HELD.bytesMax / 4 ? CROWDED.whenFilling : CROWDED.messages;
     const crowded = queues
