@@ -129,7 +129,7 @@ export class AlertService {
       rules: this.collections.of(ALERT_RULES),
       mirror,
       newId: () => this.#newId(),
-      onReplace: (...change) => this.#farewell(...change),
+      onReplace: (...change) => this.#handOver(...change),
     });
     ({ contacts: this.contacts, setup: this.setup } = this.engine.notifications);
   }
@@ -449,12 +449,19 @@ export class AlertService {
     return { results: [{ destination, ok: reason === undefined, reason }] };
   }
 
+  /** Sends the site's new contact the open alarms of the rules that are left to it. */
+  async introduce(contact: string): Promise<void> {
+    const { mirror, rounds, committer, signal } = this.engine;
+    for (const name of [...mirror.states.keys()])
+      await committer.commit((head) => rounds.evaluator.introduce(name, contact, head), signal);
+  }
+
   /** Writes the head even if no alert is firing, so that the leader cannot still commit an alarm to the rule's former recipients. */
-  async #farewell(name: string, next: RuleRecord | undefined, { writes, entryOf, revision }: Draft): Promise<void> {
+  async #handOver(name: string, next: RuleRecord | undefined, { writes, entryOf, revision }: Draft): Promise<void> {
     const [{ mirror, rounds }, entry] = [this.engine, await entryOf(HEAD_KEY)];
     await mirror.reach(Math.max(revision, entry?.modRevision ?? 0));
     const [rule, head] = [mirror.rules.get(name), { ...mirror.head, ...JSON.parse(entry?.value ?? '{}') }];
-    if (rule !== undefined) writes.push(...rounds.evaluator.farewell(rule, next, head), put(HEAD_KEY, head));
+    if (rule !== undefined) writes.push(...rounds.evaluator.handOver(rule, next, head), put(HEAD_KEY, head));
   }
 
   #scoped(sees: Sees | undefined): Scoped | undefined {

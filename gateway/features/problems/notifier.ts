@@ -64,6 +64,7 @@ export class Notifier {
           write(TOLD_CONTACT_KEY, contact && { name: contact, atMs: clock.wallMs() }),
         ],
       );
+      if (contact !== undefined) await this.#alerts.introduce(contact);
     }
     if (contact === undefined) return;
     const surveyed = await this.#survey.run(host.peers().map(({ gateway }) => gateway));

@@ -69,7 +69,7 @@ export {
 export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 export { bridgeOf, type Names, notificationOf, withFacts } from './summary.ts';
 export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
-export { endAll, isClosed, step, type Transition, transition } from './transitions.ts';
+export { endAll, isClosed, restate, step, type Transition, transition } from './transitions.ts';
 export { checkThreshold, withUntil } from './until.ts';
 export {
   alertVerdictOf,

@@ -16,6 +16,7 @@ import {
   type Step,
 } from './machine.ts';
 import { isAboutDevices } from './rule.ts';
+import { isSilenced } from './silences.ts';
 import { subjectOf } from './subject.ts';
 
 /*
@@ -204,6 +205,17 @@ export function endAll(alerts: Alerts, nowMs: number, singlesMax = EVENTS_MAX.re
       isGroup: true,
     })),
   ];
+}
+
+/** Repeats the alarms that nobody has acknowledged, for a new recipient. More than `singlesMax` of a kind share a transition. */
+export function restate(rule: Rule, alerts: Member[], nowMs: number, singlesMax: number): Transition[] {
+  const open = alerts.filter(
+    ([key, { phase, end, closed, ack, isMuted }]) =>
+      phase === 'firing' && !end && !closed && !ack && !isMuted && !isSilenced(rule, key, nowMs),
+  );
+  return partition(open, ([key]) => isMissing(key))
+    .flatMap((alike) => (alike.length > singlesMax ? [alike] : alike.map((one) => [one])))
+    .map((members) => again(members, nowMs));
 }
 
 function batchMin({ condition }: Rule, members: Member[]): number {

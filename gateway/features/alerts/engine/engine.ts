@@ -58,6 +58,7 @@ export class Engine {
   readonly notifications: Notifications;
   readonly reporter: Reporter;
   readonly rounds: Rounds;
+  readonly committer: Committer;
   readonly #parts: Parts & Pick<EngineOptions, 'alongside'>;
   readonly #overflow: Overflow;
   readonly #announcer: Announcer;
@@ -91,6 +92,7 @@ export class Engine {
     });
     const role: Role = new Role({ ...base, fallback });
     const committer = new Committer(fallback, mirror);
+    this.committer = committer;
     const notifications = options.openNotifications({
       mirror,
       committer,

@@ -1,5 +1,5 @@
 import { codeOf } from '../../../../core/errors/index.ts';
-import type { Audience } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { type Audience, hasNoRecipient } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
@@ -27,6 +27,7 @@ import {
   parseCondition,
   type Rule,
   type RuleRecord,
+  restate,
   type SiteView,
   severityOf,
   siteLevels,
@@ -47,8 +48,10 @@ import { stateWrites } from '../state/records.ts';
  * 4 flapping notices and 25 recoveries, and 2 more if long names split a batch.
  */
 const INBOX_MAX = 14;
-/** A recipient that a rule loses gets a message for each of this many alerts, and one for the rest. */
-const FAREWELLS_MAX = 3;
+/** A recipient that a rule gains or loses gets separate messages for at most this many alerts. */
+const SINGLES_MAX = 3;
+
+type Readdress = (event: NewEvent, escalatedMs: number) => NewEvent;
 
 export interface EvaluatorOptions extends Pick<EditSources, 'breachesOf'> {
   site: string;
@@ -155,7 +158,7 @@ export class Evaluator {
     return [...consumed, ...stateWrites(rule, stored, new Map([...(parts.get(false) ?? []), ...alerts])), ...events];
   }
 
-  /** Continues the alerts that still hold under an edited rule, and ends the others. A removed rule's recipients have had their `farewell`. */
+  /** Continues the alerts that still hold under an edited rule, and ends the others. A removed rule's recipients were notified by `handOver`. */
   #retire(name: string, { ruleId, when, alerts }: RuleState, head: Head): Operation[] {
     const { mirror, nowMs } = this.#options;
     const [present, old] = [mirror.rules.get(name), { name, id: ruleId, when, condition: parseCondition(when) }];
@@ -168,20 +171,48 @@ export class Evaluator {
     ];
   }
 
-  /** The writes that end a rule's alarms for the recipients that it loses by becoming `next`, or by being removed. */
-  farewell(rule: Rule, next: RuleRecord | undefined, head: Head): Operation[] {
+  /** The writes that end a rule's alarms for the recipients that it loses by becoming `next` or being removed, and send them to those that it gains. */
+  handOver(rule: Rule, next: RuleRecord | undefined, head: Head): Operation[] {
     const { mirror, notifications, nowMs } = this.#options;
     const { contacts } = notifications;
-    const readdress = (event: NewEvent, escalatedMs: number): NewEvent => {
-      const { targets } = contacts.routed({ ...event, targets: targetsOf(next ?? MQTT_ONLY, escalatedMs) });
-      const kept = targets.map((target) => contacts.addressOf(target, next?.secret));
-      const lost = event.targets.filter((target) => !kept.includes(contacts.addressOf(target, rule.secret)));
-      return { ...event, targets: lost, secret: rule.secret, isReminder: true, isTransient: true };
-    };
+    const onlyOf =
+      (one: RuleRecord, other: RuleRecord | undefined) =>
+      (event: NewEvent, escalatedMs: number): NewEvent => {
+        const routed = (version?: RuleRecord): NewEvent =>
+          contacts.routed({ ...event, fallback: undefined, targets: targetsOf(version ?? MQTT_ONLY, escalatedMs) });
+        const shared = routed(other).targets.map((target) => contacts.addressOf(target, other?.secret));
+        const own = one === rule ? event : routed(one);
+        const targets = own.targets.filter((target) => !shared.includes(contacts.addressOf(target, one.secret)));
+        return { ...own, targets, secret: one.secret, isReminder: true, isTransient: true };
+      };
     const [alerts, farewellMs] = [mirror.states.get(rule.name)?.alerts ?? new Map(), nowMs()];
     const reason = next ? 'the rule no longer notifies you' : 'the rule was removed';
-    return endAll(alerts, farewellMs, FAREWELLS_MAX).flatMap((transition) =>
-      this.record(rule, { ...transition, farewellMs }, head, reason, readdress),
+    const farewells = endAll(alerts, farewellMs, SINGLES_MAX).flatMap((transition) =>
+      this.record(rule, { ...transition, farewellMs }, head, reason, onlyOf(rule, next)),
+    );
+    return next ? [...farewells, ...this.#restate(rule, [...alerts], head, onlyOf(next, rule))] : farewells;
+  }
+
+  /** The writes that send a rule's alarms to the site's new contact, if they are left to it and it has not had them. */
+  introduce(name: string, contact: string, head: Head): Operation[] {
+    const { mirror } = this.#options;
+    const rule = mirror.rules.get(name);
+    if (rule === undefined || !(rule.notifiesScopes || hasNoRecipient(rule))) return [];
+    const sent = [...mirror.events.values()].flatMap(({ fallback, notification: each }) =>
+      fallback === contact && each.rule === name && each.state === 'firing' ? each : [],
+    );
+    const isNews = ([key, { firedAtMs = 0 }]: [string, Alert]): boolean =>
+      !sent.some(({ atMs, devices }) => atMs >= Math.floor(firedAtMs) && devices.includes(subjectOf(key).device));
+    return this.#restate(rule, [...mirror.alertsOf(rule)].filter(isNews), head, (event) =>
+      event.fallback === contact
+        ? { ...event, targets: [contactTarget(contact)] }
+        : { ...event, targets: [], isTransient: true },
+    );
+  }
+
+  #restate(rule: Rule, alerts: [string, Alert][], head: Head, readdress: Readdress): Operation[] {
+    return restate(rule, alerts, this.#options.nowMs(), SINGLES_MAX).flatMap((transition) =>
+      this.record(rule, transition, head, undefined, readdress),
     );
   }
 
@@ -191,7 +222,7 @@ export class Evaluator {
     transition: Transition,
     head: Head,
     reason?: string,
-    readdress = (event: NewEvent, _escalatedMs: number): NewEvent => event,
+    readdress: Readdress = (event) => event,
   ): Operation[] {
     const { isSilenced, isReminder, followUp, atMs, only } = transition;
     const keys = transition.members.map(([key]) => key);

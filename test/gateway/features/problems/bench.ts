@@ -52,7 +52,7 @@ export function bench({ labels = {}, reword }: { labels?: Record<string, string>
     clock: { wallMs: () => state.nowMs },
     devices: { labels: { load: () => {} } },
   };
-  const service = { state: engine.mirror, naming: engine.directory };
+  const service = { state: engine.mirror, naming: engine.directory, introduce: () => {} };
   const contacts = { siteContact: 'owner', toldContact: 'owner', targetsTo: () => ['contact/owner'] };
   const notifications = { host: engine, notify: engine.notify, contacts };
   const notifier = new Notifier(site as never, service as never, notifications as never, survey as never);
