@@ -77,6 +77,8 @@ it.each(FILES)('reports every silence of 4 hours in %s, in few messages', async 
   expect(phone.filter(({ summary }) => /stuck|failed/.test(summary))).toEqual([]);
   expect(site.errors).toEqual([]);
   if (file !== 'flat.json.gz') return;
+  // The flat's sensors share their silences, so here the limit covers every message.
+  expect(phone.length / months).toBeLessThanOrEqual(4);
   expect(night[0].count).toBeGreaterThan(10);
   // The shared outage and its end, and four other silences of 4 hours.
   expect(night.length).toBeLessThanOrEqual(6);

@@ -90,9 +90,9 @@ describe(`simulated sensors (seed ${SEED})`, { timeout: 5 * MINUTE_MS }, () => {
       atS: (30 * month + 20) * DAY_S,
       durationS: 14 * 3_600,
     }));
-    const { sent, faults, longGaps, perSensorMonth } = await live({ count: 13, faults: [GOOD_LINK, ...outages] });
+    const { sent, faults, longGaps } = await live({ count: 13, faults: [GOOD_LINK, ...outages] });
     expect(longGaps).toBeGreaterThanOrEqual(13 * outages.length);
-    expect(perSensorMonth).toBeLessThanOrEqual(4);
+    expect(sent.length / 13 / (DAYS / 30)).toBeLessThanOrEqual(4);
     for (const { fromMs, toMs } of faults.filter(({ kind }) => kind === 'outage')) {
       const during = sent.filter(({ atMs }) => atMs > fromMs + 20 * MINUTE_MS && atMs < toMs + HOUR_MS);
       expect(statesOf(during), during.map(({ summary }) => summary).join('\n')).toEqual(['firing', 'resolved']);
