@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } 
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import { HOUR_MS, MINUTE_MS } from '../../core/time/units.ts';
+import { newNtfyTopic } from '../../core/webhooks/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestSite } from '../support/in-process/index.ts';
 import { siteCertificate } from '../support/tls-front.ts';
@@ -69,6 +70,19 @@ describe("the site's contact", () => {
     expect(['mute', 'named', 'late'].flatMap((rule) => got('owner', rule))).toEqual([]);
     expect((await site.node.json('site set --notify default')).settings.notify).toBe('owner');
     await expect(cli(`alert contact add nobody --webhook ${url('x')}`)).rejects.toThrow(/reserved/);
+  });
+
+  it('gets the open alarms when it becomes that, as does a recipient that a rule gains', async () => {
+    await cli('site set --notify nobody');
+    await cli('alert add damp --device loft --severity warning --when', 'humidity > 80');
+    await send('loft', { humidity: 95 });
+    await pass(40_000, 10_000);
+    await cli('site set --notify default');
+    await pass(40_000, 10_000);
+    await hears('owner', 'damp', /^firing/);
+    await cli(`alert edit damp --contact owner --contact neighbour --webhook ${url('own')}`);
+    await send('loft', { humidity: 50 });
+    for (const who of ['owner', 'neighbour', 'own']) await hears(who, 'damp', /^firing/, /^resolved/);
   });
 
   it("hears that a heater's sensor has died", async () => {
@@ -207,4 +221,16 @@ it('notifies and polls at once over HTTPS, although each used connection dies si
   await cli(`device add meter --poll ${address} --every 10s`);
   await soon(() => expect(count('GET')).toBeGreaterThanOrEqual(3));
   expect((await view()).deliveries.retried).toBe(deliveries.retried);
+});
+
+it("makes the first contact's ntfy server the site's, and reports when that contact's user is gone", async () => {
+  for (const name of ['owner', 'neighbour']) await cli(`alert contact remove ${name}`);
+  await cli('user add olga --role operator --password a-long-enough-password');
+  const { origin: server } = new URL(hook.url);
+  const body = { name: 'phone', user: 'olga', address: { service: 'ntfy', topic: newNtfyTopic(), server } };
+  await soon(() => callGateways(site.node.endpoints, ALERTS.addContact, { body }));
+  expect(await site.node.json('alert contact services')).toMatchObject({ ntfy: server });
+  await pass(40_000, 10_000);
+  await cli('user remove olga --yes');
+  await soon(async () => expect((await view()).contacts).toMatchObject([{ hasLeft: true, isDefault: true }]));
 });

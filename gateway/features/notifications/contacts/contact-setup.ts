@@ -13,6 +13,7 @@ import type {
   ServicesView,
 } from '../../../../core/protocol/alerts/contact-services.ts';
 import type { Clock } from '../../../../core/time/index.ts';
+import { NTFY_SERVER, shownServer } from '../../../../core/webhooks/index.ts';
 import { type Collections, recordIn } from '../../../collections/index.ts';
 import { describeDestinations, encryptDestinations, type sendTo } from '../channels/index.ts';
 import { CONTACT_SERVICES, CONTACTS } from '../collection.ts';
@@ -94,6 +95,7 @@ export class ContactSetup {
     if (request.user && isMine) throw new LatticeError('USAGE', "A contact is either yours or another user's.");
     if (request.user) assertUser(request.user, people);
     const owner = isMine ? by : request.user;
+    const reach = isStaff || mirror.contacts.size > 0 ? request : await this.#sharingServer(request, by);
     const record = await collections.of(CONTACTS).transact(async (draft, entryOf) => {
       const [known, services] = [await draft.get(name), this.#servicesIn(await entryOf(SERVICES_KEY))];
       assertAllowed(request, services, caller);
@@ -103,7 +105,7 @@ export class ContactSetup {
       const kept = owner || (known && hasLeft(known, people)) ? undefined : known;
       // A contact that is named after a user ends with that user.
       const user = owner ?? kept?.user ?? people?.accounts().users.get(name)?.username;
-      const stored = this.#stored(request, services, isStaff || !!request.user || !!kept?.isLimited);
+      const stored = this.#stored(reach, services, isStaff || !!request.user || !!kept?.isLimited);
       const userRemovedMs = kept?.user ? kept.userRemovedMs : removalOf(user ?? '', people);
       const position = known
         ? known.position
@@ -150,6 +152,15 @@ export class ContactSetup {
     );
     const reason = await sent.then(() => undefined, messageOf);
     return { results: [{ destination, ok: reason === undefined, reason }] };
+  }
+
+  /** Makes the first contact's own ntfy server the site's. The site keeps its login, so that this can be changed in one place. */
+  async #sharingServer(reach: Reach, by: string): Promise<Reach> {
+    const { address } = reach;
+    if (address?.service !== 'ntfy' || !address.server || address.server === NTFY_SERVER) return reach;
+    if ((await this.#saved()).ntfy) return reach;
+    await this.setServices({ ntfy: address.server }, by);
+    return { ...reach, address: { ...address, server: shownServer(address.server) } };
   }
 
   #countTest({ username }: Caller): void {

@@ -66,9 +66,14 @@ export class Contacts {
   siteContactOf(setting: string | undefined): string | undefined {
     if (setting !== undefined) return this.#isNobody(setting) ? undefined : setting;
     const { people } = this.#site;
+    // An operator's contact stays the site's while the accounts are not known, as after a start, or once the user is gone.
+    const isOperators = (contact: ContactRecord): boolean => {
+      const account = accountOf(contact, people);
+      return account ? account.role === 'operator' : contact.name === this.toldContact;
+    };
     // The mirror lists contacts in the order of their creation, which a restore may lose.
     const all = [...this.#mirror.contacts.values()]
-      .filter((each) => !each.isLimited || accountOf(each, people)?.role === 'operator')
+      .filter((each) => !each.isLimited || isOperators(each))
       .sort((a, b) => (a.position ?? 0) - (b.position ?? 0));
     // A removed user's contact stays the site's if there is no other, so that `findings` reports it.
     return (all.find((each) => !hasLeft(each, people)) ?? all[0])?.name;

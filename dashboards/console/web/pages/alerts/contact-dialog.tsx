@@ -2,7 +2,7 @@ import { useRef, useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertContact } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import type { ContactAddress, ServicesView } from '../../../../../core/protocol/alerts/contact-services.ts';
-import { NTFY_SERVER, newNtfyTopic, shownServer } from '../../../../../core/webhooks/index.ts';
+import { newNtfyTopic } from '../../../../../core/webhooks/index.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
 import { Dialog, ErrorMessage, FormDialog, Segmented, TextField, UsedBy } from '../../components/index.ts';
@@ -97,12 +97,6 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
     const taken = contacts.map(({ name }) => name);
     const user = form.user.trim() || undefined;
     const body = { name: known?.name ?? nameFor(label, taken), ...reach(), isMine, user, replace: replace.current };
-    if (isFirst && service === 'ntfy' && services.ntfy === NTFY_SERVER && server !== NTFY_SERVER) {
-      // Saves the ntfy server's URL with its credentials in the site's settings, so that they can be changed in one place. The contact gets
-      // the URL without credentials.
-      await gateway(ALERTS.setServices, { body: { ntfy: server } });
-      Object.assign(body, { address: { service, topic, server: shownServer(server) } });
-    }
     const { name } = await (isOperator
       ? gateway(ALERTS.addContact, { body })
       : gateway(ALERTS.setOwnContact, { body: { address: address() } }));
