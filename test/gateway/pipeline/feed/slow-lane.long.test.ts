@@ -1,5 +1,6 @@
-import { expect, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { systemClock } from '../../../../core/time/index.ts';
+import { SlowRules } from '../../../../gateway/pipeline/feed/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { testSite } from './support.ts';
 
@@ -12,6 +13,15 @@ const CODEC = `function decodeUplink({ bytes }) {
 const config = { inputs: { rules: [{ topic: 'tanks/{device}', format: 'codec', codec: CODEC, encoding: 'raw' }] } };
 const frames = (length, speed = 'slow') => Array.from({ length }, (_, level) => [speed, level]);
 const devicesOf = (points) => points.map(({ tags }) => tags.device);
+
+// A debt grows with CPU time and shrinks with elapsed time, so on a busy machine these frames would never cause one.
+beforeEach(() => {
+  const { charge } = SlowRules.prototype;
+  const spy = vi.spyOn(SlowRules.prototype, 'charge').mockImplementation(function (topic, added, work) {
+    charge.call(this, topic, added, 20 * work);
+  });
+  return () => spy.mockRestore();
+});
 
 test('other devices go before the backlog of a slow codec, even on its shard and under its rule', async () => {
   const { origin, points, start } = testSite({ config, syncMs: 10 });
@@ -54,6 +64,37 @@ test('held messages count as queued, keep the cursor back, and are stored once a
   await eventually(() => expect(origin.cursor.offset).toBe(1_521), 60_000);
   expect((await second.status()).counts).toMatchObject({ received: 1_521, stored: 1_521, queued: 0, overwritten: 0 });
   expect(points()).toHaveLength(1_521);
+});
+
+test('with a full buffer, held messages pause no publisher and hide no new reading from rules', async () => {
+  const { origin, points, start } = testSite({ config, syncMs: 10 });
+  origin.publish(frames(15), { topic: 'tanks/busy' });
+  const stuck = Promise.withResolvers<void>();
+  const watched: unknown[] = [];
+  const observeUnstored = (batch, index) => watched.push(batch.reading(index).metrics.level);
+  const hooks = (name) => (name === 'observeUnstored' ? [{ observeUnstored }] : []);
+  let fault: Error | undefined;
+  await start({
+    features: { hasRules: () => true, observe() {}, with: hooks },
+    prepare(readings) {
+      vi.spyOn(readings, 'fault', 'get').mockImplementation(() => fault);
+      const takeBatch = readings.intake.takeBatch.bind(readings.intake);
+      vi.spyOn(readings.intake, 'takeBatch').mockImplementation(async (fetched, signal, extra) => {
+        if (fetched.pause) await stuck.promise;
+        return takeBatch(fetched, signal, extra);
+      });
+    },
+  });
+  onTestFinished(() => stuck.resolve());
+  await eventually(() => expect(origin.lastBusy).toBeDefined(), 30_000);
+  [fault, origin.lastBusy] = [new Error('full'), undefined];
+  origin.publish([['fast', 99]], { topic: 'tanks/busy' });
+  await eventually(() => expect(watched).toContain(99), 30_000);
+  expect(origin.lastBusy).toBeUndefined();
+  fault = undefined;
+  stuck.resolve();
+  await eventually(() => expect(origin.cursor).toMatchObject({ offset: 16, counts: { stored: 16 } }), 30_000);
+  expect(points()).toHaveLength(16);
 });
 
 test('rules get a new reading while a long backlog is still being stored', async () => {

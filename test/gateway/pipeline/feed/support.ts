@@ -175,6 +175,7 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     syncMs: options.syncMs,
     ...(options.features && { features: options.features }),
     inputs: createInputs(config.inputs),
+    forkInputs: () => createInputs(config.inputs),
     ...(edits && { reader: stores[0]! }),
     ...(options.reader && { reader: options.reader }),
     meshClock: options.meshClock ?? clock,
