@@ -31,7 +31,7 @@ it('lists each kind with its issuer until it is revoked, used or void', async ()
   expect((await listed(node)).map(({ kind }) => kind)).toEqual(['install', 'join', 'link']);
   await issueAll(node, ada, 'c');
   await node.cli('user remove ada --yes');
-  await eventually(async () => expect(await listed(node)).toMatchObject([{ subject: 'b: Hall', by: 'ada' }]));
+  await eventually(async () => expect(await listed(node)).toEqual([]));
   const reader = node.endpoints.reader!;
   for (const route of ['GET /tokens', 'DELETE /tokens/x']) expect((await direct(node, reader, route)).status).toBe(403);
 });
