@@ -50,7 +50,7 @@ it('reports a device that no scope covers, without sending it to a user with ano
   expect((await shops.site.service.view()).deliveries.lastError?.reason).toContain('notifies nobody else');
   await edit({ contacts: ['all'] });
   await shops.report(9, ['other-stray']);
-  await shops.site.pass(60_000);
+  await shops.site.pass(60_000, 5_000);
   expect([xia(), all()]).toEqual([[], ['stray', 'other-stray'].map((name) => expect.stringContaining(name))]);
 });
 
