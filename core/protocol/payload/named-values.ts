@@ -13,7 +13,9 @@ const NAME_KEYS = withCapitals('name metric key variable parameter measurement v
 const VALUE_KEYS = withCapitals('value val');
 const UNIT_KEYS = withCapitals('unit units uom unit_of_measurement');
 /** The keys that may identify a sensor in a list, in order of preference. */
-const ID_KEYS = withCapitals('id ID sensor_id sensorId probe_id probeId serial address channel ch sensor probe name');
+const ID_KEYS = withCapitals(
+  'id ID sensor_id sensorId probe_id probeId serial address channel ch sensor probe name mac addr',
+);
 /** The path of a list whose ids number events. Each would get fields of its own, without end. */
 const EVENTS = /(?:histor\w*|(?<!ana)logs?|events|alarms|alerts|errors|messages|detections|objects)\.$/i;
 const RECORD_ID = /^(?:\d{3,}|[\da-f]{8}-[\da-f-]{27})$/i;

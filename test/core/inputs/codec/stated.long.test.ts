@@ -64,6 +64,13 @@ describe.each(Object.entries(CODECS))('the codec of %s', (_, [decode, added]) =>
 
   it('names the entries of a list by their ids', () =>
     expect(valuesIn(decode({ probes: [OUTLET] }))).toEqual({ 'probes.outlet.temperature': 61, ...added }));
+
+  it.each(['mac', 'addr'])('names the entries of a list by their %s', (key) =>
+    expect(valuesIn(decode({ probes: [{ [key]: 'A4C138AABB02', temperature: 61 }] }))).toEqual({
+      'probes.A4C138AABB02.temperature': 61,
+      ...added,
+    }),
+  );
 });
 
 it('continues the fields that a device has under an unusual unit or with their descriptions', () => {
