@@ -62,7 +62,7 @@ export class Chronyd {
     const file = join(folder, 'chrony.conf');
     await writeFile(file, `${configuration.join('\n')}\n`);
     const args = ['-d', '-x', '-U', '-u', userInfo().username, '-F', '0', '-f', file];
-    const faked = fakeTime === undefined ? {} : await fakedBy(fakeTime);
+    const faked = fakeTime === undefined ? {} : fakedBy(fakeTime);
     const child = spawn('chronyd', args, { env: { ...env, ...faked }, stdio: 'ignore' });
     const chronyd = new Chronyd(child, folder, port, commandPort);
     await eventually(() => chronyd.chronyc('tracking'));
@@ -89,8 +89,10 @@ export class Chronyd {
   }
 }
 
-/** The environment that faketime would set. As a wrapper process, faketime would leave chronyd running when killed. */
-async function fakedBy(fakeTime: string): Promise<Record<string, string>> {
-  const { stdout } = await promisify(execFile)('faketime', ['-f', fakeTime, 'printenv', 'LD_PRELOAD'], { env });
-  return { LD_PRELOAD: stdout.trim(), FAKETIME: fakeTime };
+/**
+ * The environment that faketime would set. As a wrapper process, faketime would leave chronyd running when killed, and it fails if a killed
+ * process has left a semaphore under its process id.
+ */
+function fakedBy(fakeTime: string): Record<string, string> {
+  return { LD_PRELOAD: '/usr/$LIB/faketime/libfaketime.so.1', FAKETIME: fakeTime };
 }
