@@ -49,4 +49,13 @@ it("calls an automation's input stale at its sensor's silence limit", async () =
   await expectStates(3 * HOUR_MS, 'on', 'off');
   await expectStates(HOUR_MS, 'off', 'off');
   expect((await listed())[0].problemFacts).toMatchObject([{ kind: 'staleInput' }]);
+
+  // A few readings within seconds do not justify the hours that an alarm waits for a new sensor.
+  await node.cli('automation add new', ...add.with(1, 'bed'));
+  for (const temperature of [2, 3, 2]) {
+    client.publish('mesh/v1/home/bed/state', JSON.stringify({ temperature }), { qos: 1 });
+    await clock.advance(7_000);
+  }
+  await clock.advance(20_000);
+  expect((await listed()).find(({ name }) => name === 'new')).toMatchObject({ state: 'on', staleMs: HOUR_MS / 4 });
 });

@@ -189,10 +189,12 @@ export function staleMsOf(rule: Rule, entry: DeviceEntry | undefined, metric: st
   const isState = isHeldState(metric, own(entry.metrics, metric) ?? null, entry);
   if (isState && (entry.availability !== undefined || silence.source === 'learned')) return rule.staleMs;
   // A learned limit may come from a burst of readings, and a declared one may be that of a faster metric.
-  const { intervalMs } = limits.metric(metric).pace;
+  const { intervalMs, longMs } = limits.metric(metric).pace;
   const leastMs = { set: 0, learned: rule.staleMs, declared: Math.min(rule.staleMs, limitForGapMs(intervalMs)) };
   // An inverter may be silent all night, but its last power does not count for that long.
-  const limitMs = Math.min(silence.limitMs, limits.staleAfterMs(metric));
+  let limitMs = Math.min(silence.limitMs, limits.staleAfterMs(metric));
+  // An alarm waits hours for a new or irregular sensor. A switch waits only as long as the sensor's own gaps justify.
+  if (silence.source === 'learned') limitMs = Math.min(limitMs, limitForGapMs(Math.max(intervalMs, longMs)));
   return Math.min(STALE_MS_MAX, Math.max(limitMs, leastMs[silence.source]));
 }
 
