@@ -94,9 +94,10 @@ export function metaOf(parts: Partial<Record<keyof NonNullable<Report['meta']>, 
 export const codecFailure = (cause = ''): LatticeError =>
   new LatticeError('CODEC_FAILED', `Decoding failed: ${cause.replace(/\.$/, '')}.`);
 
-/** Throws CODEC_FAILED for fields that are only an error text. The older kinds of codec have no other way to report a failure. */
+/** Throws CODEC_FAILED for fields that are only an error text, perhaps with `valid: false`. The older kinds of codec have no other way to report a failure. */
 export function assertNoError(data: unknown, codec: string): void {
-  const [[key, value] = [''], ...others] = Object.entries(asObject(data));
+  const fields = Object.entries(asObject(data)).filter(([key, value]) => key !== 'valid' || value !== false);
+  const [[key, value] = [''], ...others] = fields;
   const text = others.length === 0 && /^err(?:ors?)?(?:_?(?:msg|message))?$/i.test(key) && [value].flat()[0];
   if (typeof text === 'string' && !/^(?:|ok|none|no.?errors?)$/i.test(text))
     throw codecFailure(`${codec} reports: ${text.slice(0, 300)}`);

@@ -22,7 +22,7 @@ type Source = Pick<StampedReading, 'site' | 'device' | 'isPlain' | 'shard'>;
 type Cause = Pick<DeviceOutcome, 'outcome' | 'code' | 'reason'>;
 
 const CAUSES = {
-  duplicate: { outcome: 'duplicates', code: 'RETRY', reason: 'The device repeated a boot and seq.' },
+  duplicate: { outcome: 'duplicates', code: 'RETRY', reason: 'The device sent the same reading again.' },
   overwrite: { outcome: 'overwritten', code: 'SAME_TIMESTAMP', reason: 'An earlier reading has the same ts.' },
   dropped: { outcome: 'dropped', code: 'BUFFER_BOUND', reason: ERROR_CODES.BUFFER_BOUND.what },
 } satisfies Record<string, Cause>;

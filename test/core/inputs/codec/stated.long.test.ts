@@ -57,7 +57,12 @@ describe.each(Object.entries(CODECS))('the codec of %s', (_, [decode, added]) =>
   });
 
   it('fails with only an error text, but may report an error beside its values', () => {
-    for (const data of [{ error: 'wrong version' }, { Error: 'wrong version' }, { errors: ['wrong version'] }])
+    for (const data of [
+      { error: 'wrong version' },
+      { Error: 'wrong version' },
+      { errors: ['wrong version'] },
+      { error: 'wrong version', valid: false },
+    ])
       expect(() => decode(data)).toThrow(/reports: wrong version/);
     expect(valuesIn(decode({ error: 'fan', level: 2 }))).toEqual({ error: 'fan', level: 2, ...added });
   });
