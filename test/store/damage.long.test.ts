@@ -1,7 +1,6 @@
 import { cpSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { queryStore } from '../../cli/clients/store-query.ts';
 import { fullStatus } from '../../cli/commands/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { TestNode } from '../support/in-process/index.ts';
