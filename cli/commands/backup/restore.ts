@@ -25,13 +25,13 @@ import {
 import { type BackupRecord, readArchive, whileRoom } from '../../../server/backup/archive.ts';
 import { fillEmptyFolder } from '../../../server/backup/restore/data-folder.ts';
 import { rebuildFolder } from '../../../server/backup/restore/rebuild.ts';
-import { loginsOfBackup, readRevocations, revivedLogins } from '../../../server/backup/restore/revocations.ts';
 import { restoreStore } from '../../../server/backup/restore/store.ts';
 import { sealKeyIdOf } from '../../../server/backup/sealed.ts';
 import { chooseSnapshot, openRepository } from '../../../server/backup/snapshots/choose.ts';
 import { bytesOf, refsOf } from '../../../server/backup/snapshots/manifest.ts';
 import { type ReadOptions, SnapshotReader } from '../../../server/backup/snapshots/reader.ts';
 import { keysIn, type Repository } from '../../../server/backup/snapshots/repository.ts';
+import { loginsOfBackup, readRevocations, revivedLogins } from '../../../server/backup/snapshots/revocations.ts';
 import { tarReader } from '../../../server/backup/snapshots/tar.ts';
 import { folderTarget, type Target } from '../../../server/backup/snapshots/target.ts';
 import { Summary } from '../../../server/backup/summary.ts';

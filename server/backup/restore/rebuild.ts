@@ -27,7 +27,7 @@ import { restored } from '../../../gateway/features/restore.ts';
 import { withRestoreTime } from '../../../gateway/features/users/console-sessions.ts';
 import type { Logins } from '../../../gateway/jobs/backups/index.ts';
 import type { BackupRecord } from '../archive.ts';
-import { applyRevocations } from './revocations.ts';
+import { applyRevocations } from '../snapshots/revocations.ts';
 import { restoreSequences } from './sequences.ts';
 import { markTrial } from './trial.ts';
 

@@ -1,12 +1,12 @@
 import { allSiteKeys } from '../../../core/auth/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
 import type { EncryptionKey } from '../../../core/files/index.ts';
-import { loginsOfBackup } from '../restore/revocations.ts';
 import { copyState } from './copy.ts';
 import { idOf } from './holds.ts';
 import { MANIFEST_VERSION, type Manifest } from './manifest.ts';
 import { SnapshotReader } from './reader.ts';
 import type { Repository } from './repository.ts';
+import { loginsOfBackup } from './revocations.ts';
 
 /**
  * Replaces each snapshot of `newest`'s site whose secrets are readable with a sealed one. The copy is read back before the original goes.

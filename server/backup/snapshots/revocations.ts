@@ -35,7 +35,7 @@ import {
   withRecoveryKeys,
 } from '../../../gateway/jobs/backups/index.ts';
 import type { BackupRecord } from '../archive.ts';
-import type { Target } from '../snapshots/target.ts';
+import type { Target } from './target.ts';
 
 /** The parts of a backup that hold logins. `retained` has journal records. */
 type Parts = { site: string; atMs: number; retained: Buffer[]; keys: KeyValue[] };
