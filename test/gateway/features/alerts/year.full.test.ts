@@ -36,7 +36,8 @@ async function live(given: object, { when = 'any temperature > 60', days = DAYS 
     while (site.clock.wallMs() + STEP_MS <= untilMs) {
       await site.pass(STEP_MS, STEP_MS);
       for (const [device, atMs] of seenMs) {
-        if (site.clock.wallMs() - atMs <= ceilingMs) continue;
+        // An hourly sensor's gap of exactly 4 hours must be reported too, and its next reading ends it within the last step.
+        if (site.clock.wallMs() - atMs < ceilingMs - STEP_MS) continue;
         const gap = `${device}, silent since day ${(atMs - startWallMs) / DAY_MS}`;
         longGaps.add(gap);
         const last = site.sent.findLast(({ devices }) => devices.includes(device));

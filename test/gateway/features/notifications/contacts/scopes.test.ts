@@ -49,8 +49,10 @@ it('reports a device that no scope covers, without sending it to a user with ano
   await shops.site.pass(2_000);
   expect((await shops.site.service.view()).deliveries.lastError?.reason).toContain('notifies nobody else');
   await edit({ contacts: ['all'] });
+  await shops.report(9, []);
+  // Lets the collection of later alarms end, which `report` would wait for in tiny steps.
+  await shops.site.pass(120_000, 5_000);
   await shops.report(9, ['other-stray']);
-  await shops.site.pass(60_000, 5_000);
   expect([xia(), all()]).toEqual([[], ['stray', 'other-stray'].map((name) => expect.stringContaining(name))]);
 });
 
