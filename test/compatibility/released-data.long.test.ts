@@ -186,7 +186,7 @@ describe.each(sweep(FEW, CASES))('a data folder of %s, killed mid-flow, opened %
     const get = (path: string, login = `${username}:${password}`): Promise<Response> =>
       fetch(`${gateways[0]!.http}/artifacts/${path}`, { headers: { authorization: `Basic ${btoa(login)}` } });
     // The device's login is accepted, but no rollout has it as a target.
-    expect((await get('releases/firmware/1', `card:${valid.split('.')[0]}.${mac}`)).status).toBe(403);
+    expect((await get('releases/firmware/1', `card:${valid.split('.')[0]}.${mac}`)).status).toBe(404);
     const { chunks } = (await (await get('releases/firmware/1')).json()) as { chunks: string[] };
     expect(await (await get(`chunks/${chunks[0]}`)).text()).toBe(ARTIFACT);
   });

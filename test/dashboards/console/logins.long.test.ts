@@ -166,6 +166,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
   });
 
   it('recommends `key reset` when an operator is removed', async () => {
+    await page.goto('about:blank');
     await page.context().clearCookies();
     await page.goto(`${url}/settings`);
     await page.getByLabel('Username').fill('operator');
@@ -179,6 +180,7 @@ describeWithPeers('logins and invitations', ['chromium'], () => {
     const link = (await mesh.json('user invite visitor')).url;
     const { username, password } = await mesh.json('user add warden --role operator');
     await eventually(() => logIn(mesh, { username, password }));
+    await page.goto('about:blank');
     await browser.context.clearCookies();
     await page.goto(`${url}/settings`);
     await page.getByLabel('Username').fill(username);

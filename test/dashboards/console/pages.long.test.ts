@@ -474,7 +474,8 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
   it('shows a reader no control that changes anything', async () => {
     const added = await lattice('user', 'add', 'rita', '--role', 'reader', '--json', '--data', mesh.dataDir);
     const cookies = await browser.context.cookies();
-    // Logging out would end the session, which the next test needs.
+    // Logging out would end the session, which the next test needs. An open page would reload at its next request, and abort the visit.
+    await page.goto('about:blank');
     await browser.context.clearCookies();
     await visit('/');
     await page.fill('#username', 'rita');
