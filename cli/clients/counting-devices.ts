@@ -1,8 +1,8 @@
 import { connectAsync, type MqttClient } from 'mqtt';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { isProbe, MEASUREMENTS, meshTopic } from '../../core/protocol/index.ts';
 import { eventually } from './eventually.ts';
-import { queryStore } from './store-query.ts';
 
 const TIMESTAMP_ERROR_MS_MAX = 1_000;
 

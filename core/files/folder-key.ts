@@ -123,3 +123,8 @@ export async function writeKeyNote({ folder, keyId, keyFile }: KeyNote): Promise
   await removeIfThere(join(folder, KEY_NOTE + MIRROR_SUFFIX));
   await writeFileAtomic(join(folder, KEY_NOTE), `${JSON.stringify({ version: 1, keyId, keyFile }, null, 2)}\n`);
 }
+
+/** The key for an encrypted file that may be outside any data folder. */
+export function keyToRead(path: string, keyFile = environmentKeyFile()): EncryptionKey | undefined {
+  return keyFile === undefined ? keyFor(path) : readKeyFile(keyFile);
+}

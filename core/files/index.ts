@@ -25,6 +25,7 @@ export {
   KEY_CREDENTIAL,
   KEY_NOTE,
   keyFor,
+  keyToRead,
   readKeyFile,
   writeKeyNote,
 } from './folder-key.ts';

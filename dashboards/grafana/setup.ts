@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
+import { LatticeError } from '../../core/errors/index.ts';
 import { certificatesIn } from '../../core/files/index.ts';
 import type { SiteDescription } from '../../core/local-mesh/index.ts';
 import { hostOf, isLoopback, withHost } from '../../core/net/index.ts';
@@ -6,6 +7,15 @@ import { outputOf } from '../../core/store-client/index.ts';
 import { DATA_SOURCES, type DashboardSet, FOLDERS, type Language } from './data-source.ts';
 
 type Site = Pick<SiteDescription, 'store' | 'stores' | 'deviceHosts' | 'floatingAddress' | 'ca'>;
+
+/** Throws USAGE for a store that the dashboards cannot query. */
+export function languageOf({ store }: Site): Language {
+  const { language } = outputOf(store);
+  if (language !== undefined) return language;
+  throw new LatticeError('USAGE', 'The dashboards need the embedded store, InfluxDB or VictoriaMetrics.');
+}
+
+export const setOf = (site: Site): DashboardSet => (outputOf(site.store).isEmbedded ? 'embedded' : languageOf(site));
 
 /** Reads the pre-generated dashboard JSON, since the Grafana SDK that builds it is not installed with Lattice. */
 export function dashboardsOf(set: DashboardSet): { uid: string; title: string }[] {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EXIT_INTERRUPTED, runDrill } from '../../cli/commands/chaos/drill.ts';
 import { planFaults } from '../../cli/commands/chaos/plan.ts';
-import { statusText } from '../../cli/commands/status/status.ts';
+import { statusText } from '../../cli/offline/status/status.ts';
 import { messageOf } from '../../core/errors/index.ts';
 import { FLAG, readOptions, refuse, TEXT, wholeNumber } from './program.ts';
 import { tellFigures } from './tell.ts';

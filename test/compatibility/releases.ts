@@ -3,7 +3,7 @@ import { existsSync, globSync, mkdirSync, readFileSync, symlinkSync } from 'node
 import { basename, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
-import { savedKeysDir } from '../../cli/commands/backup/saved-keys.ts';
+import { savedKeysDir } from '../../cli/offline/restore/saved-keys.ts';
 import { errnoOf } from '../../core/errors/index.ts';
 
 /** The commit of each release, oldest first. */

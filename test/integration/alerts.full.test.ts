@@ -1,7 +1,7 @@
 import { connectAsync, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../cli/clients/store-query.ts';
 import { gatewayRequest } from '../../core/gateway-client/index.ts';
+import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { type AlertsView, type GatewayStatus, meshTopic, shardOf } from '../../core/protocol/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';

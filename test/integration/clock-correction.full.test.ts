@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { fullStatus } from '../../cli/commands/status/status.ts';
+import { fullStatus } from '../../cli/offline/status/status.ts';
 import { expectReported, expectTimeStays, timeMaster, watchLiveState } from '../support/clock-checks.ts';
 import { FakeClock, HOUR_MS, offsetTo1970Ms, YEAR_MS } from '../support/fake-clock.ts';
 import { TestMesh } from '../support/mesh.ts';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { fullStatus } from '../../cli/commands/status/status.ts';
+import { fullStatus } from '../../cli/offline/status/status.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { assertShardsBalanced, kill, readmitGateway, statusOf, whileDown } from '../support/mesh-faults.ts';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { fullStatus } from '../../cli/commands/status/status.ts';
+import { fullStatus } from '../../cli/offline/status/status.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { TestSite } from '../support/in-process/index.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';

@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectToBroker } from '../../cli/clients/mqtt.ts';
-import { queryStore } from '../../cli/clients/store-query.ts';
+import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { DELIVERY } from '../../core/operations/delivery.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';
 import { kill } from '../server/served-node.ts';

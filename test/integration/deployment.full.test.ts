@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFailed } from 'vitest';
-import type { MeshStatus } from '../../cli/commands/status/status.ts';
+import type { MeshStatus } from '../../cli/offline/status/status.ts';
 import { Capture } from '../support/capture.ts';
 import { Namespace, type NamespaceProcess } from '../support/namespaces.ts';
 import { IS_FULL, sweep } from '../support/tier.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it } from 'vitest';
-import type { MeshStatus } from '../../cli/commands/status/status.ts';
+import type { MeshStatus } from '../../cli/offline/status/status.ts';
 import { FLOATING, FloatingSite, type SiteMachine } from '../support/floating-site.ts';
 import { patiently } from '../support/patiently.ts';
 import { sweep } from '../support/tier.ts';

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectToBroker } from '../../cli/clients/mqtt.ts';
-import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
+import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { deviceId, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
 import type { DeviceList } from '../../dashboards/console/model/types.ts';
 import { TestSite } from '../support/in-process/index.ts';

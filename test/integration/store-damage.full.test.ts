@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { fullStatus } from '../../cli/commands/status/status.ts';
+import { fullStatus } from '../../cli/offline/status/status.ts';
 import { chunkFiles, spoilFirstChunk } from '../store/damage-support.ts';
 import { expectBalanced, publishReadings, READINGS, select, storeFolder } from '../store/served-readings.ts';
 import { eventually } from '../support/eventually.ts';

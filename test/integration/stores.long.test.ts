@@ -1,8 +1,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { queryStore } from '../../cli/clients/store-query.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
+import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { runFleet } from '../support/fleet-account.ts';
 import { freeze } from '../support/freeze.ts';

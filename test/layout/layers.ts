@@ -43,7 +43,7 @@ const LAYERS: Record<string, readonly (readonly string[])[]> = {
     ['features'],
   ],
   store: [['engine'], ['influxql'], ['scan'], ['group', 'rollups'], ['http'], ['local']],
-  cli: [['arguments', 'clients'], ['views'], ['commands']],
+  cli: [['arguments', 'clients'], ['views'], ['offline'], ['commands']],
 };
 
 /** Why an import breaks the layering, or undefined if it does not. */

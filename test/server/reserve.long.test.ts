@@ -4,8 +4,8 @@ import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { queryStore } from '../../cli/clients/store-query.ts';
 import { freeBytesOf } from '../../core/files/index.ts';
+import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { StoreRemote } from '../../gateway/features/imports/store-remote.ts';
 import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';

@@ -6,7 +6,7 @@
 import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync, utimesSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { copyEditor } from '../../cli/commands/store/edited.ts';
+import { copyEditor } from '../../cli/clients/store-edits.ts';
 import type { Point } from '../../core/protocol/index.ts';
 import { type Random, seededRandom } from '../../core/random/index.ts';
 import { type Clock, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/time/index.ts';

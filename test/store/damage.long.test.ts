@@ -1,7 +1,7 @@
 import { cpSync, renameSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { fullStatus } from '../../cli/commands/status/status.ts';
+import { fullStatus } from '../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { TestNode } from '../support/in-process/index.ts';
 import { lattice } from '../support/mesh.ts';

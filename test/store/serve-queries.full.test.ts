@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { fullStatus, statusText } from '../../cli/commands/status/status.ts';
+import { fullStatus, statusText } from '../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';

@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { connectToBroker } from '../../cli/clients/mqtt.ts';
-import { fullStatus, statusText } from '../../cli/commands/status/status.ts';
+import { fullStatus, statusText } from '../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { eventually } from '../support/eventually.ts';
 import type { TestMesh } from '../support/mesh.ts';

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
-import { queryStore } from '../../cli/clients/store-query.ts';
-import type { MeshStatus } from '../../cli/commands/status/status.ts';
+import type { MeshStatus } from '../../cli/offline/status/status.ts';
+import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { repeat, systemClock } from '../../core/time/index.ts';
 import { CountingDevices } from './counting-devices.ts';
 import { eventually } from './eventually.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { killProcess } from '../../cli/commands/chaos/operations.ts';
-import type { MeshStatus } from '../../cli/commands/status/status.ts';
+import type { MeshStatus } from '../../cli/offline/status/status.ts';
 import { eventually } from './eventually.ts';
 import { freeze } from './freeze.ts';
 import { lattice, type TestMesh } from './mesh.ts';

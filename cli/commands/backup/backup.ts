@@ -12,7 +12,7 @@ import { betweenEdits } from '../../../server/backup/between-edits.ts';
 import { sealed } from '../../../server/backup/sealed.ts';
 import { externalStoreOf, fileRecords } from '../../../server/backup/site-records.ts';
 import { Summary } from '../../../server/backup/summary.ts';
-import { type StoreRemote, withStores } from '../store/remote.ts';
+import { type StoreRemote, withStores } from '../../offline/store/remote.ts';
 import { adviceFor, type KeyOptions, keyFacts, type Protection, protectionOf, reportBackup } from './keys.ts';
 
 interface BackupOptions extends KeyOptions {

@@ -162,5 +162,5 @@ Examples:
   $ lattice restore site.backup --trial --data trial
   $ lattice restore hub.backup --revoke-site shop
   $ lattice restore site.backup --data /var/lib/lattice`)
-    .run(async (options, file) => (await import('./restore.ts')).restore(file, options));
+    .run(async (options, file) => (await import('../../offline/restore/restore.ts')).restore(file, options));
 }

@@ -8,7 +8,7 @@ import { isOffDisk, readRecoveryKey } from '../../../gateway/jobs/backups/index.
 import { atAnyGateway, externalStoreOf } from '../../../server/backup/site-records.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { engineAdvice } from '../../clients/external-store.ts';
-import { saveKey } from './saved-keys.ts';
+import { saveKey, siteKeys } from '../../offline/restore/saved-keys.ts';
 
 export interface KeyOptions {
   data: string;
@@ -36,9 +36,6 @@ export function keyToWrite({ data, encryptionKeyFile, unencrypted }: KeyOptions)
   if (encryptionKeyFile !== undefined) return readKeyFile(encryptionKeyFile);
   return unencrypted ? undefined : keyFor(data);
 }
-
-export const siteKeys = (endpoints: Endpoints) =>
-  atAnyGateway(endpoints, (at) => callGateways(endpoints, BACKUPS.keys, { at }));
 
 /**
  * Without a key file, the recovery key encrypts the secrets, and the readings too if the site encrypts them. The user gets that key before

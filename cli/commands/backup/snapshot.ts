@@ -33,7 +33,9 @@ import { tarWriter } from '../../../server/backup/snapshots/tar.ts';
 import { folderTarget, type Target } from '../../../server/backup/snapshots/target.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { eachStore } from '../../clients/store-damage.ts';
-import { type StoreRemote, withStores } from '../store/remote.ts';
+import { withRemote } from '../../offline/restore/prompts.ts';
+import { siteKeys } from '../../offline/restore/saved-keys.ts';
+import { type StoreRemote, withStores } from '../../offline/store/remote.ts';
 import {
   adviceFor,
   type KeyOptions,
@@ -42,9 +44,7 @@ import {
   type Protection,
   protectionOf,
   reportBackup,
-  siteKeys,
 } from './keys.ts';
-import { withRemote } from './prompts.ts';
 import { siteFiles, siteUser } from './site-owner.ts';
 
 export interface SnapshotOptions extends RunOptions, Protection {

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os';
 import { io } from '../../../core/command/io.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { EXIT } from '../../../core/errors/index.ts';
-import { statusText } from '../status/status.ts';
+import { statusText } from '../../offline/status/status.ts';
 import { freePorts } from '../up/free-ports.ts';
 import { EXIT_INTERRUPTED, runDrill } from './drill.ts';
 import { type ModelOptions, runModel } from './model/run.ts';

@@ -4,8 +4,8 @@ import { systemClock } from '../../../core/time/index.ts';
 import type { CountingDevices, Publication } from '../../clients/counting-devices.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
+import { type MeshStatus, meshStatus } from '../../offline/status/status.ts';
 import { nodeDamage } from '../gap/damage.ts';
-import { type MeshStatus, meshStatus } from '../status/status.ts';
 import { assertShardsBalanced, type LocalMesh, RECOVERY_TIMEOUT_MS, runCommand, statusOf } from './operations.ts';
 
 /** One line of a drill's result. Without a goal it is informational. */

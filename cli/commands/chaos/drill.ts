@@ -7,7 +7,7 @@ import { seededRandom } from '../../../core/random/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { CountingDevices, type Publication } from '../../clients/counting-devices.ts';
 import { eventually } from '../../clients/eventually.ts';
-import type { MeshStatus } from '../status/status.ts';
+import type { MeshStatus } from '../../offline/status/status.ts';
 import { consoleAddress, isOutputLogged } from '../up/banner.ts';
 import { assertCopiesCurrent, assertDrained, type Check, fleetChecks, recoveryChecks, statusChecks } from './checks.ts';
 import { watchFailovers } from './failovers.ts';

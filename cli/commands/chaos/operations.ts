@@ -7,7 +7,7 @@ import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import type { ShardsView } from '../../../core/protocol/index.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { gatewayShards } from '../../clients/gateway-api.ts';
-import type { MeshStatus } from '../status/status.ts';
+import type { MeshStatus } from '../../offline/status/status.ts';
 
 /** How long a mesh may take to recover from a fault. */
 export const RECOVERY_TIMEOUT_MS = 90_000;

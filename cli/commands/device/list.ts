@@ -4,6 +4,7 @@ import { ago, oneLine, table } from '../../../core/command/output.ts';
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { DEVICES, type DeviceFilter, isRetired } from '../../../core/operations/devices.ts';
 import {
   type Attributes,
@@ -21,7 +22,6 @@ import { ownName, ownNameIn, renamedDevices } from '../../clients/device-names.t
 import { externalTarget } from '../../clients/external-store.ts';
 import { gatewayDevices, type LiveDevice } from '../../clients/gateway-api.ts';
 import { pointToOtherSites } from '../../clients/other-sites.ts';
-import { queryStore } from '../../clients/store-query.ts';
 import { withLabels } from './labels.ts';
 
 export interface Device extends LiveDevice, DeviceLabel {

@@ -8,5 +8,5 @@ export function addDoctorCommand(program: Command): void {
     .details(
       '\nHops: broker, rights (ACL), link, gateway, store, dashboard query.\n\nExamples:\n  $ lattice doctor\n  $ lattice doctor --json --timeout-s 3',
     )
-    .run(async (options) => (await import('./doctor.ts')).doctor(options));
+    .run(async (options) => (await import('../../offline/doctor/doctor.ts')).doctor(options));
 }

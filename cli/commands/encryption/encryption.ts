@@ -7,15 +7,7 @@ import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import {
-  decryptStream,
-  type EncryptionKey,
-  environmentKeyFile,
-  KEY_BYTES,
-  keyFor,
-  readKeyFile,
-  syncDirectory,
-} from '../../../core/files/index.ts';
+import { decryptStream, KEY_BYTES, keyToRead, readKeyFile, syncDirectory } from '../../../core/files/index.ts';
 
 /** Throws REFUSED_FOR_SAFETY, USAGE. */
 export async function generateKey(path: string, { json }: { json: boolean }): Promise<number> {
@@ -41,9 +33,4 @@ export async function decryptFile(path: string, options: { encryptionKeyFile?: s
     throw cause instanceof LatticeError ? cause : new LatticeError('USAGE', `${messageOf(cause)}.`, { cause });
   });
   return EXIT.ok;
-}
-
-/** The key for an encrypted file that may be outside any data folder. */
-export function keyToRead(path: string, keyFile = environmentKeyFile()): EncryptionKey | undefined {
-  return keyFile === undefined ? keyFor(path) : readKeyFile(keyFile);
 }

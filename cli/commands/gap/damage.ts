@@ -4,8 +4,8 @@ import { acknowledgeDamage, damageProblems } from '../../../core/files/index.ts'
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type DeliveryGap, HEALTH_INTERVAL_MS } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { problemsOf } from '../status/findings.ts';
-import { meshStatus } from '../status/status.ts';
+import { problemsOf } from '../../offline/status/findings.ts';
+import { meshStatus } from '../../offline/status/status.ts';
 
 /** The entry in `lattice gap` for this node's data loss from damaged files; `lattice status` has the details. */
 export const DAMAGE_GAP: DeliveryGap = {

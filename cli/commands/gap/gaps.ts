@@ -9,7 +9,7 @@ import type { DeliveryGap } from '../../../core/protocol/index.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 import { acceptStoreDamage } from '../../clients/store-damage.ts';
-import { fullStatus, type MeshStatus } from '../status/status.ts';
+import { fullStatus, type MeshStatus } from '../../offline/status/status.ts';
 import { acknowledgeNodeDamage, DAMAGE_GAP, nodeDamage } from './damage.ts';
 
 interface Options {

@@ -1,20 +1,19 @@
 import { createHash } from 'node:crypto';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { certificatesIn, readPem } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import {
   DATA_SOURCES,
-  type DashboardSet,
+  dashboardsOf,
   INTERVAL_MIN,
   type Language,
+  languageOf,
   METRICSQL_PARAMETERS,
-} from '../../../dashboards/grafana/data-source.ts';
-import { dashboardsOf, storeCaOf, storeUrlsOf } from '../../../dashboards/grafana/setup.ts';
+  storeCaOf,
+  storeUrlsOf,
+} from '../../../dashboards/grafana/index.ts';
 import { baseUrl } from './api.ts';
-
-export { dashboardsOf, storeUrlsOf };
 
 export interface StoreOptions {
   data: string;
@@ -31,16 +30,6 @@ export interface StoreAccess {
   /** The name to expect in the certificate, if not the URL's. */
   serverName: string | undefined;
 }
-
-/** Throws USAGE for a store that the dashboards cannot query. */
-export function languageOf({ store }: Endpoints): Language {
-  const { language } = outputOf(store);
-  if (language !== undefined) return language;
-  throw new LatticeError('USAGE', 'The dashboards need the embedded store, InfluxDB or VictoriaMetrics.');
-}
-
-export const setOf = (endpoints: Endpoints): DashboardSet =>
-  outputOf(endpoints.store).isEmbedded ? 'embedded' : languageOf(endpoints);
 
 export const givenStoreUrl = ({ storeUrl }: StoreOptions): string | undefined =>
   storeUrl === undefined ? undefined : baseUrl('--store-url', storeUrl, 'http://192.168.1.10:8086');

@@ -7,22 +7,18 @@ import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts'
 import { removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
-import { DATA_SOURCES, type Language } from '../../../dashboards/grafana/data-source.ts';
-import { providers } from '../../../dashboards/grafana/provision.ts';
+import {
+  DATA_SOURCES,
+  dashboardsOf,
+  type Language,
+  languageOf,
+  providers,
+  setOf,
+  storeUrlsOf,
+} from '../../../dashboards/grafana/index.ts';
 import type { Audited } from '../device/lock-out.ts';
 import { type Accounts, type Login, queryStatus, withAccounts } from './accounts.ts';
-import {
-  accessTo,
-  dashboardsOf,
-  givenStoreUrl,
-  homePath,
-  languageOf,
-  type StoreAccess,
-  type StoreOptions,
-  setOf,
-  settingsOf,
-  storeUrlsOf,
-} from './data-source.ts';
+import { accessTo, givenStoreUrl, homePath, type StoreAccess, type StoreOptions, settingsOf } from './data-source.ts';
 
 const HEADER = '# Written by `lattice grafana export`, which replaces this file.\n';
 const ENV_FILE = 'grafana.env';

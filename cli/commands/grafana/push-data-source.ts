@@ -6,18 +6,10 @@ import { shellQuote } from '../../../core/command/shell-quote.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
-import { DATA_SOURCES } from '../../../dashboards/grafana/data-source.ts';
+import { DATA_SOURCES, languageOf, storeUrlsOf } from '../../../dashboards/grafana/index.ts';
 import type { Accounts } from './accounts.ts';
 import type { GrafanaApi } from './api.ts';
-import {
-  accessTo,
-  givenStoreUrl,
-  languageOf,
-  type StoreOptions,
-  settingsOf,
-  shortHash,
-  storeUrlsOf,
-} from './data-source.ts';
+import { accessTo, givenStoreUrl, type StoreOptions, settingsOf, shortHash } from './data-source.ts';
 
 export type Change = 'created' | 'updated' | 'unchanged' | 'provisioned';
 

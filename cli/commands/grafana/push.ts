@@ -6,12 +6,11 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { FOLDER_TITLE } from '../../../dashboards/grafana/data-source.ts';
+import { dashboardsOf, FOLDER_TITLE, languageOf, panelFault, setOf } from '../../../dashboards/grafana/index.ts';
 import type { Audited } from '../device/lock-out.ts';
 import { withAccounts } from './accounts.ts';
 import { GrafanaApi } from './api.ts';
-import { dashboardsOf, homePath, languageOf, type StoreOptions, setOf } from './data-source.ts';
-import { panelFault } from './panel-queries.ts';
+import { homePath, type StoreOptions } from './data-source.ts';
 import { type Change, isNetworkFault, type PushedDataSource, pushDataSource } from './push-data-source.ts';
 
 interface PushOptions extends StoreOptions {

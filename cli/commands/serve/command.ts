@@ -1,11 +1,10 @@
 import { resolve } from 'node:path';
-import { Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { encryptionOption, meshOptions, whole } from '../../../core/command/options.ts';
 import { serviceFolder } from '../../../core/files/service-folder.ts';
-import { ROLES } from '../../../server/roles.ts';
-import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
+import { ROLES, type Role } from '../../../server/roles.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
-import { parseRoles } from '../../arguments/roles.ts';
+import { ENGINES_HELP, engineOptions } from '../up/engine-options.ts';
 
 export function addServeCommand(program: Command): void {
   engineOptions(meshOptions(program.command('serve')))
@@ -82,4 +81,11 @@ export function addConfigCommands(program: Command): void {
     .description('report every error in a settings file (default: settings.yaml in the data folder)')
     .details(examples)
     .run(async (options, file) => (await import('./config-check.ts')).checkConfig({ ...options, file }));
+}
+
+function parseRoles(text: string): Role[] {
+  const named = new Set(text.split(',').map((name) => name.trim()));
+  const roles = ROLES.filter((role) => named.has(role));
+  if (roles.length === named.size) return roles;
+  throw new InvalidArgumentError(`It must be a comma-separated list of ${ROLES.join(', ')}.`);
 }

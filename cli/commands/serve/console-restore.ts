@@ -13,7 +13,7 @@ import { ownRecord } from '../../../server/folder.ts';
 import type { NodeSetup } from '../../../server/plan.ts';
 import { type NodeChoice, prepareNode } from '../../../server/prepare.ts';
 import { refuse } from '../../../server/refuse.ts';
-import { commitStagedSite, STAGING_FOLDER } from '../up/staged-site.ts';
+import { commitStagedSite, STAGING_FOLDER } from '../../offline/data-folder/staged-site.ts';
 
 const UPLOAD_KEPT_MS = DAY_MS;
 
@@ -142,7 +142,7 @@ export class ConsoleRestore implements Restorer {
   }
 
   async #assertEmpty(): Promise<void> {
-    const reason = await (await import('./empty-site.ts')).whyNotEmpty(this.#dataDir);
+    const reason = await (await import('../../offline/restore/empty-site.ts')).whyNotEmpty(this.#dataDir);
     if (reason !== undefined) refuse(`This site is kept, since ${reason}. Only a new installation can be restored.`);
   }
 }

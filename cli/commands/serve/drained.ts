@@ -1,5 +1,5 @@
 import { type Clock, delay } from '../../../core/time/index.ts';
-import type { MeshStatus } from '../status/status.ts';
+import type { MeshStatus } from '../../offline/status/status.ts';
 
 /** A backlog counts as stalled if it does not shrink for this long. It must exceed the interval between a site's batches to its hub. */
 export const STALL_MS = 90_000;

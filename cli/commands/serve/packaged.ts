@@ -6,10 +6,10 @@ import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { loadEndpoints, loginLink, readSecrets } from '../../../core/local-mesh/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
+import { replacingEmptySite } from '../../offline/restore/replace-site.ts';
+import { hasSystemd, systemctl } from '../../offline/restore/systemctl.ts';
 import { BANNER_FILE } from '../service/unit.ts';
 import { banner } from '../up/banner.ts';
-import { replacingEmptySite } from './replace-site.ts';
-import { hasSystemd, systemctl } from './systemctl.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const POLL_MS = 250;

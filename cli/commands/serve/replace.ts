@@ -10,7 +10,7 @@ import { outputOf } from '../../../core/store-client/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import type { OfflineNode } from '../../../server/messages.ts';
 import { auditedOrDeferred } from '../../clients/audit-log.ts';
-import { meshStatus } from '../status/status.ts';
+import { meshStatus } from '../../offline/status/status.ts';
 
 const SETTLE_MS_MAX = 60_000;
 const POLL_MS = 1_000;

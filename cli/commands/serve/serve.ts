@@ -18,8 +18,8 @@ import { SiteNode } from '../../../server/site-node.ts';
 import { confineTrial } from '../../../server/trial.ts';
 import { hasSecrets } from '../../../server/unfinished-join.ts';
 import { startWatchdog, type Watchdog } from '../../../server/watchdog.ts';
+import { inDataFolder, waitForShutdown } from '../../offline/data-folder/lifecycle.ts';
 import { banner } from '../up/banner.ts';
-import { inDataFolder, waitForShutdown } from '../up/lifecycle.ts';
 import { ConsoleNodes } from './console-nodes.ts';
 import { ConsoleRestore } from './console-restore.ts';
 

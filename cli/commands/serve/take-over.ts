@@ -29,7 +29,7 @@ import {
 import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { refuse } from '../../../server/refuse.ts';
-import { meshStatus } from '../status/status.ts';
+import { meshStatus } from '../../offline/status/status.ts';
 import { freePorts } from '../up/free-ports.ts';
 import { Supervisor } from '../up/supervisor.ts';
 import { drainShim } from './drain-shim.ts';

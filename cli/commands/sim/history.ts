@@ -6,8 +6,8 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { HistoryBatch } from '../../../device-sim/index.ts';
 import type { ImportPiece } from '../../../gateway/features/imports/bodies.ts';
+import { withStores } from '../../offline/store/remote.ts';
 import { storePieces } from '../store/import.ts';
-import { withStores } from '../store/remote.ts';
 
 /** Stores simulated history as an import does. Rejects with STORE_REFUSED, STORE_EXTERNAL or DISK_FULL. */
 export async function writeHistory(

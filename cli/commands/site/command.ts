@@ -56,7 +56,7 @@ asks; without confirmation, nothing changes (exit code 4). If it is interrupted,
 Examples:
   $ lattice site separate
   $ lattice site separate --data second-shop --yes`)
-    .run(async (options) => (await import('./separate.ts')).separate(options));
+    .run(async (options) => (await import('../../offline/separate/separate.ts')).separate(options));
 }
 
 const load = () => import('./site.ts');

@@ -7,5 +7,5 @@ export function addStatusCommand(program: Command): void {
     .details(
       '\nReadings are counted from the broker on: received = stored + queued + duplicates + rejected + dropped.\nExit code 1 for an unacknowledged loss (`lattice gap`), rejected readings (`lattice dead-letter`), an unhealthy\ncomponent, or counts that cannot be checked; 3 if no broker or gateway responds.\n\nExamples:\n  $ lattice status\n  $ lattice status --json',
     )
-    .run(async (options) => (await import('./status.ts')).status(options));
+    .run(async (options) => (await import('../../offline/status/status.ts')).status(options));
 }

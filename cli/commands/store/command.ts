@@ -64,7 +64,7 @@ Examples:
   $ lattice store repair http://admin:secret@old-server:8086 --db sensors
   $ lattice store repair http://127.0.0.1:8087 --give --days 30
   $ lattice store repair postgres://db.example/lattice --give`)
-    .run(async (options, url) => (await import('./repair.ts')).storeRepair(options, url));
+    .run(async (options, url) => (await import('../../offline/store/repair.ts')).storeRepair(options, url));
   meshOptions(store.command('migrate'))
     .description("copy the embedded store's history to the site's external store")
     .details(`
@@ -75,7 +75,7 @@ rejected or are older than the new store's retention.
 Examples:
   $ lattice store migrate
   $ lattice store migrate --data /var/lib/lattice --json`)
-    .run(async (options) => (await import('./migrate.ts')).storeMigrate(options));
+    .run(async (options) => (await import('../../offline/store/migrate.ts')).storeMigrate(options));
   store
     .command('export [file]')
     .description('export line protocol to a file or standard output')

@@ -125,9 +125,9 @@ export async function storePieces(
   moved = new Map<string, Set<string>>(),
   meters?: MeterRows,
 ): Promise<Written> {
-  const { withStores } = await import('./remote.ts');
-  const { startRecomputing } = await import('./rollups.ts');
-  const { importEditor } = await import('./edited.ts');
+  const { withStores } = await import('../../offline/store/remote.ts');
+  const { startRecomputing } = await import('../../clients/recomputing.ts');
+  const { importEditor } = await import('../../clients/store-edits.ts');
   return withStores(resolve(data), 'import', async (stores) => {
     const [remote] = stores;
     const keepBytes = keepBytesOf(data);

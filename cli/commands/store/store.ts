@@ -6,8 +6,8 @@ import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { keepBytesOf } from '../../../core/local-mesh/index.ts';
 import { storeDamageSchema } from '../../../core/store-client/index.ts';
 import { isContext } from '../../clients/contexts.ts';
+import { type StoreRemote, type Stores, withStores } from '../../offline/store/remote.ts';
 import { openSink } from '../data/sink.ts';
-import { type StoreRemote, type Stores, withStores } from './remote.ts';
 
 export interface StoreOptions {
   data: string;

@@ -4,7 +4,7 @@ import { clearScreen } from '../../../core/command/terminal.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { meshStatus, statusText } from '../status/status.ts';
+import { meshStatus, statusText } from '../../offline/status/status.ts';
 
 export interface TopOptions {
   data: string;

@@ -1,6 +1,6 @@
 import { dataOption, encryptionOption, jsonOption, whole } from '../../../core/command/options.ts';
-import { ENGINES_HELP, engineOptions } from '../../arguments/engine-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
+import { ENGINES_HELP, engineOptions } from './engine-options.ts';
 
 /** `entry` is the script that the mesh's processes run. */
 export function addUpCommand(program: Command, entry: string): void {

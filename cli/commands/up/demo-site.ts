@@ -21,9 +21,9 @@ import { EARLIER_COOLINGS } from '../../../migrations/demo.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import { StoreRemote } from '../../offline/store/remote.ts';
 import { devicesOf } from '../device/list.ts';
 import { markSimulated } from '../sim/site-devices.ts';
-import { StoreRemote } from '../store/remote.ts';
 
 /** Empty files in the data folder. */
 const [IS_SET_UP, NEEDS_AUTOMATION] = ['demo-set-up', 'demo-needs-automation'];

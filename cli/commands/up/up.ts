@@ -23,12 +23,12 @@ import type { EngineOptions } from '../../../server/engines/options.ts';
 import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
 import { checkNoJoinBegun } from '../../../server/unfinished-join.ts';
 import { gatewayDevices, gatewayStatus } from '../../clients/gateway-api.ts';
+import { inDataFolder, waitForShutdown } from '../../offline/data-folder/lifecycle.ts';
+import { findingsOf } from '../../offline/status/findings.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
-import { findingsOf } from '../status/findings.ts';
 import { banner } from './banner.ts';
 import { demoBanner } from './demo-banner.ts';
 import type { FaultRunner } from './faults/runner.ts';
-import { inDataFolder, waitForShutdown } from './lifecycle.ts';
 import { MeshRun } from './mesh-run.ts';
 
 /** Omitted counts default to those saved in the data folder. */

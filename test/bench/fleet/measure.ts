@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { connectAsync } from 'mqtt';
-import { queryStore } from '../../../cli/clients/store-query.ts';
 import { SITE } from '../../../core/local-mesh/index.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { cpuMs } from '../broker/proc.ts';

@@ -1,4 +1,4 @@
-import { queryStore } from '../../../cli/clients/store-query.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { percentile, rounded } from '../figures.ts';
 import type { Generator } from './generator.ts';

@@ -1,7 +1,7 @@
 import { connectAsync } from 'mqtt';
 import { eventually } from '../../../cli/clients/eventually.ts';
-import { queryStore } from '../../../cli/clients/store-query.ts';
 import { SITE } from '../../../core/local-mesh/index.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { encodeReading, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import type { Side } from './side.ts';

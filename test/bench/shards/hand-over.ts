@@ -1,5 +1,5 @@
 import { gatewayShards, gatewayStatus } from '../../../cli/clients/gateway-api.ts';
-import { queryStore } from '../../../cli/clients/store-query.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { type ShardsView, shardOf } from '../../../core/protocol/index.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { processOf } from '../../support/process-of.ts';

@@ -1,5 +1,5 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
-import { queryStore } from '../../../cli/clients/store-query.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { HOUR_MS } from '../../../core/time/index.ts';
 import type { Site } from './cost.ts';
 

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
 import { expect, onTestFinished, test } from 'vitest';
-import { queryStore } from '../../../cli/clients/store-query.ts';
-import { fullStatus } from '../../../cli/commands/status/status.ts';
+import { fullStatus } from '../../../cli/offline/status/status.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 

@@ -1,6 +1,6 @@
 import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
-import { findingsOf } from '../../../cli/commands/status/findings.ts';
+import { findingsOf } from '../../../cli/offline/status/findings.ts';
 import { type BrokerHealth, brokerHealthSchema, type FeedMessage } from '../../../core/protocol/index.ts';
 import { delay, systemClock, VirtualClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';

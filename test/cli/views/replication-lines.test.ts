@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { findingsOf } from '../../../cli/commands/status/findings.ts';
-import type { MeshStatus } from '../../../cli/commands/status/status.ts';
+import { findingsOf } from '../../../cli/offline/status/findings.ts';
+import type { MeshStatus } from '../../../cli/offline/status/status.ts';
 import { replicationLines } from '../../../cli/views/replication-lines.ts';
 
 const broker = (id: string, state?: string, links = [{}]) =>

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { inDataFolder } from '../../../cli/commands/up/lifecycle.ts';
+import { inDataFolder } from '../../../cli/offline/data-folder/lifecycle.ts';
 import { verifyPassword } from '../../../core/auth/index.ts';
 import { checkJsonVersion } from '../../../core/files/index.ts';
 import { loadSecrets, readSecrets } from '../../../core/local-mesh/index.ts';

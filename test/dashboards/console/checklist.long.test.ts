@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { whyNotEmpty } from '../../../cli/commands/serve/empty-site.ts';
+import { whyNotEmpty } from '../../../cli/offline/restore/empty-site.ts';
 import { startRcloneServer } from '../../support/backup-servers.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';

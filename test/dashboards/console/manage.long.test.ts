@@ -2,7 +2,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import mqtt, { type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../../cli/clients/store-query.ts';
 import {
   consoleCredentials,
   DELEGATION_HEADER,
@@ -13,6 +12,7 @@ import {
 } from '../../../core/auth/index.ts';
 import { gatewayRequest } from '../../../core/gateway-client/index.ts';
 import { readSecrets } from '../../../core/local-mesh/index.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import type { TopicsView } from '../../../dashboards/console/feed/topic-watches.ts';
 import type { AuditEntry } from '../../../gateway/cluster/audit-log/index.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
-import { queryStore } from '../../../cli/clients/store-query.ts';
 import { gatewayRequest } from '../../../core/gateway-client/index.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { VERSION } from '../../../core/version.ts';

@@ -3,12 +3,8 @@ import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { METRICS } from '../../../core/protocol/index.ts';
-import {
-  DASHBOARDS,
-  generatedFiles,
-  INFLUXDB_DASHBOARDS,
-  VICTORIAMETRICS_DASHBOARDS,
-} from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
+import { generatedFiles } from '../../../dashboards/grafana/files.ts';
 import { replacer } from '../../../dashboards/grafana/templates.ts';
 import { queriesOf } from '../support/check-panels.ts';
 import { shown } from '../support/grafana-view.ts';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
 import { releasedDashboards, releases } from '../../compatibility/releases.ts';
 import { describeWithPeers, isInstalled } from '../../support/peers.ts';
 import { firstOf, IS_FULL, sweep } from '../../support/tier.ts';

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { loginPassword } from '../../../core/auth/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
 import { createStore, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { startStore, storeConfigSchema } from '../../../store/index.ts';
 import { queriesOf } from '../support/check-panels.ts';

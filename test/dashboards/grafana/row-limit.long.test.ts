@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ownLogin } from '../../../core/auth/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
-import { DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
 import { EmbeddedStoreClient, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { releasedDashboards } from '../../compatibility/releases.ts';
 import { SITE_KEY, startEmbedded, type TestServer } from '../../store/servers.ts';

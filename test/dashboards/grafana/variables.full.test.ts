@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS, INFLUXDB_DASHBOARDS, VICTORIAMETRICS_DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
 import { servePages } from '../../support/page-server.ts';
 import { DashboardView } from '../support/grafana-view.ts';
 import { loadScenes, openScene } from '../support/scenes.ts';

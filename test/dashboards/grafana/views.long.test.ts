@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { DASHBOARDS } from '../../../dashboards/grafana/index.ts';
+import { DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
 import { connect } from '../../server/served-node.ts';
 import { TestNode, TestSite } from '../../support/in-process/index.ts';
 import { patiently } from '../../support/patiently.ts';

@@ -1,9 +1,9 @@
 import type { MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
-import { queryStore } from '../../../cli/clients/store-query.ts';
-import { fullStatus } from '../../../cli/commands/status/status.ts';
+import { fullStatus } from '../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { entityStateTopic } from '../../../core/protocol/index.ts';
 import { storeTargetSchema } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';

@@ -277,7 +277,7 @@ export const NO_NAMES = [
   'POST /dead-letters/replay',
   'POST /dead-letters/discard',
   'POST /gaps/acknowledge',
-  // These match present names in a snapshot; see test/cli/commands/backup/restore-readings.long.test.ts.
+  // These match present names in a snapshot; see test/cli/offline/restore/restore-readings.long.test.ts.
   'restore',
   'POST /restore/readings',
   'POST /restore/readings/audit',

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { findingsOf } from '../../../cli/commands/status/findings.ts';
+import { findingsOf } from '../../../cli/offline/status/findings.ts';
 import { refusalLines } from '../../../cli/views/refusal-lines.ts';
 import { gapText, gatewayStatusSchema, meshDelivery } from '../../../core/protocol/index.ts';
 import { connect, credentials, startBroker } from '../../broker/support/harness.ts';

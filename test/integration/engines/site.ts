@@ -1,7 +1,7 @@
 import { expect, vi } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { openSite } from '../../../cli/clients/site.ts';
-import { fullStatus } from '../../../cli/commands/status/status.ts';
+import { fullStatus } from '../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
-import { fullStatus } from '../../../cli/commands/status/status.ts';
+import { fullStatus } from '../../../cli/offline/status/status.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { nodeRequest } from '../../../server/client.ts';
 import { json, kill } from '../../server/served-node.ts';

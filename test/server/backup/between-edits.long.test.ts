@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { queryStore } from '../../../cli/clients/store-query.ts';
-import { StoreRemote } from '../../../cli/commands/store/remote.ts';
+import { StoreRemote } from '../../../cli/offline/store/remote.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
+import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
 import { Estate, rowsOf } from '../../gateway/features/hub/lineage/estate.ts';

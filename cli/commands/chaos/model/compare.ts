@@ -1,12 +1,12 @@
 import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { DELIVERY } from '../../../../core/operations/delivery.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { askNodes } from '../../../../server/client.ts';
 import { nodeListSchema } from '../../../../server/messages.ts';
 import { connectOnce } from '../../../clients/counting-devices.ts';
-import { queryStore } from '../../../clients/store-query.ts';
-import { fullStatus, statusText } from '../../status/status.ts';
+import { fullStatus, statusText } from '../../../offline/status/status.ts';
 import { differences, meeting } from './model.ts';
 import { type Scene, until } from './scene.ts';
 

@@ -1,8 +1,8 @@
 import { LOOPBACK } from '../../../../core/local-mesh/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { connectToBroker, subscribe } from '../../../clients/mqtt.ts';
+import { brokerHealth } from '../../../offline/status/status.ts';
 import type { Timeline } from '../../../views/timeline.ts';
-import { brokerHealth } from '../../status/status.ts';
 import type { ShowSite } from './site.ts';
 
 const TOPIC = 'drill/count';

@@ -2,7 +2,7 @@ import { LatticeError } from '../../../../core/errors/index.ts';
 import type { Endpoints } from '../../../../core/local-mesh/index.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import type { FaultName } from '../../../../dashboards/console/model/faults.ts';
-import type { MeshStatus } from '../../status/status.ts';
+import type { MeshStatus } from '../../../offline/status/status.ts';
 import type { HookMessage } from './gateway-hook.ts';
 import { leaderOf, outliersOf, shardOwners } from './observations.ts';
 

@@ -3,7 +3,7 @@ import { count } from '../../../../core/command/output.ts';
 import { type GatewayStatus, SHARD_COUNT } from '../../../../core/protocol/index.ts';
 import type { ClockAverage } from '../../../../core/protocol/status/clock-status.ts';
 import { verdictOf } from '../../../../core/protocol/verdict.ts';
-import type { MeshStatus } from '../../status/status.ts';
+import type { MeshStatus } from '../../../offline/status/status.ts';
 
 type Observation = [node: string, subject: string, text: string];
 

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { DEVICE_BATCHES } from '../../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { deviceId } from '../../../../core/protocol/index.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../../../cli/clients/store-query.ts';
+import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { digests } from '../../../compatibility/format-edits.ts';
 import { connectTo } from '../../../compatibility/scenario.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';

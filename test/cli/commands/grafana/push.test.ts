@@ -2,9 +2,10 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import type { Accounts } from '../../../../cli/commands/grafana/accounts.ts';
 import { GrafanaApi } from '../../../../cli/commands/grafana/api.ts';
-import { accessTo, storeUrlsOf } from '../../../../cli/commands/grafana/data-source.ts';
+import { accessTo } from '../../../../cli/commands/grafana/data-source.ts';
 import { pushDataSource } from '../../../../cli/commands/grafana/push-data-source.ts';
 import type { Endpoints } from '../../../../core/local-mesh/index.ts';
+import { storeUrlsOf } from '../../../../dashboards/grafana/setup.ts';
 import { MockGrafana, TOKENS } from './mock-grafana.ts';
 
 const pem = (body: string): string => `-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n`;

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { awaitDrained } from '../../../../cli/commands/serve/drained.ts';
-import type { MeshStatus } from '../../../../cli/commands/status/status.ts';
+import type { MeshStatus } from '../../../../cli/offline/status/status.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 
 const DRAINED = {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { copyEditor, importEditor } from '../../../../cli/commands/store/edited.ts';
+import { copyEditor, importEditor } from '../../../../cli/clients/store-edits.ts';
 import { siteWith } from './edited-site.ts';
 
 const move = (from: string, to: string, atMs: number, names = [[from, to]]) => ({

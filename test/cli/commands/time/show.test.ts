@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { doctor } from '../../../../cli/commands/doctor/doctor.ts';
-import { type MeshStatus, statusText } from '../../../../cli/commands/status/status.ts';
 import { type TimeOptions, time } from '../../../../cli/commands/time/show.ts';
+import { doctor } from '../../../../cli/offline/doctor/doctor.ts';
+import { type MeshStatus, statusText } from '../../../../cli/offline/status/status.ts';
 import { type ClockStatus, sumAccounts } from '../../../../core/protocol/index.ts';
 import { clockStatus, memberStatus, meshClocks, NTP_REFERENCE, unsynchronised } from '../../../support/clocks.ts';
 import { FakeGateways, plainStatus } from '../../support/gateways.ts';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { CountingDevices } from '../../../../cli/clients/counting-devices.ts';
-import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { countLost } from '../../../../cli/commands/up/faults/count-lost.ts';
+import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { PROBE_DEVICE_PREFIX } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { FAULTS_PATH } from '../../../../dashboards/console/model/faults.ts';

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { queryStore } from '../../../../cli/clients/store-query.ts';
 import { alertLines } from '../../../../cli/views/alert-lines.ts';
+import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { type Report, reportHtml } from '../../../../core/report/index.ts';
 import { isSilenced } from '../../../../gateway/features/alerts/core/index.ts';

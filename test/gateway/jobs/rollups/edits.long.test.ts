@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { awaitEdits } from '../../../../cli/commands/store/edited.ts';
-import { migrationTarget } from '../../../../cli/commands/store/migration-target.ts';
+import { awaitEdits } from '../../../../cli/clients/store-edits.ts';
+import { migrationTarget } from '../../../../cli/offline/store/migration-target.ts';
 import { callGateways } from '../../../../core/gateway-client/index.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { type StoreConfig, storeTargetSchema } from '../../../../core/store-client/index.ts';

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { connectToBroker } from '../../../../cli/clients/mqtt.ts';
-import { fullStatus } from '../../../../cli/commands/status/status.ts';
+import { fullStatus } from '../../../../cli/offline/status/status.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';

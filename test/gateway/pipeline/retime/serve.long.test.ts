@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectToBroker } from '../../../../cli/clients/mqtt.ts';
-import { queryStore } from '../../../../cli/clients/store-query.ts';
-import { fullStatus } from '../../../../cli/commands/status/status.ts';
+import { fullStatus } from '../../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { expectReported, expectTimeStays, timeMaster, watchLiveState } from '../../../support/clock-checks.ts';
 import { eventually } from '../../../support/eventually.ts';

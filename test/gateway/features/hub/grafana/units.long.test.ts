@@ -6,7 +6,7 @@ import {
   DASHBOARDS,
   INFLUXDB_DASHBOARDS,
   VICTORIAMETRICS_DASHBOARDS,
-} from '../../../../../dashboards/grafana/index.ts';
+} from '../../../../../dashboards/grafana/dashboards.ts';
 import { SiteList } from '../../../../../gateway/features/hub/grafana/site-list.ts';
 import { siteSensors } from '../../../../../gateway/features/hub/grafana/site-sensors.ts';
 import { createStore } from '../../../../../gateway/outputs/index.ts';

@@ -1,1 +1,0 @@
-export { queryStore } from '../../core/local-mesh/store-query.ts';

@@ -1,0 +1,64 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { io } from '../../../core/command/io.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
+import { repairMeshFiles, versionsOf } from '../../../core/local-mesh/index.ts';
+import { correctSiteKey, migrateMeshFolder } from '../../../migrations/mesh-folder.ts';
+import { encryptMeshFolder } from './encrypt.ts';
+import { settleStagedSite } from './staged-site.ts';
+
+/** Exists in a data folder while `lattice site separate` changes it. */
+export const SEPARATION_MARK = 'separation.unfinished';
+
+/** Runs `work` while holding the data folder's lock. Throws DATA_LOCKED, DATA_UNUSABLE, FORMAT_UNSUPPORTED, and for a wrong or missing key. */
+export async function inDataFolder<T>(
+  dataDir: string,
+  work: () => Promise<T>,
+  encryptionKeyFile?: string,
+  { isSeparating = false } = {},
+): Promise<T> {
+  const unlock = await takeDirectory(dataDir);
+  try {
+    if (!isSeparating && existsSync(join(dataDir, SEPARATION_MARK)))
+      throw new LatticeError(
+        'REFUSED_FOR_SAFETY',
+        `\`lattice site separate\` did not finish in ${dataDir}; repeat it.`,
+      );
+    await settleStagedSite(dataDir);
+    await encryptMeshFolder(dataDir, encryptionKeyFile);
+    for (const name of ['layout.json', 'network.json', 'secrets.json'])
+      await checkJsonVersion(join(dataDir, name), versionsOf(name));
+    const warn = (message: string): void => void io().stderr.write(`${message}\n`);
+    await correctSiteKey(dataDir, warn);
+    await repairMeshFiles(dataDir, { warn: (_, message) => warn(message) });
+    await migrateMeshFolder(dataDir, warn);
+    return await work();
+  } finally {
+    await unlock();
+  }
+}
+
+/** Throws DATA_LOCKED, DATA_UNUSABLE. */
+async function takeDirectory(dataDir: string): Promise<() => Promise<void>> {
+  try {
+    await makePrivateDirectory(dataDir);
+    return await lockDirectory(dataDir);
+  } catch (cause) {
+    if (cause instanceof LatticeError) throw cause;
+    throw new LatticeError('DATA_UNUSABLE', `${messageOf(cause)}.`, { cause });
+  }
+}
+
+/** Resolves on Ctrl-C, SIGTERM or SIGHUP. A second Ctrl-C ends the process at once, and the children with it. */
+export function waitForShutdown(): Promise<void> {
+  return new Promise((resolveEnd) => {
+    let times = 0;
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+      io().on(signal, () => {
+        if (++times > 1) process.exit(EXIT.failed);
+        resolveEnd();
+      });
+    }
+  });
+}
