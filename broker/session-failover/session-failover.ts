@@ -42,14 +42,17 @@ export class SessionFailover implements Failover {
   }
 
   async admit({ clientId: key, isClean }: ClaimRequest, isHeld: boolean, silent: string[]): Promise<boolean> {
-    const { store, port } = this.#parts;
+    const { store, port, federation } = this.#parts;
     if (!isUserKey(key)) return false;
     if (!isClean && store.state.sessions.has(key)) await this.#rejoin.rejoined();
     if (!isClean && this.isAdopting(key)) await this.#standIn.beforeResume(key);
     this.claimed(key, port.brokerId, isClean);
     if (isClean || isHeld || store.state.sessions.has(key)) return !isClean && this.isAdopting(key);
-    const asked = [port.brokerId, ...livePeers(this.#parts).filter((id) => !silent.includes(id))];
-    return (await Promise.all(asked.map((id) => this.#find(id, { key, silent }).catch(() => false)))).includes(true);
+    // If several brokers have not answered, one may be lost, and another only slow, with the one copy that has the session.
+    const isOneMissing = silent.length + federation.unreachable().length <= 1;
+    const asked = [port.brokerId, ...livePeers(this.#parts).filter((id) => !(isOneMissing && silent.includes(id)))];
+    const findAt = async (id: string): Promise<true> => (await this.#find(id, { key, silent })) || Promise.reject();
+    return Promise.any(asked.map(findAt)).catch(() => false);
   }
 
   isAdopting(key: string): boolean {

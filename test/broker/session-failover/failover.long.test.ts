@@ -165,6 +165,15 @@ describe('with replicated acknowledgements', () => {
     await eventually(() => expect(watcher.received.map(({ topic }) => topic)).toEqual(['lwt/gone', 'lwt/end']));
   });
 
+  it('a session is present although the holder of its copy has not answered the claim', async () => {
+    const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
+    site.isolate(['b']);
+    await subscribeAndLeave(site.at('a'), 'early');
+    await site.kill();
+    site.loses = (to, kind) => to === 'c' && kind === 'claim';
+    expect((await connect(site.at('b').port, kept('early'))).sessionPresent).toBe(true);
+  });
+
   it('the sessions of both branches of a restored journal survive a wipe', async () => {
     const site = await Site.start(['a', 'b', 'c'], { ack: 'replicated' });
     const stop = (...ids: string[]) => Promise.all(ids.map((id) => site.at(id).stop()));

@@ -27,6 +27,8 @@ export class Site {
   readonly #ports = new Map<string, number>();
   readonly #parts: Record<string, unknown>;
   #folder = '';
+  /** Which datagrams are lost. */
+  loses = (_to: string, _kind: string): boolean => false;
 
   private constructor(parts: Record<string, unknown>) {
     this.#parts = parts;
@@ -64,9 +66,15 @@ export class Site {
 
   async boot(id: string, deps: Partial<BrokerDeps> = {}): Promise<void> {
     const links = { listen: { port: this.#ports.get(id) }, peers: this.peersOf(id) };
+    const lossy: typeof federate = (options) => {
+      const federation = federate(options);
+      const send = federation.send.bind(federation);
+      federation.send = (to, kind, body) => this.loses(to, kind) || send(to, kind, body);
+      return federation;
+    };
     this.brokers.set(
       id,
-      await startBroker({ ...this.#parts, id, links }, { federate, ...deps }, join(this.#folder, id)),
+      await startBroker({ ...this.#parts, id, links }, { federate: lossy, ...deps }, join(this.#folder, id)),
     );
   }
 
