@@ -84,6 +84,8 @@ it('fixes all e-mail contacts with one new password, and never shows it', async 
   const stored = await api('/v1/coordination/range?prefix=lattice/');
   expect(JSON.stringify(stored)).toContain('alert.contact.services');
   expect(JSON.stringify([saved, stored, await api('/alerts')])).not.toMatch(/p@ss|p%40ss|outdated|t{30}/);
+  // As the site's contact, one would get later tests' alerts, and the failed retries would replace their last error.
+  for (const name of 'ab') await cli(`alert contact remove ${name}`);
 });
 
 it("gives ntfy contacts the server's new login, and leaves them at their server", async () => {
@@ -227,7 +229,6 @@ it("notifies another contact in place of a removed operator's phone", async () =
   expect(bodiesAt(topic).join()).not.toContain('crypt');
   await expect(cli('status')).rejects.toThrow('The contact abe gets no alerts');
   await cli('alert remove leak');
-  // The first contact's mail server has stopped.
   await cli('site set --notify nobody');
 });
 
@@ -240,7 +241,7 @@ it('sends staff only their own alerts, and nothing once they are removed', async
   await soon(() => expect(bodiesAt(topic).join()).toContain('z-bench'));
   expect(JSON.stringify(mock.requests)).not.toContain('vault');
   const unseen = { rule: 'hot', reason: expect.stringContaining('the rule notifies nobody else') };
-  expect((await api('/alerts')).body.deliveries.lastError).toMatchObject(unseen);
+  await soon(async () => expect((await api('/alerts')).body.deliveries.lastError).toMatchObject(unseen));
 
   await cli('user remove ben --yes');
   await addStaff('ben', 'z-*');
