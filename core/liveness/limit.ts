@@ -2,12 +2,14 @@ import { DAY_MS, HOUR_MS, MINUTE_MS } from '../time/units.ts';
 
 /*
  * How long a sensor may be silent: 3.5 times its longest normal gap between readings. Only a gap of up to an hour, or the sensor's usual
- * interval, can be normal. So a measurement is missed within 3.5 hours or 3.5 intervals, whatever its link has done before.
+ * interval, can be normal. So a measurement is missed within 3.5 hours, whatever its link has done before, unless its usual interval
+ * is about that long.
  */
 
 const GAPS_MISSED = 3.5;
 export const NORMAL_GAP_MS_MAX = HOUR_MS;
-const SLOW_MS = 2.75 * HOUR_MS;
+/** Above this interval, a healthy sensor would pass the ceiling. An irregular one needs the wider margin. */
+const SLOW_MS = { periodic: 3.25 * HOUR_MS, irregular: 2.75 * HOUR_MS };
 /** `least` applies to every sensor. The others apply to one that does not report at regular intervals, by its kind of value. */
 export const SILENCE_MS = {
   least: 3 * MINUTE_MS,
@@ -44,15 +46,18 @@ export const UNKNOWN_PACE: Pace = { intervalMs: 0, gaps: 0, longMs: 0, isPeriodi
 export type ValueKind = 'continuous' | 'level' | 'held' | 'state';
 
 /** The limit for a sensor whose readings are up to `gapMs` apart. */
-export const limitForGapMs = (gapMs: number): number => Math.max(SILENCE_MS.least, GAPS_MISSED * gapMs);
+export function limitForGapMs(gapMs: number): number {
+  const mostMs = gapMs > SLOW_MS.periodic ? Infinity : SILENCE_MS.continuous;
+  return Math.max(SILENCE_MS.least, Math.min(mostMs, GAPS_MISSED * gapMs));
+}
 
 /** May be infinite. */
 export function learnedLimitMs({ intervalMs, longMs, isPeriodic, repeats }: Pace, kind: ValueKind): number {
   const limitMs = limitForGapMs(Math.max(intervalMs, Math.min(longMs, NORMAL_GAP_MS_MAX)));
   if (isPeriodic && (repeats || kind !== 'state')) return limitMs;
   // A run of long, irregular gaps is a bad link rather than a slow sensor.
-  if (kind === 'continuous' && intervalMs < SLOW_MS) return SILENCE_MS.continuous;
-  return Math.max(limitMs, SILENCE_MS[repeats && kind !== 'continuous' ? 'repeated' : kind]);
+  if (kind === 'continuous' && intervalMs < SLOW_MS.irregular) return SILENCE_MS.continuous;
+  return Math.max(GAPS_MISSED * intervalMs, SILENCE_MS[repeats && kind !== 'continuous' ? 'repeated' : kind]);
 }
 
 /** How long an inverter that last reported at `seenMs` may sleep; 0 if no night is expected then. */

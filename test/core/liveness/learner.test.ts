@@ -40,6 +40,8 @@ describe.each(sweep([1], [1, 2, 3, 4, 5, 6, 7, 8]))('a year (seed %i)', (seed) =
     ['each minute, losing 1%', { next: every(MINUTE, 0.01) }, 11 * MINUTE],
     ['each 10 minutes', { next: every(10 * MINUTE) }, 35 * MINUTE],
     ['each hour', { next: every(HOUR) }, 3.5 * HOUR],
+    ['each 2 hours', { next: every(2 * HOUR) }, 3.5 * HOUR],
+    ['each 3 hours', { next: every(3 * HOUR) }, 3.5 * HOUR],
     ['on change, and at least hourly', { next: atRandom(20 * MINUTE, HOUR), sendsOnChange: true }, 3.5 * HOUR],
     ['only on change', { next: atRandom(10 * MINUTE) }, 3.5 * HOUR],
     ['that it is dry each hour', { next: () => [HOUR, false], kind: 'state', sendsOnChange: true }, 3.5 * HOUR],
