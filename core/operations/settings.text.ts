@@ -82,3 +82,6 @@ export function fullText(days: number): string {
 /** A machine cannot tell whether its lease is reserved already. */
 export const reservationAdvice = ({ address, mac }: { address: string; mac: string }): string =>
   `The address ${address} is from DHCP, so your router may change it and cut off your devices. If you have not yet, reserve it in the router for the MAC address ${mac}.`;
+
+/** The backups of a site that has chosen no others. */
+export const BACKUP_DEFAULTS = { schedule: 'daily', keep: 7 };

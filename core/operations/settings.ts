@@ -133,6 +133,10 @@ const checklistSchema = z.object({
     .optional()
     .describe('Set if the address that devices get is from DHCP.'),
   fixedZone: z.string().optional().describe('The time zone of settings.yaml.'),
+  region: z
+    .object({ timeZone: z.string(), units })
+    .optional()
+    .describe('What the step `region` proposes, if the request has a time zone.'),
 });
 export type Checklist = z.output<typeof checklistSchema>;
 
@@ -180,7 +184,10 @@ export const SETTINGS = {
       access: 'admin',
       console: true,
       isIdempotent: true,
-      body: z.strictObject({ isShown: z.boolean().optional() }),
+      body: z.strictObject({
+        isShown: z.boolean().optional(),
+        timeZone: z.string().max(64).optional().describe("The caller's time zone, for `region`."),
+      }),
       response: checklistSchema,
     },
   ),

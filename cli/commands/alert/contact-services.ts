@@ -2,7 +2,7 @@ import { printResult } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
-import type { ContactServices } from '../../../core/protocol/alerts/contact-services.ts';
+import type { ContactServices, ServicesChange } from '../../../core/protocol/alerts/contact-services.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { Options } from './alerts.ts';
 import { trustedIn } from './destinations.ts';
@@ -33,18 +33,18 @@ Staff ${view.allowsStaff ? 'can' : 'cannot'} set their own contact.`;
 }
 
 /** Merges the mail options into the saved mail settings. If the host changes, the old host's settings are not kept. */
-async function mailOf(options: ServiceOptions, known: ContactServices['mail']): Promise<ContactServices['mail']> {
+async function mailOf(options: ServiceOptions, known: ContactServices['mail']): Promise<ServicesChange['mail']> {
   const { mailHost, mailPort, mailSecurity, mailUser, from, smtpCa, passwordStdin } = options;
   if (mailHost === 'none') return null;
   if (![mailHost, mailPort, mailSecurity, mailUser, from, smtpCa, passwordStdin].some(Boolean)) return undefined;
   const host = mailHost ?? known?.host;
   if (host === undefined) throw new LatticeError('USAGE', 'Name the mail server with --mail-host.');
   const kept = host === known?.host ? known : undefined;
-  const port = Number(mailPort ?? kept?.port ?? 587);
+  const port = mailPort === undefined ? kept?.port : Number(mailPort);
   return {
     host,
     port,
-    security: mailSecurity ?? (port === kept?.port ? kept.security : port === 465 ? 'tls' : 'starttls'),
+    security: mailSecurity ?? (port === kept?.port ? kept?.security : undefined),
     username: mailUser ?? kept?.username,
     password: passwordStdin ? await readPassword('Mail password') : undefined,
     from: from ?? kept?.from,

@@ -90,6 +90,20 @@ export function unitFactor(unit: string, per: string): number {
   return Number(sizes?.get(symbol)) / Number(sizes?.get(per));
 }
 
+/** The target's last price that starts before `from`, and the one in force on that day. `all` is sorted by date. */
+export function pricesAround(
+  all: readonly Price[],
+  id: string,
+  from: string,
+): Record<'before' | 'current', Price | undefined> {
+  const own = all.filter((price) => targetId(price).normalize() === id.normalize());
+  return { before: own.findLast((price) => price.from < from), current: own.findLast((price) => price.from <= from) };
+}
+
+/** A price that names no unit keeps that of the price which it follows. A first one gets the first of `UNITS_OF` or `unitsFor`. */
+export const keptUnit = ({ before, current }: ReturnType<typeof pricesAround>): string | undefined =>
+  before && current?.per;
+
 /** The units in which a counter's price can be quoted. */
 export const unitsFor = (unit: string): string[] =>
   Object.values(UNITS_OF).find(([per = '']) => unitFactor(unit, per)) ?? [unit || NO_UNIT];

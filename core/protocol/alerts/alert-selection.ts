@@ -6,6 +6,18 @@ import type { AlertRule, RecurringSilence } from './alert-rules.ts';
 export const ALERT_SEVERITIES = ['critical', 'warning', 'info'] as const;
 export const WEEKDAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'] as const;
 
+/**
+ * The severity of a rule that names none, by its kind of condition. A `site alert` rule relays only the alerts that have at least its own
+ * severity, so as a warning it relays those of both defaults.
+ */
+export const defaultSeverity = (kind: string): 'critical' | 'warning' =>
+  kind === 'battery low' || kind === 'site alert' ? 'warning' : 'critical';
+
+/** The submission port (RFC 6409). */
+export const MAIL_PORT = 587;
+/** Port 465 starts with TLS (RFC 8314). */
+export const mailSecurityOf = (port: number): 'tls' | 'starttls' => (port === 465 ? 'tls' : 'starttls');
+
 /** Such as "06:00-06:30 every day". */
 export function recurrenceText({ between, days }: RecurringSilence): string {
   return `${between} every ${days?.map((day) => day.charAt(0).toUpperCase() + day.slice(1)).join(', ') ?? 'day'}`;

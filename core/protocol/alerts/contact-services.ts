@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { NTFY_TOPIC } from '../../webhooks/index.ts';
+import { MAIL_PORT, mailSecurityOf } from './alert-selection.ts';
 
 const server = z.url({ protocol: /^https?$/, error: 'must be an address such as https://ntfy.example.com' }).max(500);
 const email = z.email('must be an e-mail address').max(254);
@@ -35,10 +36,19 @@ const password = z.string().max(256).optional().describe('Default: the saved one
 /** Absent settings are kept, and null removes one. */
 export const servicesChangeSchema = z.strictObject({
   ntfy: server.nullish(),
-  mail: z.strictObject({ ...mail, password }).nullish(),
+  mail: z
+    .strictObject({
+      ...mail,
+      port: mail.port.default(MAIL_PORT),
+      security: mail.security.optional().describe('Default: `tls` on port 465, otherwise `starttls`.'),
+      password,
+    })
+    .transform((given) => ({ ...given, security: given.security ?? mailSecurityOf(given.port) }))
+    .nullish(),
   pushover: z.strictObject({ token: pushoverKey, server: server.optional() }).nullish(),
   allowsStaff: z.boolean().optional().describe('Whether staff may set their own contact.'),
 });
+export type ServicesChange = z.input<typeof servicesChangeSchema>;
 export type ContactServices = z.output<typeof servicesChangeSchema>;
 
 export const servicesViewSchema = z.object({

@@ -13,12 +13,6 @@ export function unitSystem(): UnitSystem {
   return (board && board.path === location.pathname && board.units) || own || site || 'metric';
 }
 
-const US_ZONE =
-  /^US\/|\/(New_York|Chicago|Denver|Los_Angeles|Phoenix|Detroit|Boise|Indiana|Kentucky|Louisville|North_Dakota|Menominee|Anchorage|Juneau|Honolulu)/;
-
-/** Guesses the unit system from the time zone. The browser's language is no guide, since en-US is common all over the world. */
-export const unitsOfZone = (timeZone: string): UnitSystem => (US_ZONE.test(timeZone) ? 'us' : 'metric');
-
 export function display(metric: string, unit?: string): DisplayUnit {
   // `unit` may not be a string: a caller that reads `units[metric]` for a metric named `constructor` gets an inherited function.
   return displayUnit(unitSystem(), metric, typeof unit === 'string' ? unit : '');

@@ -1,5 +1,6 @@
 import { type Checklist, SETTINGS } from '../../../core/operations/settings.ts';
 import { isProbe, SIMULATOR } from '../../../core/protocol/index.ts';
+import type { UnitSystem } from '../../../core/units/index.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { SITE_SETTINGS } from '../../settings/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
@@ -10,6 +11,11 @@ import { RECOVERY_CODES, recoveryCodes } from '../users/recovery-codes.ts';
 
 /** A site with more devices is not new, even if all are simulated. */
 const NEW_DEVICES_MAX = 100;
+const US_ZONE =
+  /^US\/|\/(New_York|Chicago|Denver|Los_Angeles|Phoenix|Detroit|Boise|Indiana|Kentucky|Louisville|North_Dakota|Menominee|Anchorage|Juneau|Honolulu)/;
+
+/** Guesses the unit system from the time zone. A browser's language is no guide, since en-US is common all over the world. */
+const unitsOfZone = (timeZone: string): UnitSystem => (US_ZONE.test(timeZone) ? 'us' : 'metric');
 
 /**
  * The setup checklist on the console's Home page. Only its visibility is stored; whether each step is done is derived from the site's
@@ -28,7 +34,7 @@ function start(site: Site) {
   };
   const routes: Running['routes'] = (app) =>
     router(app, adminAccess(config))(SETTINGS.checklist, async ({ body }) => {
-      const steps = await stepsOf(site);
+      const steps = await stepsOf(site, body.timeZone);
       const isOpen = Object.values(steps.done).includes(false) || !steps.hasHeartbeat;
       const next = (saved: unknown) => isOpen && (body.isShown ?? (saved ?? isNew()) === true);
       return { ...steps, isShown: await collections.of(SITE_SETTINGS).change('checklist', undefined, next) };
@@ -47,7 +53,7 @@ function hasDevice({ devices }: Site, othersMax = Infinity): boolean {
   return false;
 }
 
-async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
+async function stepsOf(site: Site, callerZone: string | undefined): Promise<Omit<Checklist, 'isShown'>> {
   const { collections, settings, cluster, clock } = site;
   const { directory } = site.authenticator;
   const [{ saved, overrides }, contacts, rules, heartbeat, backups, codes] = await Promise.all([
@@ -69,5 +75,7 @@ async function stepsOf(site: Site): Promise<Omit<Checklist, 'isShown'>> {
     backup: backups !== undefined && !backups.asksForCopy && !backups.needsSheet,
     recoveryCode: codes.size > 0,
   };
-  return { done, hasHeartbeat: heartbeat.records.size > 0, fixedZone, dhcp: site.deps.network?.().dhcp };
+  const timeZone = callerZone && (fixedZone ?? callerZone);
+  const region = timeZone ? { timeZone, units: saved.units ?? unitsOfZone(timeZone) } : undefined;
+  return { done, hasHeartbeat: heartbeat.records.size > 0, fixedZone, region, dhcp: site.deps.network?.().dhcp };
 }

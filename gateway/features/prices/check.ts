@@ -1,5 +1,5 @@
 import { invalidField, LatticeError } from '../../../core/errors/index.ts';
-import { NO_UNIT, withDefaults } from '../../../core/history/costs/prices.ts';
+import { keptUnit, NO_UNIT, pricesAround, withDefaults } from '../../../core/history/costs/prices.ts';
 import {
   hasRoleIn,
   type MetricName,
@@ -29,12 +29,8 @@ const TERMS = ['rates', 'winterTime', 'spot', 'meter', 'standing', 'credit'] as 
  * from that one, so that repeating a request, or writing a listed price back, changes nothing. Throws USAGE.
  */
 export function withKeptTerms(typed: PriceRequest & { from: string }, all: readonly Price[]): Given {
-  const own = all.filter((price) => targetId(price).normalize() === targetId(typed).normalize());
-  const [before, current] = [
-    own.findLast(({ from }) => from < typed.from),
-    own.findLast(({ from }) => from <= typed.from),
-  ];
-  const { currency = (current ?? all[0])?.currency, per = before && current?.per } = typed;
+  const { before, current } = pricesAround(all, targetId(typed), typed.from);
+  const { currency = (current ?? all[0])?.currency, per = keptUnit({ before, current }) } = typed;
   if (currency === undefined)
     throw invalidField('USAGE', 'currency', 'The first price needs a currency, such as EUR or USD.');
   const has = (price: Price | undefined, term: (typeof TERMS)[number]): boolean =>

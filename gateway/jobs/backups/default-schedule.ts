@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { BACKUP_DEFAULTS } from '../../../core/operations/settings.text.ts';
 import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
 import { AUTOMATIC_FOLDER, evictAutomatic, isAutomatic } from './automatic.ts';
 import type { BackupRecords } from './records.ts';
@@ -20,7 +21,7 @@ export interface Here {
 export function defaultSetting({ gateway, host, timeZone, meshDir, clock }: Here, dueInMs: number): Setting {
   const [folder, dueMs] = [join(meshDir, AUTOMATIC_FOLDER), Math.floor(clock.wallMs()) + dueInMs];
   const here = { gateway, host, timeZone: timeZone(), folder, isMounted: false };
-  return { id: '0', schedule: 'daily', keep: 7, ...here, dueMs, failures: 0, snapshots: { folder } };
+  return { id: '0', ...BACKUP_DEFAULTS, ...here, dueMs, failures: 0, snapshots: { folder } };
 }
 
 /** Frees the space of the automatic snapshots if need be. Starts them, or takes them over from a folder or node that is gone. */

@@ -10,6 +10,7 @@ import type {
   RecoverySheet,
   SnapshotReport,
 } from '../../../core/operations/backups.ts';
+import { BACKUP_DEFAULTS } from '../../../core/operations/settings.text.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
 import type { Timer } from '../../../core/time/index.ts';
@@ -255,7 +256,7 @@ export class ScheduledBackups {
       return this.view();
     const before = await this.#records.read();
     const { folder } = await this.#records.update(async (old) => {
-      const { schedule = old?.schedule ?? 'daily', keep = old?.keep ?? 7 } = change;
+      const { schedule = old?.schedule ?? BACKUP_DEFAULTS.schedule, keep = old?.keep ?? BACKUP_DEFAULTS.keep } = change;
       const { place, snapshots } = await changeDestination(old, change, this.#options);
       const here = place && { ...place, gateway, host, timeZone: timeZone() };
       const next = {

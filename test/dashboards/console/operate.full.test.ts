@@ -115,6 +115,7 @@ describeWithPeers('a site that is run from the browser', ['chromium', 'mosquitto
     await page.locator('#shadow tr', { hasText: 'target-18Not applied yet' }).waitFor();
     await audit('device settings');
     await openTab(page, 'Diagnostics', press);
+    await type('Method', 'ping');
     await press(named('button', 'Call'));
     await page.locator('#call [role=alert][title^=DEVICE_OFFLINE]').waitFor();
     expect(await publish('online', availability)).toBe(0);

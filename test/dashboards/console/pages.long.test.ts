@@ -428,10 +428,12 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.getByLabel('Severity').selectOption('warning');
     await page.getByLabel('Remind every').fill('30m');
     await page.getByLabel('If nobody acknowledges').selectOption('owner');
+    await page.getByLabel('After', { exact: true }).fill('15 minutes');
     await button('Save rule').click();
     await page.getByText(/owner after 15 ?m.*again every 30 ?m/).waitFor();
     await button('Silence warm').click();
     await page.getByRole('dialog').getByRole('combobox').selectOption('recurring');
+    await type('Between', '06:00-06:30');
     await type('Devices', 'chest');
     await page.keyboard.press('Enter');
     await page.getByText('Silenced for chest 06:00-06:30 every day').waitFor();

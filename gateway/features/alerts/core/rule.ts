@@ -1,6 +1,6 @@
 import { phrase } from '../../../../core/errors/index.ts';
 import { renameDevice } from '../../../../core/expression/index.ts';
-import { silentForMs } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { defaultSeverity, silentForMs } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertRule, AlertRuleRequest, DeviceFacts } from '../../../../core/protocol/index.ts';
 import { type Condition, parseCondition } from './condition.ts';
 import { FLAP_WINDOW_MS } from './flapping.ts';
@@ -149,8 +149,6 @@ export function severityOf({
   severity,
   condition,
 }: Pick<Rule, 'severity' | 'condition'>): NonNullable<Rule['severity']> {
-  // A `site alert` rule relays only those alerts of connected sites that have at least its own severity. It defaults to `warning` so that
-  // it relays alerts of both the default severities below.
-  if (condition.kind === 'site alert') return severity ?? 'warning';
-  return severity ?? (condition.kind === 'threshold' && condition.inputs.every(isBatteryLow) ? 'warning' : 'critical');
+  const isBattery = condition.kind === 'threshold' && condition.inputs.every(isBatteryLow);
+  return severity ?? defaultSeverity(isBattery ? 'battery low' : condition.kind);
 }

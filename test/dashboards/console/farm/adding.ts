@@ -65,10 +65,10 @@ export default (farm: Farm): void => {
       await press(page, 'Preview');
       expect(await card(page, 'Preview')).toMatch(/illegal data address.*Add device anyway/s);
       await field(page, 'Model').selectOption('Another model');
-      const map = await field(page, 'Register map').inputValue();
+      const map = await field(page, 'Register map').getAttribute('placeholder');
       await field(page, 'Register map').fill('map.yaml');
       expect(await errorAt(page, 'Register map')).toMatch(/expected/i);
-      await field(page, 'Register map').fill(map);
+      await field(page, 'Register map').fill(map ?? '');
       await press(page, 'Preview');
       expect(await card(page, 'Preview')).toMatch(/21\.5\s*°C/);
       await farm.check(page, 'adding-modbus');

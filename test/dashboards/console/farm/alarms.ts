@@ -113,6 +113,8 @@ export default (farm: Farm): void => {
 
       await page.getByRole('button', { name: 'Silence shops', exact: true }).click();
       await field(page, 'When').selectOption('recurring');
+      expect(await field(page, 'Between').inputValue()).toBe('');
+      await field(page, 'Between').fill('06:00-06:30');
       await field(page, 'Location').selectOption('Cold store');
       await page.getByRole('dialog').getByRole('button', { name: 'Silence' }).click();
       const silenced = page.getByText('Silenced in Cold store 06:00-06:30 every day');

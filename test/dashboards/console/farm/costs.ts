@@ -63,6 +63,8 @@ export default (farm: Farm): void => {
         Currency: 'EUR',
         From: '2020-01-01',
         'Rate 1': '0.1',
+        Starts: '22:00',
+        Ends: '06:00',
         'Standing charge': '12,5',
         'Multiplied by': '1.19',
       };
@@ -71,6 +73,7 @@ export default (farm: Farm): void => {
         'Season from': '11-01',
         'Times are in': 'winter',
         'Last day': '03-31',
+        Each: 'month',
         'Given in': 'cents/kWh',
         'Changes every': '60',
         'Main meter': 'meter:energy',

@@ -37,7 +37,10 @@ export default (farm: Farm): void => {
         expect.poll(() => page.getByRole('list', { name }).textContent(), { timeout: 60_000 });
       await page.getByText('No meter has a role yet.').waitFor();
       await page.locator('[data-key="meter:energy"]').getByRole('button', { name: 'Assign' }).click();
-      expect(await page.getByRole('dialog').getByLabel('Role').inputValue()).toBe('grid');
+      await page.getByText('Its name and unit suggest: From the grid.').waitFor();
+      await press('Save');
+      await page.getByText('Choose a role.').waitFor();
+      await page.getByRole('dialog').getByLabel('Role').selectOption('grid');
       await farm.check(page, 'energy-role');
       await press('Save');
       await textOf('Totals').toContain('Costunknowna price is missing');
@@ -157,6 +160,7 @@ export default (farm: Farm): void => {
       const [row, dialog] = [page.locator('[data-key="cellar:water"]'), page.getByRole('dialog')];
       await row.getByRole('button', { name: 'Assign' }).click();
       expect(await page.locator('[data-key^="cellar:"]').count()).toBe(4);
+      await dialog.getByLabel('Role').selectOption('water');
       await dialog.getByRole('button', { name: 'Save' }).click();
       await dialog.getByText('Choose the unit').waitFor();
       await dialog.getByLabel(/^Unit/).selectOption('m³');
@@ -168,6 +172,7 @@ export default (farm: Farm): void => {
 
       expect((await run('meter set cellar:water water --retired 14.5.26')).stderr).toContain('must be a date');
       await page.locator('[data-key="cellar:power"]').getByRole('button', { name: 'Assign' }).click();
+      await dialog.getByLabel('Role').selectOption('consumer');
       await dialog.getByLabel('Taken out on').fill('2026-05-14');
       await farm.check(page, 'energy-retired');
       await dialog.getByRole('button', { name: 'Save' }).click();

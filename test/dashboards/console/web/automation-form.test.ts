@@ -13,6 +13,7 @@ import { chosenUnits } from '../../../../dashboards/console/web/units.ts';
 const ROWS = [{ id: 'air', values: { temperature: 20, contact: true, 'probe 1': 3, mode: 'eco' } }] as unknown as Rows;
 const FAN: Form = {
   ...NEW_FORM,
+  time: '06:00',
   switch: 'fan:relay',
   sensor: 'air',
   metric: 'temperature',
@@ -87,7 +88,7 @@ it('leaves the timer and the margin to the gateway, unless the user turns the ti
 
 it('drops the settings of the former kind', () => {
   const rule = ruleOf({ when: 'temperature > 30', until: 'temperature < 27', locations: ['Barn'] });
-  expect(edited(rule, { kind: 'schedule', durationMs: '10 minutes' })).toEqual(
+  expect(edited(rule, { kind: 'schedule', time: '06:00', durationMs: '10 minutes' })).toEqual(
     ruleOf({ cron: '0 6 * * *', durationMs: 600_000, devices: [], requireSensors: true }),
   );
 });

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
+import { MAIL_PORT, mailSecurityOf } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import type { ContactServices, ServicesView } from '../../../../../core/protocol/alerts/contact-services.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
@@ -21,14 +22,14 @@ export function Tick(props: { label: string; checked: boolean; onChange: (checke
 
 /** The fields of the site's mail server and Pushover application. An empty secret keeps the saved one. */
 export function useServiceFields({ mail, hasPushover }: ServicesView) {
-  const [form, setForm] = useState<Record<string, string | number | undefined>>({ port: 587, ...mail });
+  const [form, setForm] = useState<Record<string, string | number | undefined>>({ port: MAIL_PORT, ...mail });
   const bind = (name: string) => ({
     name,
     value: String(form[name] ?? ''),
     onInput: (value: string) => setForm((old) => ({ ...old, ...(name === 'port' && { security: '' }), [name]: value })),
   });
   const text = (name: string) => bind(name).value.trim() || undefined;
-  const security = (text('security') ?? (text('port') === '465' ? 'tls' : 'starttls')) as 'tls' | 'starttls';
+  const security = (text('security') ?? mailSecurityOf(Number(text('port')))) as 'tls' | 'starttls';
   const read = (): ContactServices => {
     const [host, token, port] = [text('host'), text('token'), numberOf('Port', bind('port').value)];
     const login = { username: text('username'), password: bind('password').value || undefined };

@@ -1,6 +1,12 @@
 import { useState } from 'preact/hooks';
 import type { AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { ACK_FOR_MS, NOBODY, repeatMsOf, SCOPES_TEXT } from '../../../../../core/protocol/alerts/alert-selection.ts';
+import {
+  ACK_FOR_MS,
+  defaultSeverity,
+  NOBODY,
+  repeatMsOf,
+  SCOPES_TEXT,
+} from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { SelectField, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';
@@ -20,7 +26,7 @@ const repeatText = (ms: number): string => (ms === 0 ? 'never' : exactDuration(m
  * The rule form's fields for severity, contacts, reminders and escalation. The hook also returns `read`, which builds their part of the
  * request. `direct` names the rule's own destinations.
  */
-export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBeScoped: boolean, direct: string) {
+export function usePolicy(rule: AlertRule | undefined, kind: string, mayBeScoped: boolean, direct: string) {
   const known = useAlerts().data?.contacts ?? [];
   const names = known.map(({ name }) => name);
   const [severity, setSeverity] = useState(rule?.severity);
@@ -36,7 +42,7 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBe
       .map((name) => (known.some((each) => each.name === name && each.isMine) ? 'me' : name))
       .join(' and ');
   const [repeat, setRepeat] = useState(rule?.repeatMs === undefined ? '' : repeatText(rule.repeatMs));
-  const shownSeverity = severity ?? (isWarning ? 'warning' : 'critical');
+  const shownSeverity = severity ?? defaultSeverity(kind);
   const ackForMs = rule === undefined ? ACK_FOR_MS : rule.ackForMs;
   const [ackFor, setAckFor] = useState<string>();
   const [steps, setSteps] = useState(
@@ -59,7 +65,7 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBe
       onChange={(list) => setContacts(list.split(',').filter(Boolean))}
     />
   );
-  const rows = [...(steps ?? []), ...(names.length > 0 ? [{ contact: '', after: '15 minutes' }] : [])];
+  const rows = [...(steps ?? []), ...(names.length > 0 ? [{ contact: '', after: '' }] : [])];
   const options = ['', ...names].map((name) => [name, name || 'nobody'] as const);
   const read = () => ({
     severity,
@@ -107,7 +113,14 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBe
           <div class="field-row" key={at}>
             <SelectField label={label} value={row.contact} options={options} onChange={set('contact')} />
             {row.contact !== '' && (
-              <TextField label="After" name="afterMs" required value={row.after} onInput={set('after')} />
+              <TextField
+                label="After"
+                name="afterMs"
+                placeholder="such as 15 minutes"
+                required
+                value={row.after}
+                onInput={set('after')}
+              />
             )}
           </div>
         );
@@ -124,6 +137,6 @@ export function usePolicy(rule: AlertRule | undefined, isWarning: boolean, mayBe
     later:
       steps
         ?.filter(({ contact }) => isReachable(contact))
-        .map(({ contact, after }) => `${wordOf(contact)} after ${after}`) ?? [],
+        .map(({ contact, after }) => `${wordOf(contact)} after ${after || '…'}`) ?? [],
   };
 }

@@ -96,8 +96,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
     ...kept,
     ...destinationsOf(destinations).map((each) => (each.channel === 'email' ? each.to.join(', ') : 'the webhook')),
   ];
-  const isWarning = kind === 'battery low' || kind === 'site alert';
-  const policy = usePolicy(rule, isWarning, isAboutDevices || isAboutSites(kind), direct.join(' and '));
+  const policy = usePolicy(rule, kind, isAboutDevices || isAboutSites(kind), direct.join(' and '));
   // In a rule about sites, `form.devices` holds site names. With no rows, `idsOf` cannot mistake one for a device's label.
   const rows = isAboutSites(kind) ? [] : (devices ?? []);
   const kinds = Object.entries(KINDS).filter(([example]) => !isAboutSites(example) || hasSites || example === kind);

@@ -24,7 +24,7 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
   const [where, setWhere] = useState('');
   const [reason, setReason] = useState('');
   const [kind, setKind] = useState<'once' | 'recurring'>('once');
-  const [between, setBetween] = useState('06:00-06:30');
+  const [between, setBetween] = useState('');
   const [checked, setChecked] = useState(DAYS);
   const save = async (): Promise<void> => {
     if (kind !== 'once' && checked.length === 0) throw new Error('Choose at least one day.');
@@ -55,7 +55,14 @@ export function SilenceDialog(props: { rule: string; device?: string; onSaved: (
         {kind === 'once' ? (
           <TextField label="Duration" name="forMs" required value={duration} onInput={setDuration} />
         ) : (
-          <TextField label="Between" hint="In the site's time zone." required value={between} onInput={setBetween} />
+          <TextField
+            label="Between"
+            hint="In the site's time zone."
+            placeholder="such as 06:00-06:30"
+            required
+            value={between}
+            onInput={setBetween}
+          />
         )}
         <TextField
           label="Devices"

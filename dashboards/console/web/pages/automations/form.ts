@@ -60,7 +60,6 @@ export const NEW_FORM: Form = {
   kind: 'thermostat',
   test: '>',
   days: DAYS,
-  time: '06:00',
   more: [],
   safe: SAFE_DEFAULT,
 };

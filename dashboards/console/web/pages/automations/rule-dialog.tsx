@@ -117,7 +117,7 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
       {kind === 'schedule' && (
         <>
           <div class="rule-row">
-            <TextField label="At" name="time" type="time" value={form.time ?? ''} onInput={set('time')} />
+            <TextField label="At" name="time" type="time" required value={form.time ?? ''} onInput={set('time')} />
             {text('durationMs', 'For')}
           </div>
           <MoreTimes form={form} onChange={set('more')} />

@@ -38,7 +38,7 @@ export function sentenceOf(form: Form, rows: Rows): string {
   if (kind === 'follow') return `${start} while ${condition}${margin}`;
   const each = days.length === DAYS.length ? 'day' : DAYS.filter((day) => days.includes(day)).join(', ');
   const more = form.more.map(({ time, durationMs }) => ` and at ${time || '…'} for ${durationMs || '…'}`).join('');
-  return `${start} at ${form.time} every ${each} for ${form.durationMs || '…'}${more}${row ? `, unless ${condition}${margin}` : ''}`;
+  return `${start} at ${form.time || '…'} every ${each} for ${form.durationMs || '…'}${more}${row ? `, unless ${condition}${margin}` : ''}`;
 }
 
 export function ruleText(rule: Automation, rows: Rows): string {

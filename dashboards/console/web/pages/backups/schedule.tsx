@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { RemoteLogin } from '../../../../../core/operations/backup-remote.ts';
 import { BACKUPS, type BackupsView, type RecoverySheet } from '../../../../../core/operations/backups.ts';
+import { BACKUP_DEFAULTS } from '../../../../../core/operations/settings.text.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, SelectField, TextField } from '../../components/index.ts';
 import { numberOf, optional } from '../../input.ts';
@@ -38,7 +39,7 @@ const EXAMPLES: Record<string, string> = {
 };
 
 export function ScheduleDialog({ view, onClose }: { view: BackupsView; onClose: () => void }) {
-  const { schedule = 'daily', keep = 7, folder = '' } = view.backups ?? {};
+  const { schedule, keep, folder } = view.backups ?? { ...BACKUP_DEFAULTS, folder: '' };
   const [type, setType] = useState<keyof typeof LABELS>(view.remote?.type ?? 'drive');
   const { edits, bind } = useFields({
     schedule,

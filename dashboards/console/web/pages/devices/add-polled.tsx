@@ -16,7 +16,7 @@ const PARITIES = Object.entries({ '': 'None', even: 'Even', odd: 'Odd' });
 const MODELS = Object.entries(SHIPPED_MAPS).map(([name, { description }]) => [name, description] as const);
 const OTHER = 'other';
 const MAP = 'registers:\n  - { name: temperature, input: 0, type: int16, scale: 0.1 }';
-const MODBUS = { link: 'tcp', unit: '', baud: '', parity: '', model: '', map: MAP };
+const MODBUS = { link: 'tcp', unit: '', baud: '', parity: '', model: '', map: '' };
 const EMPTY = { ...MODBUS, name: '', url: '', headers: '', everyMs: '', node: '' };
 
 function urlOf({ url, link, unit, baud, parity }: typeof EMPTY, isHttp: boolean): string {
@@ -83,7 +83,14 @@ export function AddPolled(props: { site: string; kind: 'modbus' | 'http'; onDone
         />
       )}
       {form.model === OTHER && (
-        <TextField label="Register map" rows={6} hint="One line for each value." {...text('map')} />
+        <TextField
+          label="Register map"
+          rows={6}
+          required
+          placeholder={MAP}
+          hint="One line for each value."
+          {...text('map')}
+        />
       )}
       {isHttp && <TextField label="Headers" rows={2} hint="Optional, such as X-Api-Key: KEY." {...text('headers')} />}
       <TextField label="Read every" placeholder="10 seconds" {...text('everyMs')} />

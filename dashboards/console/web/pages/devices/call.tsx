@@ -6,7 +6,7 @@ import { useAction } from '../../hooks.ts';
 import { jsonObjectOf } from './json-object.ts';
 
 export function CallCard({ params: device }: { params: DeviceParams }) {
-  const [method, setMethod] = useState('ping');
+  const [method, setMethod] = useState('');
   const [params, setParams] = useState('');
   const [result, setResult] = useState<string>();
   const action = useAction();
@@ -23,6 +23,7 @@ export function CallCard({ params: device }: { params: DeviceParams }) {
           <TextField
             label="Method"
             hint="identify lists the device's methods."
+            placeholder="such as ping"
             required
             maxLength={64}
             value={method}

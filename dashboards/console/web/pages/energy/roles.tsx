@@ -19,6 +19,7 @@ import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { Card, Empty, FormDialog, Picker, Table, TextField } from '../../components/index.ts';
+import { FieldError } from '../../input.ts';
 import { labelIn, unitIn } from '../../units.ts';
 
 const LABELS = {
@@ -110,7 +111,7 @@ function RoleDialog({
   onClose,
 }: Omit<Props, 'rows' | 'search'> & { meter: Choice; onClose(): void }) {
   const [{ role, parent }, set] = useState({
-    role: String(meter.role ?? meter.suggested),
+    role: String(meter.role ?? ''),
     parent: meter.parent ? meterId(meter.parent) : '',
   });
   const [chosenUnit, setUnit] = useState('');
@@ -122,6 +123,7 @@ function RoleDialog({
     .map((each) => [meterId(each), nameOf(each)] as const);
   const save = async (): Promise<void> => {
     const key = { device: meter.device, metric: meter.metric };
+    if (!role && !meter.role) throw new FieldError('Role', 'Choose a role.');
     if (needsUnit && !unit) throw new Error('Choose the unit of its readings.');
     if (role)
       await gateway(METERS.set, {
@@ -133,16 +135,19 @@ function RoleDialog({
           retired: retired || undefined,
         },
       });
-    else if (meter.role) await gateway(METERS.remove, { body: key });
+    else await gateway(METERS.remove, { body: key });
     onChange();
   };
   return (
     <FormDialog title={`What does ${nameOf(meter)} measure?`} submitLabel="Save" onSubmit={save} onClose={onClose}>
       <Picker
         label="Role"
-        hint={role === meter.suggested && 'Suggested by its name and unit.'}
+        hint={!meter.role && meter.suggested && `Its name and unit suggest: ${LABELS[meter.suggested]}.`}
         value={role}
-        options={[...ROLES.map((each) => [each, LABELS[each]] as const), ['', 'Not counted']]}
+        options={[
+          ...ROLES.map((each) => [each, LABELS[each]] as const),
+          ...(meter.role ? [['', 'Not counted'] as const] : []),
+        ]}
         onChange={(role) => set({ role, parent: '' })}
       />
       {needsUnit && (

@@ -8,7 +8,7 @@ import { gateway } from '../../api.ts';
 import { Card, ErrorMessage, Icon } from '../../components/index.ts';
 import { useAction, useGateway, useResource } from '../../hooks.ts';
 import { checklist, useSession } from '../../session.ts';
-import { chosenUnits, unitsOfZone } from '../../units.ts';
+import { chosenUnits } from '../../units.ts';
 import { OwnLoginDialog } from '../account/own-login.tsx';
 import { RecoveryCodeDialog } from '../account/recovery-code.tsx';
 import { hasOwnPassword } from '../account/users.tsx';
@@ -26,7 +26,8 @@ export function SetupChecklist({ site }: { site: string }) {
   const [isShown, setShown] = useState(checklist.isShown);
   const [open, setOpen] = useState<ChecklistStep>();
   const [action, alerts, session] = [useAction(), useAlerts(), useSession()];
-  const load = (signal: AbortSignal) => gateway(SETTINGS.checklist, { body: {}, signal });
+  const body = { timeZone: new Intl.DateTimeFormat().resolvedOptions().timeZone };
+  const load = (signal: AbortSignal) => gateway(SETTINGS.checklist, { body, signal });
   const { data, reload } = useResource(isShown ? 'checklist' : undefined, load, REFRESH_MS);
   const backups = useGateway(BACKUPS.get, open === 'backup' ? {} : undefined);
   const hide = (): void => {
@@ -35,10 +36,9 @@ export function SetupChecklist({ site }: { site: string }) {
   };
   // Hides a finished checklist only when no step's dialog is open, since that dialog may still show a recovery code to print.
   useEffect(() => void (data?.isShown === false && !open && hide()), [data, open]);
-  if (data === undefined) return null;
+  if (data?.region === undefined) return null;
 
-  const timeZone = data.fixedZone ?? new Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const units = chosenUnits.site ?? unitsOfZone(timeZone);
+  const { timeZone, units } = data.region;
   const saveRegion = async (): Promise<void> => {
     chosenUnits.site = (await gateway(SETTINGS.set, { body: { timeZone, units } })).settings.units;
     reload();

@@ -48,7 +48,7 @@ export function UnknownUnits({ site }: { site: string }) {
 function ConfirmDialog({ site, unknown, onClose }: { site: string; unknown: UnknownUnit; onClose: () => void }) {
   const { device, name, metric, value, choices, model, rule } = unknown;
   const [unit, setUnit] = useState('');
-  const [scope, setScope] = useState('all');
+  const [scope, setScope] = useState('one');
   const units = choices.includes('%') ? choices.toSpliced(2, 0, LITHIUM_ION.option) : choices;
   const group = model ? `Every ${model}` : rule && `Every device on ${rule}`;
   const save = async (): Promise<void> => {
@@ -70,8 +70,8 @@ function ConfirmDialog({ site, unknown, onClose }: { site: string; unknown: Unkn
         <SelectField
           label="This holds for"
           options={[
-            ['all', `${group}, also those added later`],
             ['one', `Only ${name}`],
+            ['all', `${group}, also those added later`],
           ]}
           value={scope}
           onChange={setScope}

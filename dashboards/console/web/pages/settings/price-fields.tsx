@@ -16,18 +16,19 @@ const DATES: Options = Array.from({ length: 366 }, (_, at) => {
   return [date.toISOString().slice(5, 10), `${MONTHS[date.getUTCMonth()]} ${date.getUTCDate()}`];
 });
 
-export const rateDraft = ({ from = '22:00', to = '06:00', amount, days, season }: Partial<Rate> = {}) => ({
+export const rateDraft = ({ from = '', to = '', amount, days, season }: Partial<Rate> = {}) => ({
   from,
   to,
   amount: String(amount ?? ''),
   days: DAYS.filter((_, at) => days?.includes(WEEKDAYS[at]!) !== false),
   first: season?.from ?? '',
-  last: season?.to ?? '12-31',
+  last: season?.to ?? '',
 });
 type RateDraft = ReturnType<typeof rateDraft>;
 
 export function rateOf(name: string, { from, to, amount, days, first, last }: RateDraft): Rate {
   if (days.length === 0) throw new FieldError(name, 'Choose at least one day.');
+  if (first && !last) throw new FieldError(name, 'Choose the last day of its season.');
   const some = days.length < DAYS.length ? WEEKDAYS.filter((_, at) => days.includes(DAYS[at]!)) : undefined;
   return {
     from,
@@ -39,11 +40,19 @@ export function rateOf(name: string, { from, to, amount, days, first, last }: Ra
 }
 
 export function RateFields({ name, draft, onChange }: Editor<RateDraft>) {
+  // A rate without an amount is removed.
+  const required = draft.amount !== '';
   return (
     <fieldset class="price-row price-part" aria-label={`${name} and its times`}>
       <TextField label={name} name="rates" value={draft.amount} onInput={(amount) => onChange({ amount })} />
-      <TextField label="Starts" type="time" required value={draft.from} onInput={(from) => onChange({ from })} />
-      <TextField label="Ends" type="time" required value={draft.to} onInput={(to) => onChange({ to })} />
+      <TextField
+        label="Starts"
+        type="time"
+        required={required}
+        value={draft.from}
+        onInput={(from) => onChange({ from })}
+      />
+      <TextField label="Ends" type="time" required={required} value={draft.to} onInput={(to) => onChange({ to })} />
       <Checklist label="Days" all={DAYS} checked={draft.days} onChange={(days) => onChange({ days })} />
       <Picker
         label="Season from"

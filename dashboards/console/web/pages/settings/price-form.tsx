@@ -1,7 +1,9 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import {
+  keptUnit,
   type Price,
+  pricesAround,
   QUANTITIES,
   STANDING_PERIODS,
   targetId,
@@ -17,12 +19,14 @@ import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, Picker, TextField } from '../../components/index.ts';
-import { numberOf } from '../../input.ts';
+import { FieldError, numberOf } from '../../input.ts';
+import { nowMs } from '../../live.ts';
 import { unitIn } from '../../units.ts';
 import { RateFields, rateDraft, rateOf, SpotFields, spotDraft, spotOf } from './price-fields.tsx';
 
 interface Props {
   price: Partial<Price>;
+  prices: Price[];
   rows: DeviceRow[];
   search: ComponentChildren;
   /** Keeps the device among the rows, since its unit is needed. */
@@ -43,7 +47,7 @@ const CLOCKS: [string, string][] = [
 ];
 const BY_ROLE = ['', 'As on the Energy page'] as const;
 
-export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onClose }: Props) {
+export function PriceForm({ price, prices, rows, search, onChoose, nameOf, onSaved, onClose }: Props) {
   const { from = '', currency = '', per = '', amount = '' } = price;
   const [form, setForm] = useState({
     target: targetId(price),
@@ -53,7 +57,7 @@ export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onCl
     amount: String(amount),
     clock: price.winterTime ? 'winter' : '',
     standing: String(price.standing?.amount ?? ''),
-    period: price.standing?.per ?? 'month',
+    period: price.standing?.per ?? '',
     credit: String(price.credit?.amount ?? ''),
     meter: price.meter ? targetId(price.meter) : '',
     exporter: price.credit?.meter ? targetId(price.credit.meter) : '',
@@ -81,7 +85,8 @@ export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onCl
   const { quantity, device, metric = '' } = targetOf(form.target);
   const row = rows.find(({ id }) => id === device);
   const units = quantity ? UNITS_OF[quantity] : unitsFor(displayUnit('metric', metric, unitIn(row, metric)).symbol);
-  const unit = form.per || (units[0] as string);
+  const start = form.from || `${new Date(nowMs()).toISOString().slice(0, 7)}-01`;
+  const unit = form.per || (keptUnit(pricesAround(prices, form.target, start)) ?? (units[0] as string));
   const save = async () => {
     const [spot, creditSpot] = Object.entries(spots).map(([name, draft]) => spotOf(name, draft));
     const [meter, exporter] = [form.meter, form.exporter].map((id) => (id ? meterKeyOf(id) : undefined));
@@ -89,6 +94,8 @@ export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onCl
     // A changed price shows all its terms, so an empty one is ended. An added price leaves those to the gateway, which keeps them.
     const none = price.amount === undefined ? undefined : null;
     const timed = rates.flatMap((rate, at) => (rate.amount ? rateOf(`Rate ${at + 1}`, rate) : []));
+    const period = STANDING_PERIODS.find((each) => each === form.period);
+    if (form.standing && !period) throw new FieldError('Each', 'Choose the period of the standing charge.');
     const body = {
       ...targetOf(form.target),
       from: form.from || undefined,
@@ -99,7 +106,7 @@ export function PriceForm({ price, rows, search, onChoose, nameOf, onSaved, onCl
       winterTime: timed.length > 0 ? form.clock !== '' : none,
       spot: spot ?? none,
       meter: meter ?? none,
-      standing: form.standing ? { amount: numberOf('Standing charge', form.standing), per: form.period } : none,
+      standing: form.standing && period ? { amount: numberOf('Standing charge', form.standing), per: period } : none,
       credit: form.credit || creditSpot ? credit : none,
     };
     await gateway(PRICES.set, { body }).then(onSaved);

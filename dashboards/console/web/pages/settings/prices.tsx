@@ -46,6 +46,7 @@ export function Prices() {
       {edited && (
         <PriceForm
           price={edited}
+          prices={data?.prices ?? []}
           rows={rows}
           search={search}
           onChoose={setChosen}
