@@ -31,14 +31,14 @@ import {
   readSecrets,
   readSettings,
 } from '../../core/local-mesh/index.ts';
+import { ADMIN } from '../../core/operations/admin.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { adminAccount } from '../../gateway/admin/accounts.ts';
 import { publishBuiltInUsers } from '../../gateway/admin/built-in-users.ts';
-import { ADMIN } from '../../gateway/admin/operations.ts';
-import type { SiteKeys } from '../../gateway/admin/site-keys.ts';
 import { isContext } from './contexts.ts';
 import { ownNameIn, renamedDevices } from './device-names.ts';
 import { connectionLost, connectToBroker } from './mqtt.ts';
+import type { SiteKeys } from './site-keys.ts';
 import { siteKeysOf } from './site-keys.ts';
 
 const NAMES_IN_URL_MAX = 100;

@@ -5,11 +5,11 @@ import { createSigningKey, loadOrCreateSigningKey } from '../../core/auth/index.
 import { io } from '../../core/command/io.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
-import { auditEntry, type Call, callGateways, type Operation } from '../../core/gateway-client/index.ts';
+import { auditEntry, callGateways } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
+import { ADMIN } from '../../core/operations/admin.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { adminAccount } from '../../gateway/admin/accounts.ts';
-import { ADMIN } from '../../gateway/admin/operations.ts';
 import {
   type Act,
   type AuditLogOptions,
@@ -18,7 +18,6 @@ import {
   revokeAuditAuthor,
 } from '../../gateway/cluster/audit-log/index.ts';
 import { transactionAnswerSchema } from '../../gateway/cluster/coordination/drivers/http/index.ts';
-import { callSite } from './gateway-api.ts';
 import { openSite, type Site } from './site.ts';
 
 /** Errors that mean that no gateway, or no quorum, responded. */
@@ -33,16 +32,6 @@ const RECOVERY_ACTS: ReadonlySet<string> = new Set(['user.passwd', 'key.reset'])
 
 /** Holds one file for each operation that was carried out while the gateways had no quorum. */
 const PENDING_DIRECTORY = 'audit-pending';
-
-/** Writes an operation's audit event, signed with the user's key, and then calls the operation. */
-export function callAudited<Op extends Operation & { audit: string }>(
-  { data }: { data: string },
-  op: Op,
-  call: Call<Op>,
-  details: Act['details'],
-) {
-  return audited(openSite({ data, json: false }), { act: op.audit, details }, () => callSite({ data }, op, call));
-}
 
 /** Writes the audit entry first, so that no action goes unrecorded, and a second entry if the action fails. */
 export async function audited<T>(site: Site, act: Act, operation: (entry: number) => Promise<T>): Promise<T> {
@@ -63,12 +52,7 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
     await assertAnyOnline(site);
     sequence = await enter(site, act);
   } catch (error) {
-    // Staff cannot write to the audit log, so the gateway does it for them.
-    if (act.act === 'device.switch' && ['OPERATOR_REQUIRED', 'OUT_OF_SCOPE'].includes(codeOf(error)))
-      return operation();
-    // A full disk may have no room for a deferred audit entry either. Only switching a device, which may be urgent, proceeds anyway.
-    const isUrgent = act.act === 'device.switch' && codeOf(error) === 'DISK_FULL';
-    if (!UNAVAILABLE.has(codeOf(error)) && !isUrgent) throw error;
+    if (!UNAVAILABLE.has(codeOf(error))) throw error;
     io().stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
     const result = await operation();
     const performedMs = Math.round(systemClock.wallMs());

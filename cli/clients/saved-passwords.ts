@@ -7,8 +7,8 @@ import {
   saveEndpoints,
   updateBuiltInUser,
 } from '../../core/local-mesh/index.ts';
+import { ADMIN } from '../../core/operations/admin.ts';
 import { type BuiltInChange, shareBuiltInUser } from '../../gateway/admin/built-in-users.ts';
-import { ADMIN } from '../../gateway/admin/operations.ts';
 import { isContext } from './contexts.ts';
 
 /** Saves a built-in user's next password on one node before the account changes, so that a crash cannot lose it. */

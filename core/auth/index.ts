@@ -85,6 +85,7 @@ export {
   loadOrCreateSigningKey,
   type SigningKey,
   signingKeyOfSeed,
+  siteRootKey,
 } from './signing-key.ts';
 export {
   allSiteKeys,

@@ -2,6 +2,7 @@ import {
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
+  hkdfSync,
   type KeyObject,
   randomUUID,
   sign,
@@ -99,4 +100,12 @@ function signingKey(privateKey: KeyObject): SigningKey {
     publicKey: Buffer.from(x!, 'base64url').toString('hex'),
     sign: (text) => sign(null, Buffer.from(text), privateKey).toString('hex'),
   };
+}
+
+/**
+ * Derives the audit log's root key from the site key, whose holder runs the site and may enrol gateways and operators. Each of
+ * those signs with its own key.
+ */
+export function siteRootKey(siteKey: string): SigningKey {
+  return signingKeyOfSeed(Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice ledger root', 32)));
 }

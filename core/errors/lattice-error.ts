@@ -30,6 +30,11 @@ export class LatticeError extends Error {
     return this.#remedy ?? ERROR_CODES[this.code].remedy;
   }
 
+  /** Undefined if the error has its code's remedy. */
+  get ownRemedy(): string | undefined {
+    return this.#remedy;
+  }
+
   toLine(): string {
     return `${this.code}: ${this.message} ${this.#remedy ?? fullRemedyOf(this.code)}`;
   }

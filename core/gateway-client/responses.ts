@@ -7,6 +7,7 @@ export const errorSchema = z.object({
   code: z.string(),
   what: z.string().optional(),
   detail: z.string().optional(),
+  remedy: z.string().optional(),
   facts: z.looseObject({}).optional(),
 });
 
@@ -15,7 +16,10 @@ export function errorOf(body: unknown): LatticeError | undefined {
   const { data } = errorSchema.safeParse(typeof body === 'string' ? tryParseJson(body) : body);
   if (data === undefined || !Object.hasOwn(ERROR_CODES, data.code)) return undefined;
   const code = data.code as ErrorCode;
-  return new LatticeError(code, data.detail ?? ERROR_CODES[code].what, { facts: data.facts });
+  return new LatticeError(code, data.detail ?? ERROR_CODES[code].what, {
+    facts: data.facts,
+    ...(data.remedy && { remedy: data.remedy }),
+  });
 }
 
 /** The JSON body, or undefined for NOT_FOUND. Rejects with the gateway's error, UNREACHABLE, and as `fetch` if it breaks off. */

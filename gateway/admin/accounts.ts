@@ -10,8 +10,8 @@ import {
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Output } from '../../core/gateway-client/index.ts';
 import { BrokerConnector, type BrokerConnectorOptions } from '../../core/net/mqtt/index.ts';
+import type { ADMIN } from '../../core/operations/admin.ts';
 import type { TlsConfig } from '../../core/tls/index.ts';
-import type { ADMIN } from './operations.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 

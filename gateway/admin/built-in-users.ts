@@ -10,8 +10,8 @@ import {
   type Endpoints,
   type updateBuiltInUser,
 } from '../../core/local-mesh/index.ts';
+import { ADMIN } from '../../core/operations/admin.ts';
 import { withoutIgnoredGrants } from '../../migrations/accounts.ts';
-import { ADMIN } from './operations.ts';
 
 const RETRY_DELAYS_MS = [0, 500, 2_000];
 

@@ -1,9 +1,9 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import type { Input } from '../../core/gateway-client/index.ts';
 import { siteDirOf } from '../../core/local-mesh/index.ts';
+import type { ADMIN } from '../../core/operations/admin.ts';
 import { DAY_MS } from '../../core/time/units.ts';
 import { issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
-import type { ADMIN } from './operations.ts';
 
 /** Throws USAGE, CONFIG_UNREADABLE. */
 export async function issueDeviceCertificate(

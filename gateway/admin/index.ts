@@ -13,7 +13,7 @@ export { summarizeKeys } from './key-status.ts';
 export { changeLabels } from './label-batches.ts';
 export { LabelMirror } from './label-mirror.ts';
 export { tagOf, writeLabelPoints } from './label-points.ts';
-export { localSiteKeys, releaseFor } from './site-keys.ts';
+export { releaseFor } from './site-keys.ts';
 export {
   type BackupSource,
   CLUSTER_KEYS,

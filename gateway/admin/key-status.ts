@@ -1,7 +1,6 @@
-import { isInGrace, keyIdOf, type SiteKeyRing } from '../../core/auth/index.ts';
+import { isInGrace, keyIdOf, type SiteKeyRing, siteRootKey } from '../../core/auth/index.ts';
 import { keyStateOf } from '../../core/local-mesh/index.ts';
-import { siteRootKey } from '../cluster/audit-log/index.ts';
-import type { KeySummary } from './operations.ts';
+import type { KeySummary } from '../../core/operations/admin.ts';
 
 export function summarizeKeys(keys: SiteKeyRing, nowMs: number): KeySummary {
   return {

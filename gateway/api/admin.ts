@@ -1,11 +1,18 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
-import { type Authenticator, assertDeniesHold } from '../../core/auth/index.ts';
+import {
+  type Authenticator,
+  assertDeniesHold,
+  derivedPassword,
+  issuedPassword,
+  siteRootKey,
+} from '../../core/auth/index.ts';
+import { signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import * as mesh from '../../core/local-mesh/index.ts';
+import { ADMIN } from '../../core/operations/admin.ts';
 import { SITE } from '../../core/operations/site.ts';
 import * as admin from '../admin/index.ts';
-import { ADMIN } from '../admin/operations.ts';
 import { auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { ScheduledBackups } from '../jobs/backups/index.ts';
@@ -26,7 +33,6 @@ interface BackupParts extends Pick<admin.SnapshotSources, 'shared' | 'sources'> 
 export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & { timeZone?: () => string }): void {
   const { config, authenticator, agreement, shared, sources, clock } = api;
   const { siteKey } = config;
-  const keys = admin.localSiteKeys(siteKey);
   const { required, assertAdmin, describe, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
   const meshDir = config.admin?.meshDir;
@@ -46,7 +52,11 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
     // A user with a scope gets only the time zone, since input rules and trusted accounts may name devices outside the scope.
     return sees ? { ...site, settings: { gateway: { timeZone } } } : site;
   });
-  route(ADMIN.publicKeys, async () => ({ ...(await keys.publicKeys()), keyState: mesh.keyStateOf(config) }));
+  route(ADMIN.publicKeys, () => ({
+    artifacts: siteArtifactKey(siteKey).publicKey,
+    auditRoot: siteRootKey(siteKey).publicKey,
+    keyState: mesh.keyStateOf(config),
+  }));
   route(ADMIN.keyStatus, async () => ({
     ...admin.summarizeKeys(config, clock.wallMs()),
     logins: await admin.listKeyUse(accountSite()),
@@ -59,9 +69,11 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
     await enrolAuthor({ group: required(agreement, 'agreement').coordinator, clock }, siteKey, { name, key });
     return { name };
   });
-  route(ADMIN.devicePassword, async ({ body }) => ({ password: await keys.devicePassword(body.device, body.issue) }));
+  route(ADMIN.devicePassword, ({ body: { device, issue } }) => ({
+    password: issue === undefined ? derivedPassword(siteKey, 'device', device) : issuedPassword(siteKey, device, issue),
+  }));
   route(ADMIN.deviceCertificate, ({ body }) => admin.issueDeviceCertificate(meshDir, body, clock.wallMs()));
-  route(ADMIN.sign, ({ body }) => keys.signRelease(body));
+  route(ADMIN.sign, ({ body }) => signRelease(body.manifest, body.chunks, siteArtifactKey(siteKey)));
   route(ADMIN.accounts, ({ query }) => admin.listAccounts(accountSite(), (query.names ?? query.groups) && query));
   route(ADMIN.writeAccount, ({ body }, { socket }) => {
     assertDeniesHold(body.name, authenticator.directory.records.get(body.name), body.record);

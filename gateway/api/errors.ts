@@ -80,9 +80,16 @@ const STATUSES: Partial<Record<ErrorCode, number>> = {
 
 export type ErrorHandler = (error: Error & { statusCode?: number }, request: unknown, reply: FastifyReply) => unknown;
 
-export function describeError(error: unknown): { code: ErrorCode; what: string; detail: string; facts?: ErrorFacts } {
+export function describeError(error: unknown): {
+  code: ErrorCode;
+  what: string;
+  detail: string;
+  remedy?: string;
+  facts?: ErrorFacts;
+} {
+  const remedy = error instanceof LatticeError && error.ownRemedy;
   const code = codeOf(error);
-  return { code, what: ERROR_CODES[code].what, detail: messageOf(error), ...factsOf(error) };
+  return { code, what: ERROR_CODES[code].what, detail: messageOf(error), ...(remedy && { remedy }), ...factsOf(error) };
 }
 
 export const sendError: ErrorHandler = (error, _request, reply) => {

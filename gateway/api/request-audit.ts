@@ -7,7 +7,7 @@ import { type StateFile, stateFile } from '../../core/files/index.ts';
 import { serial } from '../../core/structures/index.ts';
 import { untilDone, waitAtMost } from '../../core/time/index.ts';
 import { type Act, actSchema, auditedTransaction, checkedAct } from '../cluster/audit-log/index.ts';
-import { type AuditParts, actorOf, auditLogOf, callersEntry, failureOf } from './audit.ts';
+import { type AuditParts, actorOf, auditedRequest, auditLogOf, callersEntry, failureOf } from './audit.ts';
 
 const WAIT_MS = 2_000;
 const RETRY_MS = 1_000;
@@ -23,6 +23,7 @@ export class RequestAudit {
   readonly #file: StateFile<Act[]>;
   readonly #log: Logger;
   readonly #pending = new Set<Act>();
+  readonly #deferred = new WeakSet<FastifyRequest>();
   readonly #appending = serial();
   readonly #saving = serial();
   readonly #stopped = new AbortController();
@@ -53,8 +54,12 @@ export class RequestAudit {
   }
 
   /** Records the event of the request's operation, unless the caller has. Resolves with a function that records a failure. */
-  async begin(request: FastifyRequest, details: Act['details']): Promise<(error: unknown) => Promise<unknown>> {
-    const { audit: act, staff } = request.routeOptions.config.operation ?? {};
+  async begin(
+    request: FastifyRequest,
+    details: Act['details'],
+    act = request.routeOptions.config.operation?.audit,
+  ): Promise<(error: unknown) => Promise<unknown>> {
+    const { staff } = request.routeOptions.config.operation ?? {};
     if (act === undefined || !auditLogOf(this.#parts) || (await this.#isEntered(request, details)))
       return async () => {};
     if ([...this.#pending].filter((each) => each.act === act).length >= PENDING_MAX) {
@@ -65,16 +70,34 @@ export class RequestAudit {
     }
     if (this.#stopped.signal.aborted) throw new LatticeError('UNREACHABLE', 'The gateway is stopping.');
     const sequence = await this.record({ act, details: { ...details, ...actorOf(request) } });
+    if (sequence === undefined) this.#deferred.add(request);
     return (error) => this.record(failureOf(act, sequence, error, request));
   }
 
+  /** Whether the request's entry still waited for a quorum when the request went ahead. */
+  wasDeferred(request: FastifyRequest): boolean {
+    return this.#deferred.has(request);
+  }
+
   /** Runs an action between `begin` and, if it fails, the entry for that. */
-  async around<T>(request: FastifyRequest, details: Act['details'], action: () => Promise<T>): Promise<T> {
-    const auditFailure = await this.begin(request, details);
+  async around<T>(
+    request: FastifyRequest,
+    details: Act['details'],
+    action: () => Promise<T>,
+    act?: string,
+  ): Promise<T> {
+    const auditFailure = await this.begin(request, details, act);
     return action().catch(async (error: unknown) => {
       await auditFailure(error);
       throw error;
     });
+  }
+
+  /** Like `around`, for a change of accounts. The console's changes are refused without a quorum instead. */
+  change<T>(request: FastifyRequest, details: Act['details'], action: () => Promise<T>, act?: string): Promise<T> {
+    return request.delegation
+      ? auditedRequest(this.#parts, request, details, action, act)
+      : this.around(request, details, action, act);
   }
 
   /** Resolves with the entry's sequence number, or with undefined once it is deferred. Throws COORDINATION_REJECTED if it is malformed. */

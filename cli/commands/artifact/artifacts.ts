@@ -17,7 +17,6 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ARTIFACTS, isApp } from '../../../core/operations/updates.ts';
 import { type CopiesReport, newestKey } from '../../../gateway/devices/artifacts/index.ts';
-import { callAudited } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { openSite, printJson } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
@@ -66,7 +65,7 @@ export async function publishArtifact(options: PutOptions): Promise<Published> {
     const uploaded = await upload(endpoints, contents, chunks);
     const { root } = checkedManifest(release);
     const details = { name, version, root, publicKey: release.publicKey };
-    await callAudited(options, ARTIFACTS.publish, { body: release }, details);
+    await callSite(options, ARTIFACTS.publish, { body: release });
     return { ...details, sizeBytes, chunks: chunks.length, ...uploaded };
   } finally {
     await contents.close();
@@ -113,7 +112,7 @@ export async function verifyArtifact(options: Options & { artifact: string; publ
 export async function removeArtifact({ data, json, artifact }: Options & { artifact: string }): Promise<number> {
   if (!artifact.includes('@')) throw new LatticeError('USAGE', 'Specify the version to remove: NAME@VERSION.');
   await callSite({ data }, ARTIFACTS.release, ofRelease(artifact));
-  await callAudited({ data }, ARTIFACTS.remove, ofRelease(artifact), { artifact });
+  await callSite({ data }, ARTIFACTS.remove, ofRelease(artifact));
   return printResult(json, { removed: artifact }, `Removed ${artifact}; its chunks are deleted after an hour.`);
 }
 

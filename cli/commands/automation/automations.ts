@@ -5,7 +5,6 @@ import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type { AutomationRequest, SwitchRequest } from '../../../core/protocol/automations/automations.ts';
-import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { addedText, changedText, historyText, listText, switchedText, testText } from './text.ts';
 import { runsFrom, type TimeFlags } from './times.ts';
@@ -60,16 +59,13 @@ export async function change(verb: 'pause' | 'resume' | 'remove', options: Optio
 }
 
 export async function test(options: Options & { value?: string[]; run?: 'enter' | 'leave' }): Promise<number> {
-  const { data, name, value = [], run } = options;
+  const { name, value = [], run } = options;
   const values = value.map((text): [string, string] => {
     const [, metric, given = ''] = /^([^=]+)=(.+)$/.exec(text) ?? [];
     if (metric === undefined) throw new LatticeError('USAGE', 'Give --value as in temperature=35.');
     return [metric, given];
   });
-  const call = () => callSite(options, AUTOMATIONS.test, { params: { name }, body: { values, run } });
-  const result = await (run
-    ? auditedOrDeferred(data, { act: AUTOMATIONS.test.audit, details: { name, run } }, call)
-    : call());
+  const result = await callSite(options, AUTOMATIONS.test, { params: { name }, body: { values, run } });
   printResult(options.json, result, testText);
   return result.results.some(({ error }) => error !== undefined) ? EXIT.failed : EXIT.ok;
 }
@@ -91,10 +87,7 @@ export async function switchDevice(
     ...(options.for !== undefined && { forMs: options.for }),
     ...(options.deviceTimer !== undefined && { deviceTimerMs: options.deviceTimer }),
   };
-  const act = { act: AUTOMATIONS.switch.audit, details: { ...params, ...body } };
-  const view = await auditedOrDeferred(options.data, act, () =>
-    callSite(options, AUTOMATIONS.switch, { params, body }),
-  );
+  const view = await callSite(options, AUTOMATIONS.switch, { params, body });
   printResult(options.json, view, switchedText);
   if (body.state === 'off' && body.forMs !== undefined && (view.automation === undefined || view.pausedState === 'off'))
     io().stderr.write(`${view.switch} has no active automation, so it stays off when that time is up.\n`);

@@ -6,10 +6,7 @@ import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
-import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
-
-const AUDITED_IDS_MAX = 100;
 
 type Gateway = Endpoints['gateways'][number];
 type Outcome = { stored: number; refused: { id: string; reason: string }[]; withoutStore: number };
@@ -66,10 +63,9 @@ export async function actOnDeadLetters(
   const endpoints = loadEndpoints(resolve(data));
   const chosen = all ? new Map(endpoints.gateways.map(({ id }) => [id, 'all' as const])) : byGateway(ids, endpoints);
   const sum = { stored: 0, refused: [] as Outcome['refused'], withoutStore: 0, discarded: 0 };
-  const details = all ? { ids: 'all' } : { ids: ids.slice(0, AUDITED_IDS_MAX), count: ids.length };
   const gateways = endpoints.gateways.filter(({ id }) => chosen.has(id));
-  const responses = await auditedOrDeferred(data, { act: DELIVERY[act].audit, details }, () =>
-    askEach(gateways, (at) => callGateways(endpoints, DELIVERY[act], { at, body: { ids: chosen.get(at.id) ?? [] } })),
+  const responses = await askEach(gateways, (at) =>
+    callGateways(endpoints, DELIVERY[act], { at, body: { ids: chosen.get(at.id) ?? [] } }),
   );
   for (const [gateway, answer] of responses) {
     const outcome = outcomeSchema.parse(answer);

@@ -3,10 +3,10 @@ import { resolve } from 'node:path';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { ADMIN } from '../../../core/operations/admin.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { fingerprintOf, generateKeys } from '../../../core/tls/index.ts';
 import { issueDeviceCertificate } from '../../../gateway/admin/device-certificates.ts';
-import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { type CertificateFiles, prepareCertificateFiles } from './certificate-files.ts';
 

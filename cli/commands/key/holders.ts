@@ -1,7 +1,7 @@
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { ADMIN } from '../../../core/operations/admin.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
-import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { askNodes } from '../../../server/client.ts';
 import { nodeListSchema } from '../../../server/messages.ts';
 

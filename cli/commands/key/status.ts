@@ -1,6 +1,6 @@
 import { oneLine, table } from '../../../core/command/output.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
-import { ADMIN, type KeySummary } from '../../../gateway/admin/operations.ts';
+import { ADMIN, type KeySummary } from '../../../core/operations/admin.ts';
 import { AccountAdmin, type AccountOptions } from '../../clients/account-admin.ts';
 import { devicesOf } from '../device/list.ts';
 import { keyHolders } from './holders.ts';

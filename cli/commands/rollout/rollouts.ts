@@ -5,7 +5,6 @@ import { escapeField } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { plainName, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
-import { callAudited } from '../../clients/audit-log.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { selectedAmong } from '../../clients/selection.ts';
 import { printJson } from '../../clients/site.ts';
@@ -51,7 +50,7 @@ export function beginRollout(options: StartOptions): Promise<RolloutView> {
     failingMax: failingMax / 100,
     patienceMs: patienceS * 1_000,
   };
-  return callAudited(options, ROLLOUTS.start, { body }, body);
+  return callSite(options, ROLLOUTS.start, { body });
 }
 
 /** Exit code 1 if a listed rollout was halted. Throws ROLLOUT_UNKNOWN, UNREACHABLE. */
@@ -68,7 +67,7 @@ export async function showRollouts({ data, json, id }: Options & { id?: string }
 
 export async function changeRollout(options: Options & { id: string; change: 'halt' | 'resume' }): Promise<number> {
   const params = { id: options.id };
-  print(options.json, await callAudited(options, ROLLOUTS[options.change], { params }, params));
+  print(options.json, await callSite(options, ROLLOUTS[options.change], { params }));
   return EXIT.ok;
 }
 

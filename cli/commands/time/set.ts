@@ -5,7 +5,7 @@ import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { masterOf, type TimeTarget, timeTargetSchema } from '../../../core/protocol/index.ts';
-import { callAudited } from '../../clients/audit-log.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 import { sampleClocks } from '../../clients/mesh-clocks.ts';
 import { DEPS, printJson } from '../../clients/site.ts';
 
@@ -32,7 +32,7 @@ export async function setTime(options: SetTimeOptions): Promise<number> {
   const master = masterOf(await sampleClocks(endpoints, DEPS.clock));
   const at = endpoints.gateways.find(({ id }) => id === master?.id);
   if (at === undefined) throw new LatticeError('COORDINATION_UNAVAILABLE', 'No time master is reachable.');
-  const clock = await callAudited(options, GATEWAY.setTime, { at, body: { to } }, { to: options.to });
+  const clock = await callSite(options, GATEWAY.setTime, { at, body: { to } });
   if (options.json) printJson({ master: at.id, ...clock });
   else io().stdout.write(`${at.id} has set mesh time to ${new Date(clock.ms).toISOString()}.\n`);
   return EXIT.ok;

@@ -5,9 +5,9 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { openAtGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
 import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { ADMIN } from '../../../core/operations/admin.ts';
 import { MEASUREMENTS, meshDelivery } from '../../../core/protocol/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
-import { ADMIN } from '../../../gateway/admin/operations.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 
 /* The KV keys and measurements that an unused site may hold. Anything else counts as user data, even if a later feature wrote it. */

@@ -1,4 +1,10 @@
-import { decryptSecret, encryptSecret, SECRET_PURPOSES, type SiteKeyRing } from '../../../core/auth/index.ts';
+import {
+  decryptSecret,
+  encryptSecret,
+  SECRET_PURPOSES,
+  type SiteKeyRing,
+  siteRootKey,
+} from '../../../core/auth/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { CLUSTER_KEYS } from '../../../gateway/admin/index.ts';
 import {
@@ -7,7 +13,6 @@ import {
   ROOT_AUTHOR,
   replaceAuditRoot,
   revokeAuditAuthor,
-  siteRootKey,
 } from '../../../gateway/cluster/audit-log/index.ts';
 import type { OfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';

@@ -1,6 +1,5 @@
-import { hkdfSync } from 'node:crypto';
 import type { Logger } from 'pino';
-import { type SigningKey, type SiteKeyRing, signingKeyOfSeed } from '../../../core/auth/index.ts';
+import { type SigningKey, type SiteKeyRing, siteRootKey } from '../../../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import { type AuditLogOptions, addAuditAuthor, auditedTransaction, beginAuditLog } from './append.ts';
@@ -9,16 +8,7 @@ import { authorKey, CONFIRMED_ROOT_KEY, revokedKey } from './keys.ts';
 
 /** The author that initialises the log and enrols other authors. */
 export const ROOT_AUTHOR = 'site';
-const SEED_BYTES = 32;
 const RETRY_MS = 1_000;
-
-/**
- * Derives the audit log's root key from the site key, whose holder runs the site and may enrol gateways and operators. Each of
- * those signs with its own key.
- */
-export function siteRootKey(siteKey: string): SigningKey {
-  return signingKeyOfSeed(Buffer.from(hkdfSync('sha256', siteKey, '', 'lattice ledger root', SEED_BYTES)));
-}
 
 /**
  * Initialises the log and enrols the author, skipping whichever is already done. Rejects with AUTHOR_REVOKED, with

@@ -7,7 +7,7 @@ export {
 } from './append.ts';
 export { type AuditAuthor, checkedAct } from './chain.ts';
 export { checkedAppend } from './check-append.ts';
-export { enrolAuthor, enrolInBackground, ROOT_AUTHOR, replaceAuditRoot, selfEnrolling, siteRootKey } from './enrol.ts';
+export { enrolAuthor, enrolInBackground, ROOT_AUTHOR, replaceAuditRoot, selfEnrolling } from './enrol.ts';
 export { type Act, type AuditEntry, actSchema } from './entry.ts';
 export { AUDIT_LOG_PREFIX, authorKey, HEAD_KEY } from './keys.ts';
 export { lossesOf, lossMark, markRollback } from './losses.ts';

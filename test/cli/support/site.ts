@@ -4,7 +4,13 @@ import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { pino } from 'pino';
+import { createSigningKey } from '../../../core/auth/index.ts';
 import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
+import { RequestAudit } from '../../../gateway/api/index.ts';
+import { type AuditAuthor, enrolAuthor } from '../../../gateway/cluster/audit-log/index.ts';
+import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 import { HttpSite, OPERATOR } from '../../gateway/cluster/coordination/http-cluster.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestClock, TestCommand } from '../../support/in-process/index.ts';
@@ -16,17 +22,28 @@ type Tail<List extends unknown[]> = List extends [unknown?, ...infer Rest] ? Res
 export class CliSite {
   readonly gateways: HttpSite;
   readonly data: string;
+  readonly #audits: RequestAudit[];
   readonly #running = new Set<ChildProcess>();
 
-  private constructor(gateways: HttpSite, data: string) {
+  private constructor(gateways: HttpSite, data: string, audits: RequestAudit[]) {
+    this.#audits = audits;
     this.gateways = gateways;
     this.data = data;
   }
 
-  static async start(...parts: Tail<Parameters<typeof HttpSite.start>>): Promise<CliSite> {
-    const gateways = await HttpSite.start(3, ...parts);
+  static async start(...[timeOf, moreOf]: Tail<Parameters<typeof HttpSite.start>>): Promise<CliSite> {
     const data = await mkdtemp(join(tmpdir(), 'lattice-cli-'));
-    await loadSecrets(data);
+    const { siteKey } = await loadSecrets(data);
+    const audits: RequestAudit[] = [];
+    const gateways = await HttpSite.start(3, timeOf, async (member) => {
+      const { name, coordinator } = member;
+      const enrol = () => enrolAuthor({ group: coordinator, clock: systemClock }, siteKey, author);
+      const author: AuditAuthor = { name, key: createSigningKey(), enrol };
+      const parts = { agreement: { coordinator } as Consensus, author, clock: systemClock };
+      const requestAudit = new RequestAudit(parts, join(data, `${name}-audit.json`), pino({ level: 'silent' }));
+      audits.push(requestAudit);
+      return { author, requestAudit, ...(await moreOf?.(member)) };
+    });
     await saveEndpoints(data, {
       ready: true,
       brokers: [],
@@ -37,7 +54,7 @@ export class CliSite {
       site: 'home',
       dataDir: data,
     });
-    return new CliSite(gateways, data);
+    return new CliSite(gateways, data, audits);
   }
 
   /** Like `start`, on a TestClock that lasts until `stop`. */
@@ -88,6 +105,7 @@ export class CliSite {
 
   async stop(): Promise<void> {
     for (const child of this.#running) child.kill('SIGKILL');
+    await Promise.all(this.#audits.map((audit) => audit.stop()));
     await this.gateways.stop().finally(() => TestClock.current?.uninstall());
     await rm(this.data, { recursive: true, force: true });
   }

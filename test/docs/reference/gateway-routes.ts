@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { errorSchema, type Operation } from '../../../core/gateway-client/index.ts';
+import { ADMIN } from '../../../core/operations/admin.ts';
 import { FLEET } from '../../../core/operations/desired-state.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { GATEWAY as STATE } from '../../../core/operations/gateway.ts';
@@ -8,7 +9,6 @@ import { SITE } from '../../../core/operations/site.ts';
 import { ARTIFACTS, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { gatewayStatusSchema } from '../../../core/protocol/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
-import { ADMIN } from '../../../gateway/admin/operations.ts';
 import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
 import { COORDINATION } from '../../../gateway/api/coordination/operations.ts';
 import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';

@@ -42,7 +42,7 @@ describe('lattice time set', () => {
       ['gateway-2', 'wall'],
     ]);
     const audit = await site.run('audit list');
-    expect(audit.stdout).toMatch(/operator +time\.set +\{"to":"2030-01-31T13:00:00\+01:00"\}/);
+    expect(audit.stdout).toMatch(/gateway-2 +time\.set +\{"by":"operator","to":1896091200000\}/);
   });
 
   it('does nothing without --yes, and exits with 4', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createSigningKey } from '../../../../core/auth/index.ts';
+import { createSigningKey, siteRootKey } from '../../../../core/auth/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
 import {
   addAuditAuthor,
@@ -8,7 +8,6 @@ import {
   replaceAuditRoot,
   revokeAuditAuthor,
   selfEnrolling,
-  siteRootKey,
   verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';

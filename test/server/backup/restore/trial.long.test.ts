@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { connectAsync } from 'mqtt';
 import { expect, it, onTestFinished } from 'vitest';
+import { siteKeysOf } from '../../../../cli/clients/site-keys.ts';
 import { readSecrets } from '../../../../core/local-mesh/index.ts';
-import { localSiteKeys } from '../../../../gateway/admin/site-keys.ts';
 import { extractData } from '../../../compatibility/releases.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
@@ -49,7 +49,7 @@ it('gives a trial copy of an earlier release its own key at the next start', asy
   const node = Object.assign(await TestMesh.prepare(), { command: 'serve' as const });
   onTestFinished(() => node.destroy());
   extractData('0.6.0', node.dataDir, 'trial.tar.gz');
-  const real = localSiteKeys(readSecrets(node.dataDir)!.siteKey);
+  const real = siteKeysOf(node.dataDir);
   await node.up();
   const { password }: Login = await node.json('device rotate freezer');
   expect(password).not.toBe(await real.devicePassword('freezer', Number.parseInt(password, 10)));

@@ -1,9 +1,9 @@
 import { createPublicKey } from 'node:crypto';
 import { z } from 'zod';
-import { accountRecordSchema, accountSchema } from '../../core/auth/index.ts';
-import { hashSchema, manifestSchema, releaseSchema } from '../../core/device/artifacts/manifest.ts';
-import { operation } from '../../core/gateway-client/index.ts';
-import { isMeshName } from '../../core/protocol/index.ts';
+import { accountRecordSchema, accountSchema } from '../auth/index.ts';
+import { hashSchema, manifestSchema, releaseSchema } from '../device/artifacts/manifest.ts';
+import { operation } from '../gateway-client/index.ts';
+import { isMeshName } from '../protocol/index.ts';
 
 const GRACE_MS_MAX = 365 * 86_400_000;
 const access = 'admin';
@@ -28,9 +28,9 @@ const keySummary = z.object({
 });
 export type KeySummary = z.infer<typeof keySummary>;
 
-/** The operations that use the site key. They are not in core/operations, since the console must never forward them. */
 const repeated = <T extends z.ZodType>(item: T) => z.preprocess((each) => [each].flat(), z.array(item)).optional();
 
+/** The operations that use the site key. The console must never forward them. */
 export const ADMIN = {
   publicKeys: operation('GET /v1/admin/keys', 'The public keys of artifacts and the audit log.', {
     response: z.object({ artifacts: z.string(), auditRoot: z.string(), keyState: z.string().optional() }),
