@@ -8,6 +8,7 @@ import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedF
 import { auditEntry, callGateways } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
+import { COORDINATION } from '../../core/operations/coordination.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { adminAccount } from '../../gateway/admin/accounts.ts';
 import {
@@ -17,7 +18,6 @@ import {
   enrolAuthor,
   revokeAuditAuthor,
 } from '../../gateway/cluster/audit-log/index.ts';
-import { transactionAnswerSchema } from '../../gateway/cluster/coordination/drivers/http/index.ts';
 import { openSite, type Site } from './site.ts';
 
 /** Errors that mean that no gateway, or no quorum, responded. */
@@ -137,8 +137,7 @@ async function auditLogOf({ target, caller, coordinator, operator, dataDir }: Si
     group: {
       get: (key, options) => coordinator.get(key, options),
       // Posts to `ledger`, because the ordinary transaction route rejects writes to the audit log's keys.
-      transaction: (body, options) =>
-        caller.call({ method: 'POST', path: 'ledger', body, kind: 'change' }, transactionAnswerSchema, options),
+      transaction: (body, options) => caller.call(COORDINATION.append, { body }, options),
     },
   };
   const siteKey = readSecrets(dataDir)?.siteKey;

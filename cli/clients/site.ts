@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
+import { GatewaysCaller, type HttpTarget } from '../../core/coordination/http/caller.ts';
+import { HttpCoordinator } from '../../core/coordination/http/coordinator.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { hasCertificates, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { urlForLogin } from '../../core/net/http/plaintext.ts';
@@ -8,11 +10,6 @@ import { hostOf, isLoopback, isTlsUrl, remoteTlsUrl } from '../../core/net/index
 import { systemRandom } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { trustCa } from '../../core/tls/index.ts';
-import {
-  GatewaysCaller,
-  HttpCoordinator,
-  type HttpTarget,
-} from '../../gateway/cluster/coordination/drivers/http/index.ts';
 
 /** Selects the gateways of a data folder, or explicit addresses. Credentials come from the environment or the folder. */
 export interface SiteOptions {

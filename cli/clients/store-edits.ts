@@ -1,13 +1,13 @@
 import { printWarning } from '../../core/data-files/index.ts';
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { applyEdits, msOf, ofRollup } from '../../core/history/index.ts';
+import { lineEditor, parseEditLog } from '../../core/imports/edited.ts';
+import type { Select } from '../../core/imports/stored-times.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { EDITS } from '../../core/operations/edits.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../core/protocol/index.ts';
 import { bucketStart, systemClock as clock, delay } from '../../core/time/index.ts';
-import { lineEditor, parseEditLog } from '../../gateway/features/imports/edited.ts';
-import type { Select } from '../../gateway/features/imports/stored-times.ts';
 import { listedEdits } from './device-names.ts';
 
 /**

@@ -23,6 +23,7 @@ export interface Call<Op extends Operation> {
   body?: Input<Op, 'body'>;
   /** The only gateway to ask. */
   at?: Gateway;
+  headers?: Record<string, string>;
   timeoutMs?: number;
   signal?: AbortSignal;
 }
@@ -54,12 +55,18 @@ export function openAtGateways<Op extends Operation>(account: Account, op: Op, c
   });
 }
 
-async function send(account: Account, { http }: Gateway, op: Operation, call: Call<Operation>): Promise<Response> {
+/** Sends one request to one gateway, and rejects as siteRequest does. */
+export async function send<Op extends Operation>(
+  account: Omit<Account, 'gateways'>,
+  { http }: Gateway,
+  op: Op,
+  call: Call<Op>,
+): Promise<Response> {
   const { body, timeoutMs = op.timeoutMs ?? TIMEOUT_MS, signal } = call;
   const response = await siteRequest(http, urlOf(op, call), {
     account,
     method: op.method,
-    headers: entryHeaders(),
+    headers: { ...entryHeaders(), ...call.headers },
     body,
     timeoutMs,
     signal,

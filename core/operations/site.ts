@@ -1,27 +1,32 @@
 import { z } from 'zod';
-import { objectOf, operation } from '../gateway-client/index.ts';
+import { operation } from '../gateway-client/index.ts';
 import { siteDescriptionSchema } from '../local-mesh/index.ts';
+import { consistencySchema, keyValueSchema } from '../protocol/kv-store.ts';
+import { consensusStatusSchema } from '../protocol/status/consensus-status.ts';
 
 const whole = z.coerce.number().int().min(0);
 const bound = z.string().optional();
 export const keyRangeQuery = z.strictObject({ key: bound, prefix: bound, from: bound, to: bound });
 
-/** What the console may read of the site. The other operations under these paths are defined in gateway/, out of its reach. */
+/** What the console may read of the site. */
 export const SITE = {
   describe: operation('GET /v1/admin/site', "The site's addresses, for `lattice login`.", {
     scope: 'filter',
     console: true,
     response: siteDescriptionSchema,
   }),
-  consensus: operation('GET /v1/coordination/status', 'Leader, term and members.', { console: true }),
+  consensus: operation('GET /v1/coordination/status', 'Leader, term and members.', {
+    console: true,
+    response: consensusStatusSchema.extend({ compactedRevision: z.int().min(0).exactOptional() }),
+  }),
   range: operation('GET /v1/coordination/range', 'Read the KV store by `key`, by `prefix`, or by `from` and `to`.', {
     console: true,
     query: keyRangeQuery.extend({
       limit: whole.min(1).exactOptional(),
       revision: whole.exactOptional(),
-      consistency: z.enum(['linearizable', 'lease', 'serializable']).exactOptional(),
+      consistency: consistencySchema.exactOptional(),
     }),
-    response: objectOf<{ keyValues: { key: string; value: string }[] }>(),
+    response: z.object({ keyValues: z.array(keyValueSchema), revision: z.int().min(0), hasMore: z.boolean() }),
   }),
   auditLog: operation('GET /v1/coordination/ledger', 'Export the audit log.', {
     console: true,

@@ -9,11 +9,11 @@ import {
   metricsPage,
   quotasOf,
 } from '../../core/net/http/index.ts';
+import { COORDINATION_PATH } from '../../core/operations/coordination.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
-import type { Answer } from '../analytics/queries/index.ts';
-import { COORDINATION_PATH } from '../cluster/coordination/drivers/http/index.ts';
+import type { Answer } from '../analytics/queries/answer.ts';
 import { auditOperations } from './audit-hooks.ts';
 import { type ClusterApi, clusterRoutes } from './cluster.ts';
 import { type CoordinationApi, coordinationRoutes } from './coordination/routes.ts';

@@ -1,6 +1,6 @@
+import { parseAddress } from '../../core/net/host-port.ts';
 import type { Clock, Timer } from '../../core/time/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
-import { parseAddress } from '../cluster/transport/index.ts';
 import type { ProbePeer } from './probe/index.ts';
 
 export interface Role {

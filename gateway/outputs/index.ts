@@ -17,7 +17,6 @@ export {
 } from './create.ts';
 export { EmbeddedStoreClient } from './embedded-client/store.ts';
 export { isBeyondRetention } from './error-body.ts';
-export { encodePoint } from './line-protocol/index.ts';
 export { othersIn, type Policy, readPolicies, settlePolicy, sharedRefusal } from './policies.ts';
 export { absentFrom, pointsOf, type RepairCounts, type RepairSide, repair } from './repair/index.ts';
 export { repairPairs, type StorePair } from './repair-pairs.ts';

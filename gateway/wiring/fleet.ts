@@ -1,4 +1,5 @@
 import type { Registry } from 'prom-client';
+import { parseQuery } from '../../core/protocol/fleet-query/parser.ts';
 import {
   type DeviceMeta,
   isShadowKind,
@@ -8,7 +9,7 @@ import {
   shardOf,
 } from '../../core/protocol/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
-import { type Answer, answerQuery, parseQuery } from '../analytics/queries/index.ts';
+import { type Answer, answerQuery } from '../analytics/queries/answer.ts';
 import { countLeftOver, Gatherer, SERIES, Statistics, TOTALS } from '../analytics/statistics/index.ts';
 import { fillFieldMetrics, fillStatisticsMetrics } from '../api/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';

@@ -3,14 +3,14 @@ import { io } from '../../core/command/io.ts';
 import { count } from '../../core/command/output.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { callGateways } from '../../core/gateway-client/index.ts';
+import { bodiesOf } from '../../core/imports/bodies.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import { type GatewayStatus, meshDelivery } from '../../core/protocol/index.ts';
 import { quoteIdentifier } from '../../core/store-client/index.ts';
+import type { StoreRemote } from '../../core/store-client/remote.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import { bodiesOf } from '../../gateway/features/imports/bodies.ts';
-import type { StoreRemote } from '../../gateway/features/imports/store-remote.ts';
 import type { BackupRecord } from './archive.ts';
 
 type Views = readonly Pick<GatewayStatus, 'delivery'>[];

@@ -4,9 +4,9 @@ import { openAtGateways } from '../../core/gateway-client/index.ts';
 import { type Endpoints, storeTitle } from '../../core/local-mesh/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { outputOf } from '../../core/store-client/index.ts';
+import type { StoreRemote } from '../../core/store-client/remote.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { snapshotRecordSchema } from '../../gateway/admin/index.ts';
-import type { StoreRemote } from '../../gateway/features/imports/store-remote.ts';
 import type { BackupRecord } from './archive.ts';
 import { awaitQueuedReadings, exportStore, statusesOf } from './readings.ts';
 

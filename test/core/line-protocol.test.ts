@@ -1,8 +1,9 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { encodePoint } from '../../core/line-protocol/encode.ts';
 import { type ParsedLine, parseLines, parseSeriesKey } from '../../core/line-protocol/index.ts';
 import { type Point, ReadingPoint, type StampedReading, TIME_QUALITIES } from '../../core/protocol/index.ts';
-import { encodePoint, LineWriter } from '../../gateway/outputs/line-protocol/index.ts';
+import { LineWriter } from '../../gateway/outputs/line-protocol/index.ts';
 import { batchOf } from '../gateway/series/batch-of.ts';
 import { cases } from '../support/tier.ts';
 

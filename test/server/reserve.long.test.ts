@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeBytesOf } from '../../core/files/index.ts';
 import { queryStore } from '../../core/local-mesh/store-query.ts';
-import { StoreRemote } from '../../gateway/features/imports/store-remote.ts';
+import { StoreRemote } from '../../core/store-client/remote.ts';
 import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice } from '../support/mesh.ts';

@@ -1,13 +1,13 @@
+import type { Coordinator } from '../../core/coordination/types.ts';
 import type {
   Compare,
-  Coordinator,
   KeyRange,
   KeyValue,
   Operation,
   OperationResult,
   Transaction,
   TransactionResult,
-} from '../../gateway/cluster/coordination/types.ts';
+} from '../../core/protocol/kv-store.ts';
 
 /** One site's keys in memory, with Coordinator transaction semantics but no leases, watches or history. */
 export class MemorySite {

@@ -1,15 +1,12 @@
 import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
+import { verifyAuditLogBytes, verifyAuditLogFile } from '../../../core/audit/ndjson.ts';
+import { auditLogError, type Trust } from '../../../core/audit/verify.ts';
 import { decodeText, tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import {
-  auditLogError,
-  type Trust,
-  verifyAuditLogBytes,
-  verifyAuditLogFile,
-} from '../../../gateway/cluster/audit-log/index.ts';
+import { SITE } from '../../../core/operations/site.ts';
 import { flushDeferredAudit, revokeAuthor } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
@@ -107,7 +104,7 @@ async function openAuditLog(options: AuditOptions): Promise<Response> {
     const silent = new AbortController();
     const timer = DEPS.clock.setTimer(ANSWER_WITHIN_MS, () => silent.abort());
     try {
-      return await caller.open('ledger', {}, silent.signal);
+      return await caller.open(SITE.auditLog, {}, silent.signal);
     } catch (error) {
       const mayPass = codeOf(error) === 'COORDINATION_UNAVAILABLE' || codeOf(error) === 'COORDINATION_TIMEOUT';
       if (!mayPass || asked >= target.gateways.length) throw error;

@@ -1,9 +1,9 @@
 import { io } from '../../../core/command/io.ts';
 import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import type { HistoryOptions } from '../../../core/imports/csv-history.ts';
 import { deviceKey, meshTopic } from '../../../core/protocol/index.ts';
 import { anomaliesConfigSchema, Detector } from '../../../gateway/analytics/anomalies/index.ts';
-import type { HistoryOptions } from '../../../gateway/features/imports/csv-history.ts';
 import { recordedReadings } from './recording.ts';
 
 /** Synthetic times, one second apart, for recorded messages that have no receive time. */

@@ -1,5 +1,6 @@
 import { headOf, NS_PER_UNIT, type TableRow, type TextFile } from '../../../core/data-files/index.ts';
 import { isNestedDeeper, messageOf } from '../../../core/errors/index.ts';
+import { csvHistory, type HistoryOptions } from '../../../core/imports/csv-history.ts';
 import {
   type DecodeOptions,
   decodeMessage,
@@ -11,7 +12,6 @@ import {
   streamSources,
   timeOf,
 } from '../../../core/protocol/index.ts';
-import { csvHistory, type HistoryOptions } from '../../../gateway/features/imports/csv-history.ts';
 import { siteDecoding } from '../../clients/site-decoding.ts';
 
 /** Limits memory use, since a CSV file's readings are sorted in memory. */

@@ -1,15 +1,11 @@
-import { z } from 'zod';
 import { io } from '../../../core/command/io.ts';
+import { GatewaysCaller } from '../../../core/coordination/http/caller.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import type { Input } from '../../../core/gateway-client/index.ts';
+import { COORDINATION } from '../../../core/operations/coordination.ts';
+import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
-import type { MemberChange } from '../../../gateway/cluster/consensus/index.ts';
-import {
-  GatewaysCaller,
-  membersAnswerSchema,
-  type StatusAnswer,
-  statusAnswerSchema,
-} from '../../../gateway/cluster/coordination/drivers/http/index.ts';
 import { audited } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type Site, type SiteOptions } from '../../clients/site.ts';
 import { bestConsensusStatus, consensusText } from '../../views/cluster-table.ts';
@@ -19,6 +15,8 @@ const CHANGE_TIMEOUT_MS = 15_000;
 const STATUS_TIMEOUT_MS = 3_000;
 const POLL_MS = 200;
 
+type MemberChange = Input<typeof COORDINATION.members, 'body'>['changes'][number];
+
 interface NamedOptions extends SiteOptions {
   name: string;
 }
@@ -26,19 +24,19 @@ interface NamedOptions extends SiteOptions {
 /** Exit code 1 if there is no leader. */
 export async function listMembers(options: SiteOptions): Promise<number> {
   const statuses = await statusesOf(openSite(options));
-  const best = bestConsensusStatus(statuses) as StatusAnswer;
+  const best = bestConsensusStatus(statuses) as ConsensusStatus;
   if (options.json) printJson(best);
   else io().stdout.write(`${consensusText(statuses)}\n`);
   return best.leader === undefined ? EXIT.failed : EXIT.ok;
 }
 
 /** Throws UNREACHABLE if no gateway responds. */
-async function statusesOf({ target }: Site): Promise<StatusAnswer[]> {
+async function statusesOf({ target }: Site): Promise<ConsensusStatus[]> {
   const answers = await Promise.allSettled(
     target.gateways.map((gateway) =>
       new GatewaysCaller({ ...target, gateways: [gateway] }, DEPS).call(
-        { method: 'GET', path: 'status', kind: 'read' },
-        statusAnswerSchema,
+        SITE.consensus,
+        {},
         { timeoutMs: STATUS_TIMEOUT_MS },
       ),
     ),
@@ -54,8 +52,8 @@ async function statusesOf({ target }: Site): Promise<StatusAnswer[]> {
 }
 
 /** Prefers the leader's status, since only the leader knows the other members' replication progress. */
-async function leadersView(site: Site): Promise<StatusAnswer> {
-  return bestConsensusStatus(await statusesOf(site)) as StatusAnswer;
+async function leadersView(site: Site): Promise<ConsensusStatus> {
+  return bestConsensusStatus(await statusesOf(site)) as ConsensusStatus;
 }
 
 /**
@@ -116,10 +114,8 @@ export async function removeMember(options: NamedOptions): Promise<number> {
 /** Resolves when the named gateway is the leader. */
 export async function transferLead({ name, ...options }: NamedOptions): Promise<number> {
   const site = openSite(options);
-  await audited(site, { act: 'gateway.transfer', details: { name } }, (entry) =>
-    site.caller.call({ method: 'POST', path: 'members/transfer', body: { name }, kind: 'once', entry }, z.unknown(), {
-      timeoutMs: CHANGE_TIMEOUT_MS,
-    }),
+  await audited(site, { act: 'gateway.transfer', details: { name } }, () =>
+    site.caller.call(COORDINATION.transfer, { body: { name } }, { timeoutMs: CHANGE_TIMEOUT_MS }),
   );
   if (options.json) printJson({ leader: name });
   else io().stdout.write(`${name} is the leader.\n`);
@@ -133,12 +129,8 @@ async function changeMembers(
 ): Promise<number> {
   const site = openSite(options);
   const change = changeOf(await leadersView(site));
-  const { members } = await audited(site, { act, details }, (entry) =>
-    site.caller.call(
-      { method: 'POST', path: 'members', body: { changes: [change] }, kind: 'once', entry },
-      membersAnswerSchema,
-      { timeoutMs: CHANGE_TIMEOUT_MS },
-    ),
+  const { members } = await audited(site, { act, details }, () =>
+    site.caller.call(COORDINATION.members, { body: { changes: [change] } }, { timeoutMs: CHANGE_TIMEOUT_MS }),
   );
   if (!isTold) return EXIT.ok;
   if (options.json) printJson({ members });

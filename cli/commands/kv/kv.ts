@@ -5,13 +5,7 @@ import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { outputField } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type {
-  Consistency,
-  KeyRange,
-  KeyValue,
-  Transaction,
-  WatchEvent,
-} from '../../../gateway/cluster/coordination/index.ts';
+import type { Consistency, KeyRange, KeyValue, Transaction, WatchEvent } from '../../../core/protocol/kv-store.ts';
 import { openSite, printJson, type SiteOptions, shutdownSignal } from '../../clients/site.ts';
 
 interface RangeOptions extends SiteOptions {

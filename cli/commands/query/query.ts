@@ -1,9 +1,11 @@
 import { ago, duration, printResult, table } from '../../../core/command/output.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
+import { parseQuery } from '../../../core/protocol/fleet-query/parser.ts';
+import { GROUPS, type Query } from '../../../core/protocol/fleet-query/query.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
 import { isThousandfold } from '../../../core/units/assumed.ts';
-import { type Answer, GROUPS, parseQuery, type Query, type Row } from '../../../gateway/analytics/queries/index.ts';
+import type { Answer, Row } from '../../../gateway/analytics/queries/answer.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 /** Throws QUERY_INVALID, UNREACHABLE. */

@@ -3,9 +3,9 @@ import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { progressOf } from '../../../core/command/progress.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { ImportPiece } from '../../../core/imports/bodies.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { HistoryBatch } from '../../../device-sim/index.ts';
-import type { ImportPiece } from '../../../gateway/features/imports/bodies.ts';
 import { withStores } from '../../offline/store/remote.ts';
 import { storePieces } from '../store/import.ts';
 

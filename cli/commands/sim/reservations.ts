@@ -1,4 +1,4 @@
-import { Session } from '../../../gateway/cluster/coordination/index.ts';
+import { Session } from '../../../core/coordination/session.ts';
 import { DEPS, openSite } from '../../clients/site.ts';
 
 /** Resolves with false if a running simulator has reserved the name. */

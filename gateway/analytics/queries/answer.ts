@@ -1,3 +1,4 @@
+import type { Aggregate, Condition, Group, Query } from '../../../core/protocol/fleet-query/query.ts';
 import { isSameText, type MetricValue } from '../../../core/protocol/index.ts';
 import {
   Devices,
@@ -8,7 +9,6 @@ import {
   RELATIVE_ERROR,
   type Statistics,
 } from '../statistics/index.ts';
-import type { Aggregate, Condition, Group, Query } from './query.ts';
 
 const ROWS_MAX = 1_000;
 /** A gateway that has not written for this long is reported as offline. */

@@ -1,11 +1,6 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
 import { readBytes } from './read-bytes.ts';
 
-/** Spans for change rankings, in minutes. The 30 and 60 minute spans may start up to five minutes early. */
-export const CHANGE_SPANS_MIN = [1, 5, 10, 30, 60] as const;
-/** Devices that a gateway reports per span. Each device has one owner, so the global top N is among the gateways' top N. */
-export const CHANGES_MAX = 20;
-
 export interface DeviceChange {
   device: string;
   from: number;

@@ -1,8 +1,9 @@
 import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { CHANGE_SPANS_MIN, CHANGES_MAX } from '../../../core/protocol/fleet-query/query.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { MINUTE_MS } from '../../../core/time/units.ts';
 import { Column, Layout, NONE, Shape } from '../../series/index.ts';
-import { CHANGE_SPANS_MIN, CHANGES_MAX, type Changes, type DeviceChange } from './changes.ts';
+import type { Changes, DeviceChange } from './changes.ts';
 import { seriesKey } from './places.ts';
 
 /** Limit on tracked device metrics; further ones are skipped and counted. */

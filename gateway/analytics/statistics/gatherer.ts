@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import type { TotalName } from '../../../core/protocol/fleet-query/query.ts';
 import { deviceName } from '../../../core/protocol/index.ts';
 import { type Clock, HOUR_MS, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
@@ -18,7 +19,6 @@ import {
   SERIES,
   seriesKey,
   startCells,
-  type TotalName,
   totalOf,
   windowCells,
 } from './places.ts';

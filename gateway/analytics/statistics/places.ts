@@ -1,3 +1,4 @@
+import type { TotalName } from '../../../core/protocol/fleet-query/query.ts';
 import { PnCounter, type SharedState, WindowCells } from '../../cluster/crdt/index.ts';
 
 /*
@@ -12,10 +13,6 @@ export const TOTALS = 'totals';
 export const ALL_READINGS = '*';
 /** The fixed window key of CRDT entries that hold only a replica's latest value, instead of one value per time window. */
 export const NEWEST = 'newest';
-
-/** Lifetime counters, per site. */
-export const TOTAL_NAMES = ['readings', 'duplicates', 'deadletters'] as const;
-export type TotalName = (typeof TOTAL_NAMES)[number];
 
 type Shared = Pick<SharedState, 'doc'>;
 

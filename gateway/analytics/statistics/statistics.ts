@@ -1,8 +1,9 @@
+import { CHANGE_SPANS_MIN, type TotalName } from '../../../core/protocol/fleet-query/query.ts';
 import { isSameText } from '../../../core/protocol/index.ts';
 import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { type SummaryKind, summaryOfCell, windowOfCell } from './cells.ts';
-import { CHANGE_SPANS_MIN, type DeviceChange, decodeChanges } from './changes.ts';
+import { type DeviceChange, decodeChanges } from './changes.ts';
 import {
   ALL_READINGS,
   changeCells,
@@ -11,7 +12,6 @@ import {
   SERIES,
   seriesOf,
   TOTALS,
-  type TotalName,
   totalOf,
   windowCells,
 } from './places.ts';

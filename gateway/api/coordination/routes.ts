@@ -1,13 +1,13 @@
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
+import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { type Act, auditedTransaction, auditLogLines, checkedAppend } from '../../cluster/audit-log/index.ts';
 import { type AuditParts, actorOf, auditLogOf, callersEntry } from '../audit.ts';
 import { sendError } from '../errors.ts';
 import { requireOperator, router } from '../router.ts';
-import { COORDINATION } from './operations.ts';
 import { callOptions, changeOptions, rangeOf } from './requests.ts';
 import { checkNotReserved, visibleTo } from './reserved.ts';
 import { ndjson, watchLines } from './streams.ts';

@@ -1,14 +1,24 @@
 import type { z } from 'zod';
+import {
+  type Act,
+  ADD_AUTHOR,
+  type AuditEntry,
+  authorDetailsSchema,
+  GENESIS,
+  NO_HASH,
+  REVOKE_AUTHOR,
+  signEntry,
+} from '../../../core/audit/entry.ts';
+import type { Coordinator } from '../../../core/coordination/types.ts';
 import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import type {
   Compare,
-  Coordinator,
   Operation,
   OperationResult,
   Transaction,
   TransactionResult,
-} from '../coordination/types.ts';
+} from '../../../core/protocol/kv-store.ts';
+import { type Clock, delay } from '../../../core/time/index.ts';
 import { lockKey, unlocked } from '../transactions/index.ts';
 import {
   type AuditAuthor,
@@ -22,16 +32,6 @@ import {
   notRevoked,
   revocation,
 } from './chain.ts';
-import {
-  type Act,
-  ADD_AUTHOR,
-  type AuditEntry,
-  authorDetailsSchema,
-  GENESIS,
-  NO_HASH,
-  REVOKE_AUTHOR,
-  signEntry,
-} from './entry.ts';
 import { authorKey, entryKey, HEAD_KEY, revokedKey } from './keys.ts';
 
 export interface AuditLogOptions {

@@ -1,10 +1,5 @@
 import { z } from 'zod';
-import type { SigningKey } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import type { Compare, KeyValue, Operation, OperationResult } from '../coordination/types.ts';
-import type { ChangeOperation } from '../transactions/index.ts';
-import { canonicalJson } from './canonical-json.ts';
+import { canonicalJson } from '../../../core/audit/canonical-json.ts';
 import {
   type Act,
   ADD_AUTHOR,
@@ -14,7 +9,12 @@ import {
   GENESIS,
   REVOKE_AUTHOR,
   signEntry,
-} from './entry.ts';
+} from '../../../core/audit/entry.ts';
+import type { SigningKey } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { Compare, KeyValue, Operation, OperationResult } from '../../../core/protocol/kv-store.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { ChangeOperation } from '../transactions/index.ts';
 import { authorKey, entryKey, HEAD_KEY, revokedKey } from './keys.ts';
 
 /*

@@ -1,8 +1,4 @@
-import { assertNesting, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
-import type { Compare, Operation, Transaction } from '../coordination/types.ts';
-import { unlocked } from '../transactions/index.ts';
-import { canonicalJson, type Json } from './canonical-json.ts';
-import { notRevoked, revocation } from './chain.ts';
+import { canonicalJson, type Json } from '../../../core/audit/canonical-json.ts';
 import {
   ADD_AUTHOR,
   type AuditEntry,
@@ -12,7 +8,11 @@ import {
   hasGoodSignature,
   hashOf,
   REVOKE_AUTHOR,
-} from './entry.ts';
+} from '../../../core/audit/entry.ts';
+import { assertNesting, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
+import type { Compare, Operation, Transaction } from '../../../core/protocol/kv-store.ts';
+import { unlocked } from '../transactions/index.ts';
+import { notRevoked, revocation } from './chain.ts';
 import { authorKey, entryKey, HEAD_KEY } from './keys.ts';
 
 /**

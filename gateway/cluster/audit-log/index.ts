@@ -1,3 +1,4 @@
+export { type Act, type AuditEntry, actSchema } from '../../../core/audit/entry.ts';
 export {
   type AuditLogOptions,
   addAuditAuthor,
@@ -8,9 +9,6 @@ export {
 export { type AuditAuthor, checkedAct } from './chain.ts';
 export { checkedAppend } from './check-append.ts';
 export { enrolAuthor, enrolInBackground, ROOT_AUTHOR, replaceAuditRoot, selfEnrolling } from './enrol.ts';
-export { type Act, type AuditEntry, actSchema } from './entry.ts';
 export { AUDIT_LOG_PREFIX, authorKey, HEAD_KEY } from './keys.ts';
 export { lossesOf, lossMark, markRollback } from './losses.ts';
-export { verifyAuditLogBytes, verifyAuditLogFile } from './ndjson.ts';
 export { auditLogLines, entryAt, verifyAuditLogOf } from './read.ts';
-export { AuditVerifier, auditLogError, type Trust, type Verdict, verifyAuditLog } from './verify.ts';

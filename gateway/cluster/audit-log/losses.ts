@@ -1,5 +1,6 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
-import type { Coordinator, KeyValue } from '../coordination/types.ts';
+import type { Coordinator } from '../../../core/coordination/types.ts';
+import type { KeyValue } from '../../../core/protocol/kv-store.ts';
 import { HEAD_KEY, LOSSES_PREFIX } from './keys.ts';
 
 /**

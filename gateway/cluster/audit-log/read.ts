@@ -1,8 +1,8 @@
-import type { Coordinator } from '../coordination/types.ts';
+import type { AuditEntry } from '../../../core/audit/entry.ts';
+import { AuditVerifier, type Trust, type Verdict } from '../../../core/audit/verify.ts';
+import type { Coordinator } from '../../../core/coordination/types.ts';
 import { entryIn } from './chain.ts';
-import type { AuditEntry } from './entry.ts';
 import { ENTRIES_PREFIX, entryKey } from './keys.ts';
-import { AuditVerifier, type Trust, type Verdict } from './verify.ts';
 
 /** Entries per read. Even at the maximum entry size, a page fits a 4 MiB gRPC message. */
 const PAGE_ENTRIES = 50;

@@ -1,8 +1,9 @@
 import { hostname } from 'node:os';
 import type { Logger } from 'pino';
+import { formatAddress, isAddress, parseAddress } from '../../../core/net/host-port.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../coordination/index.ts';
-import { formatAddress, isAddress, parseAddress, type TcpTransport } from '../transport/index.ts';
+import type { TcpTransport } from '../transport/index.ts';
 
 const PREFIX = 'lattice/gateways/';
 const EVERY_INTERFACE: ReadonlySet<string> = new Set(['0.0.0.0', '::']);

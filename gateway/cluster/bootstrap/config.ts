@@ -1,9 +1,9 @@
 import { z } from 'zod';
+import { addressSchema } from '../../../core/net/host-port.ts';
 import { keyPinSchema } from '../../../core/net/links/index.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import { STEADY_TICK_MS } from '../consensus/index.ts';
 import { etcdDriverSchema, zooKeeperDriverSchema } from '../coordination/index.ts';
-import { addressSchema } from '../transport/index.ts';
 
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { KeyValue } from '../../../core/protocol/kv-store.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
-import type { KeyValue } from '../coordination/types.ts';
 import {
   beginRecovery,
   decisionKey,

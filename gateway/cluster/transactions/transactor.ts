@@ -1,8 +1,8 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Compare } from '../../../core/protocol/kv-store.ts';
 import { type Random, randomDigits } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { STATE_LIMITS } from '../coordination/state/index.ts';
-import type { Compare } from '../coordination/types.ts';
 import {
   beginTransaction,
   type ChangeOperation,

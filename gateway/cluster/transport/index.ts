@@ -1,5 +1,3 @@
-export { addressSchema, formatAddress, isAddress, parseAddress } from './address.ts';
-
 export { TcpTransport, type TcpTransportOptions } from './tcp/tcp-transport.ts';
 export {
   ARTIFACT_CHANNELS,

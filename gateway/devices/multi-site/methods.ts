@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { rangeSchema, transactionSchema } from '../../cluster/coordination/state/index.ts';
+import { rangeSchema, transactionSchema } from '../../../core/protocol/kv-store.ts';
 import { defineMethod } from '../../cluster/transport/rpc/index.ts';
 
 /* RPC methods for multi-site changes. Any gateway of a site can serve them. */

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
+import { parseAddress } from '../../../core/net/host-port.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { Consensus, ConsensusConfig } from '../../cluster/bootstrap/index.ts';
-import { parseAddress } from '../../cluster/transport/index.ts';
 import { Sites } from './sites.ts';
 
 /** Sets up multi-site transactions. With etcd or ZooKeeper, only the local site takes part. */

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { KeyRange, Operation, Transaction } from '../../cluster/coordination/types.ts';
+import type { KeyRange, Operation, Transaction } from '../../../core/protocol/kv-store.ts';
 import {
   lockKey,
   type Prepared,

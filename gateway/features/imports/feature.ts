@@ -18,7 +18,9 @@ function start(parts: Site): Running {
   const { site, store, buffer } = config;
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
-    const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import('./store-remote.ts');
+    const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import(
+      '../../../core/store-client/remote.ts'
+    );
     const { importUpload } = await import('./upload.ts');
     const remote = new StoreRemote(store.url, store.database, store);
     const write = async (lines: string) => {
@@ -36,7 +38,7 @@ function start(parts: Site): Running {
         // Refuses uploads to an external database, since a remote operator must not write to it with the gateway's credentials.
         if (!outputOf(store).isEmbedded)
           throw new LatticeError('USAGE', 'This site has an external database. Import on the command line of a node.');
-        const { parseEditLog } = await import('./edited.ts');
+        const { parseEditLog } = await import('../../../core/imports/edited.ts');
         const names = [...devices.everyName(), ...(await importedAmong(parts))];
         if (running) throw new LatticeError('QUOTA_EXCEEDED', 'Another file is being read. Try again in a moment.');
         const log = parseEditLog(fullEdits(fleet.edits, devices.has));

@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
 import { FileReport, openTextFile } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { lineEditor, underPresentNames } from '../../../core/imports/edited.ts';
+import { readImport } from '../../../core/imports/read.ts';
+import { storedHistory } from '../../../core/imports/stored-history.ts';
+import { atStoredTimes } from '../../../core/imports/stored-times.ts';
 import { type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
 import type { ImportResult } from '../../../core/operations/adding.ts';
-import { lineEditor, underPresentNames } from './edited.ts';
-import { readImport } from './read.ts';
-import { storedHistory } from './stored-history.ts';
-import { atStoredTimes } from './stored-times.ts';
 import type { Upload } from './upload.ts';
 
 const SERIES_MAX = 2_000;

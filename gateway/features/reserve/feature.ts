@@ -25,7 +25,7 @@ export const reserve: Feature = {
       app.addHook('preHandler', async ({ routeOptions }) => {
         const { operation } = routeOptions.config;
         if (!FREEING.has(operation) && !COPYING.has(operation)) return;
-        const { askSpace, remotesOf } = await import('../imports/store-remote.ts');
+        const { askSpace, remotesOf } = await import('../../../core/store-client/remote.ts');
         if (FREEING.has(operation)) await askSpace(remotesOf(store), 'POST');
         else
           for (const [id, freeBytes] of await askSpace(remotesOf(store), 'GET'))

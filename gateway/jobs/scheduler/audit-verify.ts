@@ -1,10 +1,5 @@
-import {
-  AuditVerifier,
-  auditLogError,
-  auditLogLines,
-  type Trust,
-  type Verdict,
-} from '../../cluster/audit-log/index.ts';
+import { AuditVerifier, auditLogError, type Trust, type Verdict } from '../../../core/audit/verify.ts';
+import { auditLogLines } from '../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { Job } from './types.ts';
 

@@ -1,7 +1,7 @@
+import type { PointFault } from '../../../core/line-protocol/encode.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import type { RejectedPoint, WriteResult } from '../types.ts';
-import type { PointFault } from './encode.ts';
 import { LineWriter } from './line-writer.ts';
 import type { Lines } from './lines.ts';
 

@@ -1,7 +1,7 @@
 import { ByteWriter } from '../../../core/bytes/index.ts';
+import { encodePoint, type PointFault } from '../../../core/line-protocol/encode.ts';
 import { type Point, ReadingPoint } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
-import { encodePoint, type PointFault } from './encode.ts';
 import { Lines } from './lines.ts';
 import { writeReading } from './write-reading.ts';
 

@@ -1,18 +1,16 @@
 import { z } from 'zod';
 import { errorSchema, type Operation } from '../../../core/gateway-client/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
+import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { FLEET } from '../../../core/operations/desired-state.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { GATEWAY as STATE } from '../../../core/operations/gateway.ts';
 import { OPERATIONS } from '../../../core/operations/index.ts';
-import { SITE } from '../../../core/operations/site.ts';
 import { ARTIFACTS, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { gatewayStatusSchema } from '../../../core/protocol/index.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
-import { COORDINATION } from '../../../gateway/api/coordination/operations.ts';
 import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';
-import * as wire from '../../../gateway/cluster/coordination/drivers/http/wire.ts';
 import type { CopiesReport } from '../../../gateway/devices/artifacts/artifacts.ts';
 import { desiredSchema } from '../../../gateway/devices/desired-config/desired.ts';
 import type { RolledOut } from '../../../gateway/devices/multi-site/roll-out.ts';
@@ -81,8 +79,6 @@ const RESPONSES = new Map<Operation, z.ZodType>([
   [ROLLOUTS.resume, rollout],
   [FLEET.change, outline<RolledOut>({ id: 'string', devices: 'array', pendingSites: 'array' })],
   [FLEET.desired, desiredSchema],
-  [SITE.consensus, wire.statusAnswerSchema],
-  [SITE.range, wire.rangeAnswerSchema],
   [ADMIN.snapshot, snapshotRecordSchema],
 ]);
 const ACCESS = {

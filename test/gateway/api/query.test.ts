@@ -1,7 +1,8 @@
 import { afterEach, expect, it } from 'vitest';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
+import { parseQuery } from '../../../core/protocol/fleet-query/parser.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { type Answer, parseQuery } from '../../../gateway/analytics/queries/index.ts';
+import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 
 let api: ReturnType<typeof createApi>;

@@ -1,8 +1,8 @@
 import type { ErrorCode } from '../../../core/errors/index.ts';
+import type { Consistency } from '../../../core/protocol/kv-store.ts';
 import type { Snapshot } from '../../../gateway/cluster/consensus/raft/index.ts';
 import type { MemberChange } from '../../../gateway/cluster/consensus/replica/index.ts';
 import type { Request } from '../../../gateway/cluster/coordination/state/index.ts';
-import type { Consistency } from '../../../gateway/cluster/coordination/types.ts';
 
 /** The messages on a simulated group's network. */
 export type Wire =

@@ -1,8 +1,9 @@
+import { isTransient, type RecipeDeps, retrying } from '../../../../core/coordination/retry.ts';
+import type { Session } from '../../../../core/coordination/session.ts';
+import { type Turn, type TurnOptions, takeTurn } from '../../../../core/coordination/turn.ts';
+import type { CallOptions, Coordinator } from '../../../../core/coordination/types.ts';
 import { codeOf, LatticeError } from '../../../../core/errors/index.ts';
-import type { CallOptions, Coordinator, KeyValue, WatchEvent } from '../types.ts';
-import { isTransient, type RecipeDeps, retrying } from './retry.ts';
-import type { Session } from './session.ts';
-import { type Turn, type TurnOptions, takeTurn } from './turn.ts';
+import type { KeyValue, WatchEvent } from '../../../../core/protocol/kv-store.ts';
 
 export interface Leader {
   /** The value that the leader campaigned with or last proclaimed. */

@@ -1,6 +1,7 @@
+import type { CallOptions, Coordinator } from '../../../../core/coordination/types.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import type { FencingToken } from '../../../../core/protocol/index.ts';
-import type { CallOptions, Compare, Coordinator, Operation, TransactionResult } from '../types.ts';
+import type { Compare, Operation, TransactionResult } from '../../../../core/protocol/kv-store.ts';
 
 /*
  * Fencing for data in the KV store itself. A key holds each scope's highest fencing token. A new leader writes its token there,

@@ -1,4 +1,4 @@
-import type { KeyValue, OperationResult } from '../types.ts';
+import type { KeyValue, OperationResult } from '../../../../core/protocol/kv-store.ts';
 import type { CommandResult, RequestId } from './commands.ts';
 import type { StateLimits } from './limits.ts';
 

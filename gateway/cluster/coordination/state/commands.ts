@@ -2,47 +2,19 @@ import { z } from 'zod';
 import { tryParseJson } from '../../../../core/bytes/index.ts';
 import type { ErrorCode } from '../../../../core/errors/index.ts';
 import { jsonFields, unknownKind } from '../../../../core/files/index.ts';
-import type { Lease, TransactionResult } from '../types.ts';
-import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from './limits.ts';
+import type { Lease, TransactionResult } from '../../../../core/protocol/kv-store.ts';
+import {
+  LEASE_TTL_MS_MAX,
+  LEASE_TTL_MS_MIN,
+  putSchema,
+  rangeSchema,
+  transactionSchema,
+} from '../../../../core/protocol/kv-store.ts';
 
 /*
  * The content of a replicated log entry: a request id and a command, as UTF-8 JSON. These schemas check only the shape; the state
  * machine enforces sizes and counts.
  */
-
-const wholeSchema = z.int().min(0);
-const opSchema = z.enum(['=', '!=', '<', '>']);
-
-export const rangeSchema = z.union([
-  z.strictObject({ key: z.string() }),
-  z.strictObject({ prefix: z.string() }),
-  z.strictObject({ from: z.string(), to: z.string() }),
-]);
-
-const putSchema = z.object({ key: z.string(), value: z.string(), leaseId: z.string().exactOptional() });
-
-const compareSchema = z.union([
-  z.object({
-    key: z.string(),
-    target: z.enum(['version', 'createRevision', 'modRevision']),
-    op: opSchema,
-    value: wholeSchema,
-  }),
-  z.object({ key: z.string(), target: z.literal('value'), op: opSchema, value: z.string() }),
-  z.object({ key: z.string(), target: z.literal('leaseId'), op: z.enum(['=', '!=']), value: z.string() }),
-]);
-
-const operationSchema = z.discriminatedUnion('op', [
-  putSchema.extend({ op: z.literal('put') }),
-  z.object({ op: z.literal('delete'), range: rangeSchema }),
-  z.object({ op: z.literal('get'), range: rangeSchema, limit: z.int().min(1).exactOptional() }),
-]);
-
-export const transactionSchema = z.object({
-  compare: z.array(compareSchema),
-  success: z.array(operationSchema),
-  failure: z.array(operationSchema),
-});
 
 const commandSchema = z.discriminatedUnion('type', [
   putSchema.extend({ type: z.literal('put') }),

@@ -1,4 +1,4 @@
-import type { KeyValue } from '../types.ts';
+import type { KeyValue } from '../../../../core/protocol/kv-store.ts';
 
 /** Approximate bookkeeping bytes per change, besides its key and value. */
 const CHANGE_OVERHEAD_BYTES = 200;

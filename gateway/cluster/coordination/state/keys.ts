@@ -1,4 +1,4 @@
-import type { KeyRange } from '../types.ts';
+import type { KeyRange } from '../../../../core/protocol/kv-store.ts';
 
 const SURROGATES_FROM = 0xd800;
 const SURROGATES_TO = 0xe000;

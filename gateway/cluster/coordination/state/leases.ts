@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
-import type { Lease, WatchEvent } from '../types.ts';
+import type { Lease, WatchEvent } from '../../../../core/protocol/kv-store.ts';
 import { compareKeys } from './keys.ts';
 
 /** A lease with its renewal count. An expiry revokes the lease only if the count is unchanged, so a concurrent renewal wins. */

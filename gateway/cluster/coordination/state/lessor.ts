@@ -1,4 +1,4 @@
-import type { Lease } from '../types.ts';
+import type { Lease } from '../../../../core/protocol/kv-store.ts';
 
 /** A revocation that is not applied within this time is proposed again. */
 const REVOKE_AGAIN_MS = 1_000;

@@ -30,7 +30,3 @@ export const STATE_LIMITS: StateLimits = {
   requestsPerClientMax: 64,
   answerBytesMax: 8_388_608,
 };
-
-export const LEASE_TTL_MS_MIN = 1_000;
-/** The longest lease TTL: one year. */
-export const LEASE_TTL_MS_MAX = 31_536_000_000;

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
-import type { KeyRange, KeyValue, WatchBatch, WatchEvent } from '../types.ts';
+import type { KeyRange, KeyValue, WatchBatch, WatchEvent } from '../../../../core/protocol/kv-store.ts';
 import { changeBytes, type KeyHistory, lastAt, unlessTombstone } from './key-history.ts';
 import { KeyIndex } from './key-index.ts';
 import { rangeIncludes, rangeStart } from './keys.ts';

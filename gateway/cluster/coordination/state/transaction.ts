@@ -1,5 +1,12 @@
 import { LatticeError } from '../../../../core/errors/index.ts';
-import type { Compare, CompareOp, KeyRange, Operation, OperationResult, Transaction } from '../types.ts';
+import type {
+  Compare,
+  CompareOp,
+  KeyRange,
+  Operation,
+  OperationResult,
+  Transaction,
+} from '../../../../core/protocol/kv-store.ts';
 import { changeBytes } from './key-history.ts';
 import { compareKeys, rangeIncludes } from './keys.ts';
 import type { LeaseTable } from './leases.ts';

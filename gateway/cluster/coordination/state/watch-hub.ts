@@ -1,4 +1,4 @@
-import type { KeyRange, WatchBatch, WatchEvent } from '../types.ts';
+import type { KeyRange, WatchBatch, WatchEvent } from '../../../../core/protocol/kv-store.ts';
 import { rangeIncludes } from './keys.ts';
 
 /** The retained history, provided by the state machine. */

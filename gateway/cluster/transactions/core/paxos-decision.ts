@@ -1,4 +1,4 @@
-import type { KeyValue, Transaction, TransactionResult } from '../../coordination/types.ts';
+import type { KeyValue, Transaction, TransactionResult } from '../../../../core/protocol/kv-store.ts';
 import { registerKey } from './keys.ts';
 import { type Ballot, compareBallots, type Outcome, type Register, registerSchema } from './records.ts';
 import { type Ask, foundAt, getOf, isAbsent } from './requests.ts';

@@ -1,4 +1,10 @@
-import type { Compare, KeyValue, Operation, Transaction, TransactionResult } from '../../coordination/types.ts';
+import type {
+  Compare,
+  KeyValue,
+  Operation,
+  Transaction,
+  TransactionResult,
+} from '../../../../core/protocol/kv-store.ts';
 import { decisionKey, doneKey, lockKey, preparedKey } from './keys.ts';
 import {
   type Ballot,

@@ -1,4 +1,4 @@
-import type { Compare, TransactionResult } from '../../coordination/types.ts';
+import type { Compare, TransactionResult } from '../../../../core/protocol/kv-store.ts';
 import { type PaxosState, proposePaxos, stepPaxos } from './paxos-decision.ts';
 import type { DecisionPlace, Outcome, Prepared } from './records.ts';
 import {

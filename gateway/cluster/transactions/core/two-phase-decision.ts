@@ -1,4 +1,4 @@
-import type { TransactionResult } from '../../coordination/types.ts';
+import type { TransactionResult } from '../../../../core/protocol/kv-store.ts';
 import type { Outcome } from './records.ts';
 import { type Ask, decideAsk, decidedBy } from './requests.ts';
 

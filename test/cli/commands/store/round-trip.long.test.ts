@@ -20,10 +20,7 @@ const upload = (name: string) =>
 
 beforeAll(async () => {
   node = await TestNode.start();
-  const readings = readFileSync(
-    new URL('../../../gateway/features/imports/exports/readings.lp', import.meta.url),
-    'utf8',
-  );
+  const readings = readFileSync(new URL('../../../core/imports/exports/readings.lp', import.meta.url), 'utf8');
   // Moves the readings to the last days, so that they are within the retention.
   writeFileSync(path('seed.lp'), readings.replaceAll(' 17928', ` ${Math.floor(Date.now() / 1e8) - 1}`));
   await node.cli('store import', path('seed.lp'));

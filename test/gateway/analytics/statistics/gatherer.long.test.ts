@@ -1,8 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { parseQuery } from '../../../../core/protocol/fleet-query/parser.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { answerQuery, parseQuery } from '../../../../gateway/analytics/queries/index.ts';
+import { answerQuery } from '../../../../gateway/analytics/queries/answer.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
 import { cases } from '../../../support/tier.ts';
 import { batchOf } from '../../series/batch-of.ts';

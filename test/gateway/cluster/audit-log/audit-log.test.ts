@@ -2,25 +2,22 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { signEntry } from '../../../../core/audit/entry.ts';
+import { verifyAuditLogBytes, verifyAuditLogFile } from '../../../../core/audit/ndjson.ts';
+import { auditLogError, type Trust, verifyAuditLog } from '../../../../core/audit/verify.ts';
 import { createSigningKey } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { signEntry } from '../../../../gateway/cluster/audit-log/entry.ts';
 import {
   type AuditEntry,
   type AuditLogOptions,
   addAuditAuthor,
   auditedTransaction,
-  auditLogError,
   auditLogLines,
   beginAuditLog,
   checkedAppend,
   revokeAuditAuthor,
-  type Trust,
-  verifyAuditLog,
-  verifyAuditLogBytes,
-  verifyAuditLogFile,
   verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transaction } from '../../../../gateway/cluster/coordination/index.ts';

@@ -1,14 +1,11 @@
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify';
 import { Authenticator, hashPassword } from '../../../../core/auth/index.ts';
+import { GatewaysCaller, type HttpTarget } from '../../../../core/coordination/http/caller.ts';
+import { HttpCoordinator } from '../../../../core/coordination/http/coordinator.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type ApiOptions, createApi, type TimeService } from '../../../../gateway/api/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
-import {
-  GatewaysCaller,
-  HttpCoordinator,
-  type HttpTarget,
-} from '../../../../gateway/cluster/coordination/drivers/http/index.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { RaftSite, type SiteMember } from '../../../support/raft-site.ts';
 

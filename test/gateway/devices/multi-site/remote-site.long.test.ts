@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { pino } from 'pino';
 import { afterEach, describe, expect, test } from 'vitest';
+import { parseAddress } from '../../../../core/net/host-port.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import type { SiteGroup } from '../../../../gateway/cluster/transactions/index.ts';
-import { parseAddress } from '../../../../gateway/cluster/transport/index.ts';
 import { Rpc } from '../../../../gateway/cluster/transport/rpc/index.ts';
 import { RemoteSite } from '../../../../gateway/devices/multi-site/remote-site.ts';
 import { eventually } from '../../../support/eventually.ts';

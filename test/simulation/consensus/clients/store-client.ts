@@ -1,5 +1,5 @@
+import type { KeyValue } from '../../../../core/protocol/kv-store.ts';
 import type { Command, CommandResult, RequestId } from '../../../../gateway/cluster/coordination/state/index.ts';
-import type { KeyValue } from '../../../../gateway/cluster/coordination/types.ts';
 import type { StoreInput, StoreOutput } from '../../linearizability/index.ts';
 import { Violation } from '../../violation.ts';
 import type { Boot, Machine, ProcessEvent, Program } from '../../world/index.ts';

@@ -1,17 +1,19 @@
 import type { Etcd3, ILeaseKeepAliveRequest, ILeaseKeepAliveResponse, IRequestStream } from 'etcd3';
-import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 import type {
   CallOptions,
   Coordinator,
   CoordinatorStatus,
+  ReadOptions,
+} from '../../../../../core/coordination/types.ts';
+import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
+import type {
   KeyRange,
   KeyValue,
   Lease,
-  ReadOptions,
   Transaction,
   TransactionResult,
   WatchBatch,
-} from '../../types.ts';
+} from '../../../../../core/protocol/kv-store.ts';
 import { Caller, type CallerDeps, closedError } from './caller.ts';
 import { encodeText, fromEtcdLease, type KeySpace, toEtcdLease } from './key-space.ts';
 import { decodeResult, encodeCompare, encodeOperation } from './transaction.ts';

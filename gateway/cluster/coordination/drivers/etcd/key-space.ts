@@ -1,6 +1,6 @@
 import type { IEvent, IKeyValue } from 'etcd3';
 import { LatticeError } from '../../../../../core/errors/index.ts';
-import type { KeyRange, KeyValue, WatchEvent } from '../../types.ts';
+import type { KeyRange, KeyValue, WatchEvent } from '../../../../../core/protocol/kv-store.ts';
 
 /** An etcd key range [key, range_end) in byte order; a single key without range_end. */
 export interface EtcdRange {

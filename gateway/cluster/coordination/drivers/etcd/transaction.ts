@@ -1,5 +1,5 @@
 import type { ICompare, IRequestOp, IResponseOp } from 'etcd3';
-import type { Compare, CompareOp, Operation, OperationResult } from '../../types.ts';
+import type { Compare, CompareOp, Operation, OperationResult } from '../../../../../core/protocol/kv-store.ts';
 import { encodeText, type KeySpace, toEtcdLease } from './key-space.ts';
 
 const RESULTS = { '=': 'Equal', '!=': 'NotEqual', '<': 'Less', '>': 'Greater' } as const satisfies Record<

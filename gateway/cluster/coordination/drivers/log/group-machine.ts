@@ -1,3 +1,4 @@
+import type { KeyRange } from '../../../../../core/protocol/kv-store.ts';
 import type { Applied, LeaderDuties, StateMachine } from '../../../consensus/index.ts';
 import {
   type Command,
@@ -7,7 +8,6 @@ import {
   Lessor,
   type RequestId,
 } from '../../state/index.ts';
-import type { KeyRange } from '../../types.ts';
 
 /** Revisions of history kept for watches and past reads. The leader compacts at twice this, or at twice HISTORY_BYTES. */
 const HISTORY_REVISIONS = 10_000;

@@ -1,4 +1,21 @@
+import { RequestWindow } from '../../../../../core/coordination/request-window.ts';
+import { TransactionWrites } from '../../../../../core/coordination/transaction-writes.ts';
+import type {
+  CallOptions,
+  Coordinator,
+  CoordinatorStatus,
+  ReadOptions,
+} from '../../../../../core/coordination/types.ts';
 import { LatticeError } from '../../../../../core/errors/index.ts';
+import type {
+  Consistency,
+  KeyRange,
+  KeyValue,
+  Lease,
+  Transaction,
+  TransactionResult,
+  WatchBatch,
+} from '../../../../../core/protocol/kv-store.ts';
 import type { Random } from '../../../../../core/random/index.ts';
 import type { Clock } from '../../../../../core/time/index.ts';
 import {
@@ -9,21 +26,6 @@ import {
   type RequestId,
   WatchHub,
 } from '../../state/index.ts';
-import type {
-  CallOptions,
-  Consistency,
-  Coordinator,
-  CoordinatorStatus,
-  KeyRange,
-  KeyValue,
-  Lease,
-  ReadOptions,
-  Transaction,
-  TransactionResult,
-  WatchBatch,
-} from '../../types.ts';
-import { RequestWindow } from '../request-window.ts';
-import { TransactionWrites } from '../transaction-writes.ts';
 import { type GroupMachine, requestKey } from './group-machine.ts';
 import { Watches } from './watches.ts';
 

@@ -1,6 +1,6 @@
 import { LatticeError } from '../../../../../core/errors/index.ts';
+import type { KeyRange, WatchBatch } from '../../../../../core/protocol/kv-store.ts';
 import type { WatchHub } from '../../state/index.ts';
-import type { KeyRange, WatchBatch } from '../../types.ts';
 
 export class Watches {
   readonly #hub: WatchHub;

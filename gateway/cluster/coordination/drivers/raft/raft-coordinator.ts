@@ -1,5 +1,5 @@
+import type { CoordinatorStatus } from '../../../../../core/coordination/types.ts';
 import type { GroupNode } from '../../../consensus/index.ts';
-import type { CoordinatorStatus } from '../../types.ts';
 import { LogCoordinator, type LogCoordinatorDeps } from '../log/index.ts';
 
 type RaftCoordinatorDeps = LogCoordinatorDeps & { group: GroupNode };

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { addressSchema } from '../../../transport/index.ts';
+import { addressSchema } from '../../../../../core/net/host-port.ts';
 
 export const zooKeeperDriverSchema = z
   .strictObject({

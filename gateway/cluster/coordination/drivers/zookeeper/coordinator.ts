@@ -1,4 +1,4 @@
-import type { CallOptions, CoordinatorStatus } from '../../types.ts';
+import type { CallOptions, CoordinatorStatus } from '../../../../../core/coordination/types.ts';
 import { GroupMachine, LogCoordinator, token } from '../log/index.ts';
 import type { ZooKeeperDriverConfig } from './config.ts';
 import { type ZooKeeperDeps, ZooKeeperLog } from './log.ts';

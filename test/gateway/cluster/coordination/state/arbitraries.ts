@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
+import type { Compare, KeyRange, Operation } from '../../../../../core/protocol/kv-store.ts';
 import type { Command } from '../../../../../gateway/cluster/coordination/state/index.ts';
-import type { Compare, KeyRange, Operation } from '../../../../../gateway/cluster/coordination/types.ts';
 
 /** Few keys, so that they collide. Some sort differently in UTF-8 and UTF-16. */
 export const KEYS = ['a', 'a/1', 'a/2', 'ab', 'b', 'b/\u{1f600}', 'b/\uffee', 'c'];

@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { WatchEvent } from '../../../../../core/protocol/kv-store.ts';
 import {
   type Command,
   CoordinationMachine,
   encodeRequest,
 } from '../../../../../gateway/cluster/coordination/state/index.ts';
-import type { WatchEvent } from '../../../../../gateway/cluster/coordination/types.ts';
 import { cases } from '../../../../support/tier.ts';
 import { command, KEYS, range } from './arbitraries.ts';
 import { NaiveStore } from './naive-store.ts';

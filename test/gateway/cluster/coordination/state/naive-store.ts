@@ -1,4 +1,3 @@
-import type { Command, CommandResult } from '../../../../../gateway/cluster/coordination/state/index.ts';
 import type {
   Compare,
   KeyRange,
@@ -6,7 +5,8 @@ import type {
   Operation,
   OperationResult,
   WatchEvent,
-} from '../../../../../gateway/cluster/coordination/types.ts';
+} from '../../../../../core/protocol/kv-store.ts';
+import type { Command, CommandResult } from '../../../../../gateway/cluster/coordination/state/index.ts';
 
 type Keys = ReadonlyMap<string, KeyValue>;
 

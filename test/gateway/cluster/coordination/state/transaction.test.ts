@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import type { Operation } from '../../../../../core/protocol/kv-store.ts';
 import {
   type Command,
   CoordinationMachine,
   encodeRequest,
   STATE_LIMITS,
 } from '../../../../../gateway/cluster/coordination/state/index.ts';
-import type { Operation } from '../../../../../gateway/cluster/coordination/types.ts';
 
 function makeMachine(limits: Partial<typeof STATE_LIMITS> = {}) {
   const machine = new CoordinationMachine({ ...STATE_LIMITS, ...limits });

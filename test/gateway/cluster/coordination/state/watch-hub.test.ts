@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import type { KeyRange, WatchBatch, WatchEvent } from '../../../../../core/protocol/kv-store.ts';
 import {
   type Command,
   CoordinationMachine,
@@ -7,7 +8,6 @@ import {
   rangeIncludes,
   WatchHub,
 } from '../../../../../gateway/cluster/coordination/state/index.ts';
-import type { KeyRange, WatchBatch, WatchEvent } from '../../../../../gateway/cluster/coordination/types.ts';
 import { cases } from '../../../../support/tier.ts';
 import { command, range } from './arbitraries.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Operation, TransactionResult } from '../../../../../gateway/cluster/coordination/types.ts';
+import type { Operation, TransactionResult } from '../../../../../core/protocol/kv-store.ts';
 import { type Ask, doneKey, lockKey, registerSchema } from '../../../../../gateway/cluster/transactions/core/index.ts';
 import { type PlantedBug, runWorld } from './world.ts';
 

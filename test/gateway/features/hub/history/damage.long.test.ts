@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { markOf } from '../../../../../core/history/index.ts';
 import { storeTargetSchema } from '../../../../../core/store-client/index.ts';
+import { StoreRemote } from '../../../../../core/store-client/remote.ts';
 import { HOUR_MS, systemClock } from '../../../../../core/time/index.ts';
 import { Archive } from '../../../../../gateway/archive/archive.ts';
-import { StoreRemote } from '../../../../../gateway/features/imports/store-remote.ts';
 import { spoilFirstChunk } from '../../../../store/damage-support.ts';
 import { filesOf, READINGS, writeSealedMonths, zeroSector } from '../../../../store/sealed-months.ts';
 import { PASSWORD, startEmbedded, tempFolder, USERNAME } from '../../../../store/servers.ts';

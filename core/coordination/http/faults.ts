@@ -1,0 +1,36 @@
+import { fetchFaultOf, LatticeError } from '../../errors/index.ts';
+import { errorOf, neverSent } from '../../gateway-client/index.ts';
+
+/**
+ * A failed attempt. `undone`: nothing changed, so try another gateway. `unknown`: it may have been applied. `refused`: no retry
+ * can help.
+ */
+export interface Fault {
+  outcome: 'undone' | 'unknown' | 'refused';
+  error: LatticeError;
+}
+
+export function transportFault(thrown: unknown, base: string): Fault {
+  const detail = `${base}: ${fetchFaultOf(thrown)}.`;
+  if (neverSent(thrown)) {
+    return { outcome: 'undone', error: new LatticeError('COORDINATION_UNAVAILABLE', detail, { cause: thrown }) };
+  }
+  return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail, { cause: thrown }) };
+}
+
+export function answerFault(status: number, text: string, base: string): Fault {
+  // Node returns 431 for an overlong URL, which here means an oversized key.
+  if (status === 431) {
+    return { outcome: 'refused', error: new LatticeError('COORDINATION_REJECTED', 'The key is too large.') };
+  }
+  const error = errorOf(text);
+  if (error === undefined) {
+    const detail = `${base} returned HTTP ${status} in an unknown format.`;
+    // HTTP 503 means that a closing server or a proxy did not pass the request on, so nothing was changed.
+    if (status === 503) return { outcome: 'undone', error: new LatticeError('COORDINATION_UNAVAILABLE', detail) };
+    if (status > 500) return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail) };
+    return { outcome: 'refused', error: new LatticeError('UNREACHABLE', detail) };
+  }
+  if (error.code === 'COORDINATION_UNAVAILABLE') return { outcome: 'undone', error };
+  return { outcome: error.code === 'COORDINATION_TIMEOUT' ? 'unknown' : 'refused', error };
+}
