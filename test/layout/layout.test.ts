@@ -1,7 +1,8 @@
-import { globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import biome from '../../biome.json' with { type: 'json' };
+import { reachesIntoPart, USERS_OF_PARTS } from './clients.ts';
 import { cyclicImports, importsOf, ROOT, sourceImports } from './imports.ts';
 import { layerViolation } from './layers.ts';
 import { linesNamingReleases } from './release-names.ts';
@@ -61,6 +62,31 @@ describe('the import checks', () => {
     ['gateway/unlisted/a.ts', 'gateway/unlisted has no layer'],
   ])('check the layer of %s', (to, violation) => {
     expect(layerViolation({ from: 'gateway/jobs/a.ts', to })).toBe(violation);
+  });
+});
+
+describe('the check of the command line and the console', () => {
+  const verdicts = (from: string, statement: string, to: string): boolean[] =>
+    importsOf(from, statement.replace('PATH', `'${relative(dirname(from), to)}'`)).map(reachesIntoPart);
+
+  it.each([
+    ['cli/commands/alert/a.ts', 'import { a } from PATH;', 'gateway/index.ts'],
+    ['cli/commands/alert/a.ts', 'import type { A } from PATH;', 'server/messages.ts'],
+    ['cli/commands/store/a.ts', 'const { a } = await import(PATH);', 'store/main.ts'],
+    ['cli/clients/a.ts', 'export { a } from PATH;', 'broker/index.ts'],
+    ['cli/commands/grafana/a.ts', 'import { a } from PATH;', 'dashboards/grafana/setup.ts'],
+    ['dashboards/console/a.ts', 'type A = import(PATH).A;', 'server/messages.ts'],
+  ])('refuses in %s: %s of %s', (...edge) => expect(verdicts(...edge)).toEqual([true]));
+
+  it.each([
+    ['cli/commands/alert/a.ts', 'core/version.ts'],
+    ['cli/commands/grafana/a.ts', 'dashboards/grafana/index.ts'],
+    ['cli/commands/serve/a.ts', 'server/folder.ts'],
+    ['cli/offline/restore/a.ts', 'gateway/index.ts'],
+  ])('lets %s import %s', (from, to) => expect(verdicts(from, 'import { a } from PATH;', to)).toEqual([false]));
+
+  it('exempts only paths that exist', () => {
+    expect(USERS_OF_PARTS.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
   });
 });
 

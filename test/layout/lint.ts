@@ -1,4 +1,5 @@
 import { globSync, readFileSync } from 'node:fs';
+import { reachesIntoPart } from './clients.ts';
 import { sourceImports } from './imports.ts';
 import { layerViolation } from './layers.ts';
 import { linesNamingReleases } from './release-names.ts';
@@ -7,6 +8,11 @@ for (const edge of sourceImports()) {
   const violation = layerViolation(edge);
   if (violation === undefined) continue;
   console.error(`${edge.from} imports ${edge.to}, but ${violation} in test/layout/layers.ts`);
+  process.exitCode = 1;
+}
+
+for (const { from, to } of sourceImports().filter(reachesIntoPart)) {
+  console.error(`${from} imports ${to}. Call an operation instead; test/layout/clients.ts lists the exceptions.`);
   process.exitCode = 1;
 }
 

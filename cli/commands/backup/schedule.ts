@@ -1,18 +1,12 @@
-import { realpathSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { bytes, duration, oneLine, printResult } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { makePrivateDirectory, serviceOwnerOf } from '../../../core/files/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS, type BackupsChange, type BackupsView, type RecoverySheet } from '../../../core/operations/backups.ts';
-import { DRIVE_FOLDER, lacksDrive } from '../../../gateway/jobs/backups/index.ts';
-import { handOver } from '../../../server/backup/snapshots/owner.ts';
 import { isContext } from '../../clients/contexts.ts';
-import { keyToWrite } from './keys.ts';
-import { siteFiles, siteUser } from './site-owner.ts';
 
 /** Shows the backup schedule, after any change. Without a change, exits with 1 if backups are failing or overdue. */
 export async function backups(
@@ -41,15 +35,7 @@ export async function backups(
   if (isRemoteAddress(folder ?? '')) throw new LatticeError('USAGE', "Give a server's address with --remote.");
   if (folder !== undefined && isLocal && at !== undefined) {
     folder = resolve(folder);
-    // A failure to create the folder is ignored here, since the gateway reports what is wrong with it.
-    if (!(await lacksDrive(folder))) await makePrivateDirectory(folder, serviceOwnerOf(options.data)).catch(() => {});
-    for (const each of [folder, join(folder, DRIVE_FOLDER)])
-      await siteUser(options.data)
-        .then(
-          async (user) =>
-            user && handOver(realpathSync(each), user, await siteFiles(options.data, each, keyToWrite(options))),
-        )
-        .catch(() => {});
+    await (await import('./take/site-owner.ts')).prepareFolder(options.data, folder);
   }
   const remote =
     options.remote === undefined ? undefined : { ...parseAddress(options.remote), password: await readPassword() };

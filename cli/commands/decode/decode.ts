@@ -9,9 +9,9 @@ import { withoutInvalid } from '../../../gateway/features/metrics/invalid-values
 import { ownName } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { addedRules } from '../../clients/inputs.ts';
-import { siteDecoding } from '../../clients/site-decoding.ts';
 import { explanationText } from '../../views/explanation.ts';
 import { hexBytes, type RuleOptions, ruleOf } from '../input/request.ts';
+import { siteDecoding } from './site-decoding.ts';
 
 export interface DecodeCommandOptions extends RuleOptions {
   data: string;

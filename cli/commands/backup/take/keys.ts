@@ -1,14 +1,14 @@
-import { io } from '../../../core/command/io.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { type EncryptionKey, keyFor, readKeyFile } from '../../../core/files/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, storeTitle } from '../../../core/local-mesh/index.ts';
-import { BACKUPS } from '../../../core/operations/backups.ts';
-import { isOffDisk, readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
-import { atAnyGateway, externalStoreOf } from '../../../server/backup/site-records.ts';
-import { isContext } from '../../clients/contexts.ts';
-import { engineAdvice } from '../../clients/external-store.ts';
-import { saveKey, siteKeys } from '../../offline/restore/saved-keys.ts';
+import { io } from '../../../../core/command/io.ts';
+import { messageOf } from '../../../../core/errors/index.ts';
+import { type EncryptionKey, keyFor, readKeyFile } from '../../../../core/files/index.ts';
+import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { type Endpoints, storeTitle } from '../../../../core/local-mesh/index.ts';
+import { BACKUPS } from '../../../../core/operations/backups.ts';
+import { isOffDisk, readRecoveryKey } from '../../../../gateway/jobs/backups/index.ts';
+import { atAnyGateway, externalStoreOf } from '../../../../server/backup/site-records.ts';
+import { isContext } from '../../../clients/contexts.ts';
+import { engineAdvice } from '../../../clients/external-store.ts';
+import { saveKey, siteKeys } from '../../../offline/restore/saved-keys.ts';
 
 export interface KeyOptions {
   data: string;

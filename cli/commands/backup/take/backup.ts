@@ -1,18 +1,18 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { io } from '../../../core/command/io.ts';
-import { bytes } from '../../../core/command/output.ts';
-import { progressOf } from '../../../core/command/progress.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { findKeyNote } from '../../../core/files/index.ts';
-import { type Endpoints, guardSpace, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { archiveOf, type BackupRecord, whileRoom, writeArchive } from '../../../server/backup/archive.ts';
-import { betweenEdits } from '../../../server/backup/between-edits.ts';
-import { sealed } from '../../../server/backup/sealed.ts';
-import { externalStoreOf, fileRecords } from '../../../server/backup/site-records.ts';
-import { Summary } from '../../../server/backup/summary.ts';
-import { type StoreRemote, withStores } from '../../offline/store/remote.ts';
+import { io } from '../../../../core/command/io.ts';
+import { bytes } from '../../../../core/command/output.ts';
+import { progressOf } from '../../../../core/command/progress.ts';
+import { EXIT, LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { findKeyNote } from '../../../../core/files/index.ts';
+import { type Endpoints, guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
+import { archiveOf, type BackupRecord, whileRoom, writeArchive } from '../../../../server/backup/archive.ts';
+import { betweenEdits } from '../../../../server/backup/between-edits.ts';
+import { sealed } from '../../../../server/backup/sealed.ts';
+import { externalStoreOf, fileRecords } from '../../../../server/backup/site-records.ts';
+import { Summary } from '../../../../server/backup/summary.ts';
+import { type StoreRemote, withStores } from '../../../offline/store/remote.ts';
 import { adviceFor, type KeyOptions, keyFacts, type Protection, protectionOf, reportBackup } from './keys.ts';
 
 interface BackupOptions extends KeyOptions {

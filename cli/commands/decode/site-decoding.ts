@@ -1,14 +1,14 @@
 import { join } from 'node:path';
-import { loadConfig, parseConfig } from '../../core/config/index.ts';
-import { createInputs, type InputRule, type InputsConfig, withRules } from '../../core/inputs/index.ts';
-import { hasDigest, rejecting } from '../../core/inputs/sources.ts';
-import { loadEndpoints, readSettings, readSiteName } from '../../core/local-mesh/index.ts';
-import { SETTINGS } from '../../core/operations/settings.ts';
-import type { DecodeOptions } from '../../core/protocol/index.ts';
-import { gatewayConfigSchema } from '../../gateway/config.ts';
-import { decodeOptionsOf } from '../../gateway/wiring/device-notes.ts';
-import { isContext } from './contexts.ts';
-import { callSite } from './gateway-api.ts';
+import { loadConfig, parseConfig } from '../../../core/config/index.ts';
+import { createInputs, type InputRule, type InputsConfig, withRules } from '../../../core/inputs/index.ts';
+import { hasDigest, rejecting } from '../../../core/inputs/sources.ts';
+import { loadEndpoints, readSettings, readSiteName } from '../../../core/local-mesh/index.ts';
+import { SETTINGS } from '../../../core/operations/settings.ts';
+import type { DecodeOptions } from '../../../core/protocol/index.ts';
+import { gatewayConfigSchema } from '../../../gateway/config.ts';
+import { decodeOptionsOf } from '../../../gateway/wiring/device-notes.ts';
+import { isContext } from '../../clients/contexts.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 
 const TIMEOUT_MS = 10_000;
 const HIDDEN = "This login has no copy of the rule's source. Give it with --codec or --proto.";

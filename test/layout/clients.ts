@@ -1,0 +1,60 @@
+import type { Import } from './imports.ts';
+
+const PART = /^(?:broker|dashboards|device-sim|firmware-shim|gateway|migrations|server|store)\//;
+
+/** The folders and files of cli/ that may import a part. Every other command calls the gateway's operations. */
+export const USERS_OF_PARTS: readonly string[] = [
+  // What must work while the gateways are down.
+  'cli/offline/',
+  // The commands that start or install a part.
+  'cli/commands/broker.ts',
+  'cli/commands/chaos/',
+  'cli/commands/console.ts',
+  'cli/commands/flash.ts',
+  'cli/commands/flash-site.ts',
+  'cli/commands/gateway/command.ts',
+  'cli/commands/serve/',
+  'cli/commands/service/',
+  'cli/commands/shim.ts',
+  'cli/commands/sim/',
+  'cli/commands/store/command.ts',
+  'cli/commands/time/serve.ts',
+  'cli/commands/up/',
+  // The process that a gateway starts for each backup, and the dry runs of a gateway's decoder and detector without a site.
+  'cli/commands/backup/take/',
+  'cli/commands/decode/',
+  'cli/commands/detect/detect.ts',
+];
+
+/** Still to be converted. */
+const PENDING = new Set([
+  'cli/clients/account-admin.ts',
+  'cli/clients/audit-log.ts',
+  'cli/clients/floating-address.ts',
+  'cli/clients/saved-passwords.ts',
+  'cli/commands/alert/alerts.ts',
+  'cli/commands/artifact/artifacts.ts',
+  'cli/commands/device/accounts.ts',
+  'cli/commands/device/certificate.ts',
+  'cli/commands/device/credentials.ts',
+  'cli/commands/device/import.ts',
+  'cli/commands/device/pi.ts',
+  'cli/commands/device/setup.ts',
+  'cli/commands/fleet/fleet.ts',
+  'cli/commands/key/holders.ts',
+  'cli/commands/key/reset.ts',
+  'cli/commands/key/rotate.ts',
+  'cli/commands/node/nodes.ts',
+  'cli/commands/node/only-copies.ts',
+  'cli/commands/query/query.ts',
+  'cli/commands/rollout/deploy.ts',
+  'cli/commands/user/users.ts',
+]);
+
+/** Whether the command line or the console imports the internals of a part. */
+export function reachesIntoPart({ from, to }: Import): boolean {
+  if (!PART.test(to) || PENDING.has(from)) return false;
+  if (from.startsWith('dashboards/')) return !to.startsWith('dashboards/');
+  if (!from.startsWith('cli/') || to === 'dashboards/grafana/index.ts') return false;
+  return !USERS_OF_PARTS.some((path) => from.startsWith(path));
+}
