@@ -4,7 +4,8 @@ import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../data-files/options.t
 import type { MetricUnit } from '../data-files/units.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
 import type { NumberKind } from '../protocol/index.ts';
-import { type DeviceSnapshot, ofDevice } from './devices.ts';
+import type { DeviceSnapshot } from './device-view.ts';
+import { ofDevice } from './devices.ts';
 
 const text = z.string().max(256).optional();
 const list = z.array(z.string().max(256)).max(256).optional();

@@ -4,7 +4,8 @@ import { objectOf, operation } from '../gateway-client/index.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../inputs/index.ts';
 import { deviceSettingsSchema } from '../protocol/index.ts';
 import { BATCH_ROWS_MAX } from './device-batches.text.ts';
-import { deviceFilterSchema, meshName } from './devices.ts';
+import { deviceFilterSchema } from './device-view.ts';
+import { meshName } from './devices.ts';
 
 const KINDS = ['lattice', 'none', ...CONVENTIONS, ...HTTP_KIND_NAMES] as const;
 

@@ -2,8 +2,14 @@ import { z } from 'zod';
 import type { LogPage } from '../device/calls/log-line.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
 import { CONVENTIONS, type Convention, type Explanation, HTTP_KIND_NAMES, type HttpKindName } from '../inputs/index.ts';
-import type { Liveness, SilenceLimit } from '../liveness/index.ts';
 import * as protocol from '../protocol/index.ts';
+import {
+  type DeviceSnapshot,
+  deviceFilterSchema,
+  devicePageSchema,
+  deviceQuerySchema,
+  deviceSchema,
+} from './device-view.ts';
 import { QUICK_READ } from './gateway.ts';
 import { pageQuery } from './totals.ts';
 
@@ -17,59 +23,6 @@ const kind = z.strictObject({
   kind: z.enum(CONVENTIONS).optional().describe("The firmware. Default: Lattice's own topics."),
 });
 const { method, params, id } = protocol.deviceCommandSchema.shape;
-
-/** A device's live state, merged from all gateways. */
-export interface DeviceSnapshot {
-  site: string;
-  device: string;
-  /** undefined for a device that publishes no `availability`. */
-  availability: 'online' | 'offline' | undefined;
-  meta: protocol.DeviceMeta | undefined;
-  /** Receive time of the last reading, in epoch ms. */
-  lastSeenMs: number | undefined;
-  /** The HTTP API adds these three. */
-  silence?: SilenceLimit;
-  liveness?: Liveness;
-  /** The metrics that have stopped arriving although the device went on reporting. */
-  overdue?: string[];
-  /** The silence after which the first alert rule fires, if any does. Only in the response for a single device. */
-  alarmAfterMs?: number | undefined;
-  /** The newest value of every metric seen; null while its sensor is unavailable. */
-  metrics: Record<string, protocol.MetricValue | null>;
-  /** The name of the decoder for a device that publishes on its firmware's own topics rather than Lattice's. */
-  input?: string;
-  /**
-   * The address to which on/off commands for the device are sent. Set once the device has reported a switchable output, such as a relay.
-   */
-  address?: string;
-  /** For a device behind a bridge, commands for the address `from` go to `to`, its id. `named` has its present name. */
-  route?: { from: string; to: string; named: string };
-  /** Units by metric name, for metrics that are not in the built-in metric table. Any metric whose unit is unknown has ''. */
-  units?: Record<string, string>;
-  /** The metrics whose unit nobody has stated or confirmed, including the unknown ones. */
-  guessedUnits?: string[];
-  /** The topic of the input rule that last read the device's messages. */
-  rule?: string | undefined;
-  /** Display labels by metric: the user's label, or else the device's own name for a metric that is stored under another name. */
-  labels?: Record<string, string>;
-  /** By metric, the words shown for true and false, such as `open/closed`. The user's setting overrides the device's declaration. */
-  states?: Record<string, string>;
-  /** Each metric's role (diagnostic, counter or state) by name. Ordinary measurements have no entry. */
-  roles?: Record<string, protocol.FieldRole>;
-  /**
-   * Each numeric metric's kind, such as `total` or `measurement`, if the user or the device has stated it. Otherwise the kind is guessed
-   * from the metric's name.
-   */
-  kinds?: Record<string, protocol.NumberKind>;
-  /** Fields that were not stored as they were sent, the latest first. */
-  issues?: protocol.CountedIssue[];
-  /** The user's settings for each metric. They are already applied to `units`, `labels` and `roles`. */
-  settings?: Record<string, protocol.MetricSetting>;
-  /** By metric, the latest value as the device reported it, if calibration or the valid-range check then changed that value. */
-  raw?: Record<string, number>;
-  /** The counts of values outside their valid range, by metric. `issues` includes them. */
-  outOfRange?: Record<string, protocol.CountedIssue>;
-}
 
 /** The login and setup instructions that a gateway returns when a device is added, or its password is rotated. */
 export interface Credentials {
@@ -98,35 +51,32 @@ export interface Battery extends protocol.DeviceLabel, Pick<DeviceSnapshot, 'dev
 }
 
 export const TOTAL_HEADER = 'x-total-count';
-export const deviceFilterSchema = z.object({
-  where: protocol.whereQuerySchema,
-  state: z.enum(protocol.DEVICE_STATES).optional(),
-  battery: z
-    .union([z.literal('low'), z.coerce.number().gt(0).max(100)], 'must be `low`, or a percentage')
-    .optional()
-    .describe('`low`, or a percentage that the charge is below. A battery without a percentage passes if it is low.'),
-});
-export type DeviceFilter = z.output<typeof deviceFilterSchema>;
+const LIST_TIMEOUT_MS = 60_000;
 
 export const DEVICES = {
   list: operation(
     'GET /devices',
     'List devices with their latest values, 1,000 at a time. The headers `X-Total-Count` and `Link` give the total and the next page.',
     {
-      ...QUICK_READ,
+      console: true,
       scope: 'filter',
-      query: deviceFilterSchema.extend({
-        limit: z.coerce.number().int().min(0).optional(),
-        offset: z.coerce.number().int().min(0).optional().describe('Pages are sorted by name.'),
-        all: z
-          .preprocess((text) => text === 'true', z.boolean())
-          .optional()
-          .describe('No limit. Adds `tsMs` where known.'),
+      timeoutMs: LIST_TIMEOUT_MS,
+      query: deviceQuerySchema.extend({
         only: z.string().includes('/').optional().describe('Lists just this `SITE/DEVICE`, or `SITE/DEVICE,DEVICE`.'),
       }),
-      response: z.array(objectOf<DeviceSnapshot & protocol.DeviceSettings & { tsMs?: number }>()),
+      response: z.array(deviceSchema),
     },
   ),
+  page: operation('GET /device-list', "A page of one site's devices, with the total and notes on what is not listed.", {
+    scope: 'filter',
+    console: true,
+    timeoutMs: LIST_TIMEOUT_MS,
+    query: deviceQuerySchema.extend({
+      site: meshName.optional().describe('Another site whose devices report here, as over a bridge.'),
+      names: z.string().optional().describe('Only these devices, separated by commas. Also finds replaced sensors.'),
+    }),
+    response: devicePageSchema,
+  }),
   matching: operation('GET /device-names', 'The names of the devices that a selector matches, sorted.', {
     scope: 'filter',
     console: true,
@@ -134,9 +84,10 @@ export const DEVICES = {
     response: z.object({ site: z.string(), devices: z.array(z.string()) }),
   }),
   get: operation('GET /devices/:site/:device', 'Get one device.', {
-    ...QUICK_READ,
+    console: true,
     scope: 'device',
-    response: objectOf<DeviceSnapshot>(),
+    timeoutMs: 8_000,
+    response: deviceSchema,
   }),
   name: operation('GET /devices/:site/:device/name', "The name in a device's login and topics.", {
     scope: 'device',

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { objectOf, operation } from '../gateway-client/index.ts';
 import type { ActiveAlert, DeviceLabel } from '../protocol/index.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
-import type { DeviceSnapshot } from './devices.ts';
+import type { DeviceSnapshot } from './device-view.ts';
 
 /** Worst first. `unknown`: the site has connected, but its state has not arrived in full. */
 export const SITE_HEALTHS = ['silent', 'alert', 'warning', 'unknown', 'ok', 'invited', 'revoked'] as const;

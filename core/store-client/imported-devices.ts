@@ -29,13 +29,13 @@ export async function importedDevices(
   query: Query,
   site: string,
   isWanted: (device: string) => boolean,
-  only?: string,
+  only?: readonly string[],
 ): Promise<ImportedDevice[]> {
   // Without a time condition, InfluxDB 3 lists only the devices of the last day.
   const list = `SHOW TAG VALUES FROM ${RAW} WITH KEY = "device" WHERE "site" = '${site}' AND time > 0`;
-  const stored = only === undefined ? ((await query(list))[0]?.values ?? []).map(([, name]) => String(name)) : [only];
+  const stored = only ?? ((await query(list))[0]?.values ?? []).map(([, name]) => String(name));
   const wanted = stored.filter((name) => isMeshName(name) && isWanted(name));
-  const names = await withoutPassersBy(query, site, wanted);
+  const names = only ? wanted : await withoutPassersBy(query, site, wanted);
   const found = new Map<string, ImportedDevice>();
   for (let at = 0; at < names.length; at += DEVICES_PER_QUERY) {
     const where = ofDevices(site, names.slice(at, at + DEVICES_PER_QUERY));

@@ -1,9 +1,7 @@
 import type { FastifyInstance } from 'fastify';
-import { admitsScope, type ScopeFacts, type Sees, seesSite, visibility } from '../../core/auth/index.ts';
+import { admitsScope, type ScopeFacts, seesSite, visibility } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { locationKey } from '../../core/protocol/index.ts';
-import { filterRecords } from '../../core/structures/index.ts';
-import type { DeviceEntry } from '../devices/registry/index.ts';
 import { describeError } from './errors.ts';
 
 export interface ScopesApi {
@@ -35,21 +33,4 @@ export function applyScopes(app: FastifyInstance, scopes: ScopesApi | undefined)
       request.method === 'GET' ? { code: 'NOT_FOUND', what } : describeError(new LatticeError('USAGE', what));
     return reply.code(404).send(fault);
   });
-}
-
-/** Reduces a local device's entry to what a user with a scope may see. Undefined if the device is outside the scope. */
-export function visibleEntry(entry: DeviceEntry, sees: Sees): DeviceEntry | undefined {
-  if (!sees(entry.device)) return undefined;
-  const has = (metric: string): boolean => sees(entry.device, metric);
-  return {
-    ...filterRecords(
-      entry,
-      ['metrics', 'units', 'labels', 'states', 'roles', 'kinds', 'settings', 'raw', 'outOfRange'],
-      has,
-    ),
-    ...(entry.guessedUnits && { guessedUnits: entry.guessedUnits.filter(has) }),
-    ...(entry.rule && { rule: undefined }),
-    ...(entry.overdue && { overdue: entry.overdue.filter(has) }),
-    ...(entry.issues && { issues: entry.issues.filter(({ field }) => has(field)) }),
-  };
 }

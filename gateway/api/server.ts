@@ -14,6 +14,7 @@ import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
 import type { Answer } from '../analytics/queries/answer.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
 import { auditOperations } from './audit-hooks.ts';
 import { type ClusterApi, clusterRoutes } from './cluster.ts';
 import { type CoordinationApi, coordinationRoutes } from './coordination/routes.ts';
@@ -21,16 +22,17 @@ import { allowOrigins } from './cors.ts';
 import { acceptDelegation } from './delegation.ts';
 import { type DeliveryApi, deliveryRoutes } from './delivery.ts';
 import { type Fleet, fleetRoutes, type ShadowsApi, shadowRoutes } from './desired-state.ts';
-import { type DeviceListApi, deviceListRoutes } from './device-list.ts';
 import { fillMetrics } from './metrics.ts';
 import type { RequestAudit } from './request-audit.ts';
 import { router } from './router.ts';
-import { applyScopes } from './scopes.ts';
+import { applyScopes, type ScopesApi } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
 import { matchingShadowsRoute } from './shadows-matching.ts';
 
 /** The services behind the HTTP API. The options `fleet` and `shadows` are absent on a gateway that runs without consensus. */
-export interface ApiOptions extends ClusterApi, CoordinationApi, DeviceListApi {
+export interface ApiOptions extends ClusterApi, CoordinationApi {
+  scopes?: ScopesApi;
+  device: (site: string, device: string) => DeviceEntry | undefined;
   authenticator: Authenticator;
   status: () => Promise<GatewayStatus>;
   /** Must be cheap, since anyone may call it at any rate. */
@@ -82,7 +84,6 @@ export function createApi(options: ApiOptions): FastifyInstance {
     return { ...status, refusals: refusals.length > 0 ? refusals : undefined };
   });
   route(GATEWAY.metrics, async (_input, _request, reply) => reply.type(metrics.contentType).send(await metrics.text()));
-  deviceListRoutes(app, options);
   if (trace !== undefined) {
     route(DEVICES.rejections, ({ params }, request) => trace.rejections({ ...params, user: userOf(request) }));
     route(DEVICES.trace, ({ params, body }, request) => trace.trace({ ...params, user: userOf(request), trace: body }));

@@ -28,7 +28,7 @@ export async function replacements(
     device,
     metrics,
     lastSeenMs = 0,
-  }: { site: string; device: string; metrics: Values; lastSeenMs: number | undefined },
+  }: { site: string; device: string; metrics: Values; lastSeenMs?: number | undefined },
 ): Promise<Values> {
   const found: [string, MetricValue | null][] = [];
   for (const [metric, value] of lastSeenMs < deletion.fromMs ? [] : Object.entries(metrics)) {

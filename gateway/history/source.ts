@@ -7,6 +7,7 @@ import {
   hasPolicies,
   MetricsQlReader,
   type ReadScan,
+  type Series,
 } from '../../core/store-client/index.ts';
 import type { SiteView } from './site-view.ts';
 
@@ -17,6 +18,7 @@ type StoreAccess = Pick<SiteView, 'site' | 'store' | 'clock'>;
 /** The caller closes the readers. */
 export function openSource({ site, store, clock }: StoreAccess): {
   source: Source;
+  query: (statement: string) => Promise<Series[]>;
   readers: ReturnType<typeof createReader>[];
 } {
   const urls = new Set([store.url, ...(store.group?.members ?? []).map(({ url }) => url)]);
@@ -40,7 +42,7 @@ export function openSource({ site, store, clock }: StoreAccess): {
     first instanceof MetricsQlReader
       ? metricsQlSource(first, site)
       : influxQlSource(query, site, hasPolicies(store), scan);
-  return { source, readers };
+  return { source, query, readers };
 }
 
 /** Throws the store's error. */

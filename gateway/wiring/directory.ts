@@ -3,9 +3,10 @@ import { LatticeError, otherSiteAdvice } from '../../core/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import type { SilenceLimit } from '../../core/liveness/index.ts';
 import { isRetired } from '../../core/operations/devices.ts';
+import { factsOfListed } from '../../core/protocol/devices/listing.ts';
 import { type DeviceFacts, isProbe, matchesWhere } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
-import { DeviceLimits } from '../devices/live-state/index.ts';
+import { DeviceLimits, type Presence } from '../devices/live-state/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
 import { DeviceNames, EditLog, type NameUse } from '../edits/index.ts';
 import type { FleetParts } from './fleet.ts';
@@ -25,7 +26,7 @@ export function deviceDirectory(
   fleet: Pick<FleetParts, 'state' | 'names'>,
   registry: DeviceRegistry,
   labels: LabelMirror,
-  accounts: Pick<AccountDirectory, 'records'>,
+  accounts: Pick<AccountDirectory, 'records' | 'lockOuts'>,
 ): DeviceDirectory {
   const complete = (own: DeviceEntry): DeviceEntry | undefined =>
     fleet.state ? fleet.state.devices.complete(own) : own;
@@ -49,16 +50,14 @@ export function deviceDirectory(
   function* eachName(): Generator<string> {
     for (const each of listed()) if (each.site === ownSite && isCurrent(each)) yield each.device;
   }
-  function* byLastReading(): Generator<Listed | undefined> {
+  function* scan(): Generator<DeviceEntry | undefined> {
     const all: Listed[] = [];
     for (const each of listed()) {
       if (isCurrent(each)) all.push(each);
       yield undefined;
     }
-    yield* all.sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0));
-  }
-  function* scan(): Generator<DeviceEntry | undefined> {
-    for (const each of byLastReading()) yield each && entryIn(each.site, each.device);
+    for (const { site, device } of all.sort((one, other) => (other.lastSeenMs ?? 0) - (one.lastSeenMs ?? 0)))
+      yield entryIn(site, device);
   }
   const ofAllSites = (): DeviceEntry[] => [...scan()].filter((entry) => entry !== undefined);
   const namesBySite = new Map([[ownSite, fleet.names]]);
@@ -111,9 +110,7 @@ export function deviceDirectory(
   };
   const factsOf = (device: string): DeviceFacts => {
     const meta = fleet.state?.devices.meta(ownSite, device) ?? registry.find(ownSite, device)?.meta;
-    const model = meta?.model === 'unknown' ? undefined : meta?.model;
-    const [location, attributes] = [labels.locationOf(device), labels.attributesOf(device)];
-    return { location, attributes, area: meta?.area, model, firmware: meta?.software };
+    return factsOfListed({ meta, location: labels.locationOf(device), attributes: labels.attributesOf(device) });
   };
   const limitsOf = (entry: DeviceEntry): DeviceLimits =>
     fleet.state?.devices.limitsOf(entry) ?? new DeviceLimits(entry, [], undefined);
@@ -123,14 +120,45 @@ export function deviceDirectory(
     for (const own of accounts.records.keys())
       if (!reported.has(nameOf(own)) && hasLogin(nameOf(own))) yield nameOf(own);
   }
+  const standingOf = (device: string, lastSeenMs: number | undefined): Standing => {
+    const own = ownName(device);
+    const record = nameOf(own) === device ? accounts.records.get(own) : undefined;
+    const isRegistered = record?.role === 'device' && !record.isRemoved;
+    // A device that is seen after its removal has had its SD card flashed again.
+    if (record !== undefined && !isRegistered && (lastSeenMs ?? 0) <= record.updatedMs) return 'removed';
+    if (lastSeenMs !== undefined) return 'listed';
+    const replacedMs = fleet.names.replaced.get(device);
+    // A login that was set after the replacement belongs to a new sensor.
+    const isReplaced = replacedMs !== undefined && !(isRegistered && record.updatedMs > replacedMs);
+    return isReplaced || isRetired(device, own, lastSeenMs) ? 'replaced' : 'listed';
+  };
+  function* roster(site?: string): Generator<Member | undefined> {
+    const names = new Set<string>();
+    const ifListed = (each: Member): Member | undefined => {
+      if (each.site === ownSite) names.add(each.device);
+      const isListed = each.site !== ownSite || standingOf(each.device, each.lastSeenMs) === 'listed';
+      return isListed && !isProbe(each.device) ? each : undefined;
+    };
+    for (const each of fleet.state?.devices.presences(site) ?? []) yield ifListed(each);
+    if (site !== undefined && site !== ownSite) return;
+    // The replicated state lacks a device only if that state is full.
+    for (const own of registry.devices())
+      if (own.row.site === ownSite && own.input === undefined && !names.has(own.row.device))
+        yield ifListed(own.entry());
+    for (const logins of [accounts.records.keys(), accounts.lockOuts.keys()])
+      for (const device of logins.map((own) => nameOf(own)))
+        yield names.has(device) ? undefined : ifListed({ site: ownSite, device, isMute: true });
+  }
   return {
+    roster,
+    standingOf,
     factsOf,
     async matching(where, sees) {
       // Outdated or missing labels would select the wrong devices.
       await (where?.length ? labels.catchUp() : labels.load());
       const isWanted = (name: string): boolean =>
-        !isProbe(name) && sees?.(name) !== false && (!where?.length || matchesWhere(where, name, factsOf(name)));
-      return [...everyName()].filter(isWanted).sort();
+        sees?.(name) !== false && (!where?.length || matchesWhere(where, name, factsOf(name)));
+      return [...roster(ownSite)].flatMap((each) => (each && isWanted(each.device) ? each.device : [])).sort();
     },
     entry: (device) => entryIn(ownSite, device),
     entries: () => ofAllSites().filter(({ site }) => site === ownSite),
@@ -150,7 +178,6 @@ export function deviceDirectory(
     entryIn,
     ofAllSites,
     scan,
-    byLastReading,
     live: (device) => registry.find(ownSite, device),
     ownName,
     nameOf,
@@ -168,7 +195,15 @@ export function deviceDirectory(
   };
 }
 
+/** `isMute`: the device has no live state, and is known only by its login or its stored history. */
+export type Member = Presence & { isMute?: true };
+/** Only a `listed` device is in lists, counts and selections. `replaced`: a successor took over, and the device has not reported since. */
+export type Standing = 'listed' | 'replaced' | 'removed';
+
 export interface DeviceDirectory {
+  /** The listed devices of one site or of all, with the logins that have never reported. Undefined items let a caller pause. */
+  roster: (site?: string) => Generator<Member | undefined>;
+  standingOf: (device: string, lastSeenMs: number | undefined) => Standing;
   /** What a selector can know of a device of this site. Call `labels.load` first. */
   factsOf: (device: string) => DeviceFacts;
   /** The sorted names of this site's devices that match, including those that have a login but have never reported. */
@@ -189,8 +224,6 @@ export interface DeviceDirectory {
   ofAllSites: () => DeviceEntry[];
   /** Like `ofAllSites`, but yields the entries one by one, so that a caller can pause a long scan. The caller must skip undefined items. */
   scan: () => Generator<DeviceEntry | undefined>;
-  /** Like `scan`, but only the names. */
-  byLastReading: () => Generator<Listed | undefined>;
   /** The mutable state of a device that this gateway ingests. */
   live: (device: string) => LiveDevice | undefined;
   /** How long a device may send nothing; with `fields`, for a rule that reads only those. */

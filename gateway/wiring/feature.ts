@@ -1,7 +1,5 @@
 import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
-import type { Sees } from '../../core/auth/index.ts';
-import type { DeviceFilter } from '../../core/operations/devices.ts';
 import type { Revocable } from '../../core/operations/tokens.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
@@ -36,8 +34,6 @@ export interface Running {
   hasRules?(): boolean;
   /** Whether a user has put this device of the site away. */
   isAway?(device: string): boolean;
-  /** The names of the site's devices that pass a filter. */
-  filterDevices?(filter: DeviceFilter, sees?: Sees): Promise<string[]>;
   /** The silence after which a rule reports the device, if any does. */
   alarmAfterMs?(entry: DeviceEntry): number | undefined;
   /** Called when a device or its history changes. A returned promise is awaited. */

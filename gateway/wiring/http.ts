@@ -13,7 +13,7 @@ import { faultsOf, wholeStatus } from './status.ts';
  * Routes that are refused until this gateway has a copy of the site's shared state. Before then, they would show, edit or back up an empty
  * state.
  */
-const NEEDS_STATE = /^\/(devices|device-metrics|data|query|v1\/admin\/snapshot)/;
+const NEEDS_STATE = /^\/(devices|device-list|device-details|device-metrics|data|query|v1\/admin\/snapshot)/;
 
 /** Serves the HTTP API: the gateway's own routes and those of its features. */
 export async function listen(site: Site): Promise<{ app: FastifyInstance; url: string }> {
@@ -42,20 +42,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
       storeUp: readings.replicator.isStoreUp,
       problems: faultsOf(site),
     }),
-    devices: devices.byLastReading,
-    filtered: async (filter, sees) =>
-      ((await features.with('filterDevices')[0]?.filterDevices(filter, sees)) ?? []).map((device) => ({
-        site: config.site,
-        device,
-      })),
-    settingsOf: ({ site: name, device }) =>
-      name === config.site
-        ? { ...devices.labels.labelOf(device), attributes: devices.labels.attributesOf(device) }
-        : undefined,
     device: devices.entryIn,
-    timestampOf: (entry) => readings.live.registry.timestampOf(entry),
-    liveness: (entry) => site.livenessOf(entry),
-    alarmAfterMs: (entry) => features.with('alarmAfterMs')[0]?.alarmAfterMs(entry),
     query: (text) => fleet.query(text),
     seen: (status) => withMembership(status, cluster.membership?.status()),
     fillMetrics: (registry) => {

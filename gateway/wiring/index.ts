@@ -1,6 +1,7 @@
 export { bufferDirectoryOf } from './buffer-maintenance.ts';
 export { progressFileOf } from './checkpoints.ts';
 export type { GatewayDeps, SiteNetwork } from './deps.ts';
+export type { Member } from './directory.ts';
 export type { Feature, Finding, Running } from './feature.ts';
 export { holdsFloatingAddress } from './floating.ts';
 export { checkGatewayFormats } from './formats.ts';

@@ -2,7 +2,7 @@ import { io } from '../../../core/command/io.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { devicesCsv } from '../../../core/operations/device-batches.text.ts';
 import { DEVICE_BATCHES } from '../../../core/operations/device-batches.ts';
-import type { DeviceFilter } from '../../../core/operations/devices.ts';
+import type { DeviceFilter } from '../../../core/operations/device-view.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 /** Prints the columns that `device import` reads. */

@@ -5,7 +5,8 @@ import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { queryStore } from '../../../core/local-mesh/store-query.ts';
-import { DEVICES, type DeviceFilter, isRetired } from '../../../core/operations/devices.ts';
+import type { DeviceFilter } from '../../../core/operations/device-view.ts';
+import { DEVICES, isRetired } from '../../../core/operations/devices.ts';
 import {
   type Attributes,
   type DeviceLabel,
@@ -216,7 +217,7 @@ export async function withImported(admin: AccountAdmin, only?: string): Promise<
     const reader = createReader(target, { clock: systemClock });
     return Promise.resolve(reader.query?.(text) ?? []).finally(() => reader.close());
   };
-  const imported = await importedDevices(query, site, isWanted, only).catch(() => {
+  const imported = await importedDevices(query, site, isWanted, only === undefined ? undefined : [only]).catch(() => {
     if (outputOf(endpoints.store).isEmbedded)
       io().stderr.write('The store did not respond: imported devices are not shown.\n');
     return [];

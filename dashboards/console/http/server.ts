@@ -5,7 +5,7 @@ import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { escapeHtml } from '../../../core/bytes/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { announceProtocol, limitBodies, quotasOf } from '../../../core/net/http/index.ts';
-import { deviceFilterSchema } from '../../../core/operations/devices.ts';
+import { deviceFilterSchema } from '../../../core/operations/device-view.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';

@@ -1,6 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import { livenessOf, type SilenceLimit } from '../../../core/liveness/index.ts';
-import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
+import type { DeviceSnapshot } from '../../../core/operations/device-view.ts';
 import { isRetired } from '../../../core/operations/devices.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';
 import { DEVICES_MAX } from '../../../core/process/index.ts';
@@ -169,7 +169,7 @@ export class DeviceTable {
    * Replaces a device's state with the gateways' snapshot of it. Data from recent MQTT messages (`device.live`) takes precedence, since it
    * may be newer than the snapshot.
    */
-  restore(entry: DeviceSnapshot & { tsMs?: number }, now: Instant): void {
+  restore(entry: DeviceSnapshot & { tsMs?: number | undefined }, now: Instant): void {
     if (!this.#devices.has(entry.device) && this.#devices.size >= this.#max) return;
     const device = this.#device(entry.device, now);
     const { lastSeenMs, settings, units, kinds, roles } = entry;

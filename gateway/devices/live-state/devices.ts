@@ -59,12 +59,10 @@ import {
 
 type Doc = ReturnType<SharedState['state']['doc']> & object;
 
-export interface Presence {
-  device: string;
-  seenMs?: number | undefined;
-  isOffline?: boolean;
-  meta?: DeviceMeta | undefined;
-}
+export type Presence = Pick<
+  DeviceEntry,
+  'site' | 'device' | 'lastSeenMs' | 'availability' | 'meta' | 'input' | 'route'
+>;
 
 export class SharedDevices {
   /** Looks up the silence limit that the owner has set for a device. */
@@ -151,14 +149,23 @@ export class SharedDevices {
     }
   }
 
-  /** The little that a count of a site's devices needs. Far cheaper than `entries()`. */
-  *presences(site: string): Generator<Presence> {
-    const prefix = `${site}/`;
+  /** The little that selecting and counting devices needs, for one site or for all. Far cheaper than `entries()`. */
+  *presences(ofSite?: string): Generator<Presence> {
     for (const doc of this.#state.docs(DEVICES)) {
-      const seenMs = this.#own.unsaved(doc.key)?.lastSeenMs ?? seenMsOf(doc);
-      if (!doc.key.startsWith(prefix) || (seenMs ?? entryOf(doc, this.#settings)) === undefined) continue;
-      const [meta, availability] = [doc.leaf(META_LEAF)?.value as DeviceMeta, doc.leaf(AVAILABILITY_LEAF)?.value];
-      yield { device: doc.key.slice(prefix.length), seenMs, isOffline: availability === 'offline', meta };
+      const { site, device } = nameOf(doc);
+      if (site !== (ofSite ?? site)) continue;
+      const lastSeenMs = this.#own.unsaved(doc.key)?.lastSeenMs ?? seenMsOf(doc);
+      if ((lastSeenMs ?? entryOf(doc, this.#settings)) === undefined) continue;
+      const route = doc.leaf(ROUTE_LEAF)?.value;
+      yield {
+        site,
+        device,
+        lastSeenMs,
+        availability: doc.leaf(AVAILABILITY_LEAF)?.value as Presence['availability'],
+        meta: doc.leaf(META_LEAF)?.value as DeviceMeta | undefined,
+        input: doc.leaf(INPUT_LEAF)?.value as string | undefined,
+        route: typeof route === 'string' ? JSON.parse(route) : undefined,
+      };
     }
   }
 

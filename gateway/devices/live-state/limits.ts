@@ -113,6 +113,11 @@ export class DeviceLimits {
     return valueKindOf(metric, entry) === 'continuous' && (pace.isPeriodic || isSampled(metric, entry));
   }
 
+  /** Whether the device has reported without the metric. */
+  isLate(metric: string): boolean {
+    return this.#learned(metric).isLate;
+  }
+
   /** Whether the device has reported without an expected metric for longer than that metric's limit. */
   isOverdue(metric: string): boolean {
     const { isLate, seenMs } = this.#learned(metric);

@@ -1,10 +1,9 @@
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Pace, PaceLearner } from '../../../core/liveness/index.ts';
-import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
+import type { DeviceSnapshot } from '../../../core/operations/device-view.ts';
 import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
 import { interned } from '../../../core/structures/index.ts';
 import {
-  type BatteryScale,
   Column,
   type DeviceRow,
   deviceClockOf,
@@ -17,8 +16,6 @@ import {
 import { type STATED, sendsOnChange } from './quantity.ts';
 
 export interface DeviceEntry extends DeviceSnapshot {
-  /** Whether each battery metric is a percentage or a voltage, where its latest value alone would be ambiguous. */
-  batteries?: Record<string, BatteryScale>;
   [STATED]?: Required<Pick<DeviceSnapshot, 'units' | 'roles' | 'kinds'>>;
 }
 

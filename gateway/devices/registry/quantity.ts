@@ -1,5 +1,5 @@
 import type { ValueKind } from '../../../core/liveness/index.ts';
-import type { DeviceSnapshot } from '../../../core/operations/devices.ts';
+import type { DeviceSnapshot } from '../../../core/operations/device-view.ts';
 import {
   type Converter,
   converterOf,
@@ -10,15 +10,14 @@ import {
   unitInName,
 } from '../../../core/protocol/index.ts';
 import { markedUnit } from '../../../core/units/index.ts';
-import { type BatteryScale, isBareBattery, nextScale } from '../../series/index.ts';
+import { isBareBattery, nextScale } from '../../series/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */
 
 /** The key of an entry's units and roles without the inferred ones. It is a symbol, so that JSON omits it. */
 export const STATED: unique symbol = Symbol('stated');
 
-type FieldNotes = Pick<DeviceSnapshot, 'units' | 'roles' | 'settings' | 'input'> & {
-  batteries?: Record<string, BatteryScale>;
+type FieldNotes = Pick<DeviceSnapshot, 'units' | 'batteries' | 'roles' | 'settings' | 'input'> & {
   [STATED]?: Pick<DeviceSnapshot, 'units'>;
 };
 

@@ -11,14 +11,13 @@ import { type Feature, importedAmong, type Running, type Site, TypedLimits } fro
 import { alerts } from '../alerts/feature.ts';
 import { listBatteries } from '../alerts/index.ts';
 import { batchRoutes } from './batch-routes.ts';
-import { filterDevices } from './filter.ts';
 import { assertNoTwin } from './known-names.ts';
 import { warnOfNames } from './name-warnings.ts';
 import { reserveName } from './new-name.ts';
 import { deviceRoutes } from './routes.ts';
-import { totalsRoutes } from './totals-routes.ts';
+import { DeviceView } from './view.ts';
+import { viewRoutes } from './view-routes.ts';
 
-const SITES_LISTED_MAX = 20;
 const ADVICE = {
   devices: 'more are stored, but cost more CPU: add memory or a node',
   documents: 'further devices are stored, but not listed: remove retired ones, or raise gateway.state.docsMax',
@@ -33,6 +32,7 @@ function start(parts: Site): Running {
   const { config, clock, log, cluster, admin, collections, devices, fleet, readings, state, store, copies } = parts;
   const [{ site }, { docsMax }, { agreement }] = [config, config.state, cluster];
   const stopped = new AbortController();
+  const view = new DeviceView(parts);
   let tenure: AbortController | undefined;
   const unsubscribe = agreement?.onLeadership((token) => {
     tenure?.abort();
@@ -91,12 +91,7 @@ function start(parts: Site): Running {
         const { total, batteries } = await listBatteries(devices.entries(), sees, query);
         return { total, batteries: batteries.map((each) => ({ ...each, ...devices.labels.labelOf(each.device) })) };
       });
-      router(app)(DEVICES.matching, async ({ query, sees }) => ({
-        site,
-        devices: await filterDevices(parts, query, sees),
-      }));
-      totalsRoutes(router(app), parts, stopped.signal);
-      router(app)(DEVICES.otherSites, ({ sees }) => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX)));
+      viewRoutes(router(app), parts, view, stopped.signal);
       router(app)(DEVICES.name, async ({ params: { site, device }, query, sees }) => {
         if (query.isNew && !sees) await assertNoTwin(parts, device);
         return {
@@ -105,7 +100,6 @@ function start(parts: Site): Running {
         };
       });
     },
-    filterDevices: (filter, sees) => filterDevices(parts, filter, sees),
     findings: () => state.budget.refused.problems((key) => state.devices.hasReported(key)),
     status: () => ({
       limits: [
@@ -116,6 +110,7 @@ function start(parts: Site): Running {
       ],
     }),
     async onEdit(event) {
+      view.imported.forget();
       if (event.kind === 'move') {
         const { kind, from, to, untilMs } = event.move;
         const merge = kind === 'merge' && { isMerge: true, replaced: untilMs === undefined ? to : from };

@@ -1,40 +1,61 @@
-import { parentsOf, type Sees } from '../../../core/auth/index.ts';
-import type { DeviceFilter } from '../../../core/operations/devices.ts';
+import type { Sees } from '../../../core/auth/index.ts';
+import type { DeviceFilter, DeviceQuery } from '../../../core/operations/device-view.ts';
+import { factsOfListed, searched, sortedDevices } from '../../../core/protocol/devices/listing.ts';
+import { factOf, locationKey, matchesWhere, SIMULATOR } from '../../../core/protocol/index.ts';
 import { inSlices } from '../../../core/structures/index.ts';
-import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { batteryOf } from '../alerts/index.ts';
 import { stateReader, withAlerts } from './state.ts';
+import { DeviceView, type Row } from './view.ts';
 
-/** The sorted names of the site's devices that match a selector, and have a state and a battery's charge. */
-export async function filterDevices(
-  site: Site,
-  { where, state, battery }: DeviceFilter,
-  sees?: Sees,
-): Promise<string[]> {
-  const names = await site.devices.matching(where, sees);
-  if (state === undefined && battery === undefined) return names;
-  const firing = state && (await site.features.get(alerts)?.service?.firing(sees));
-  const [alertsOf, stateOf] = [Map.groupBy(firing ?? [], ({ device }) => device), stateReader(site)];
-  // An account that only publishes for other devices, such as zigbee2mqtt's, is not a device.
-  const hubs = new Set(state === 'never' ? site.devices.eachName().flatMap(parentsOf) : []);
-  const hasState = (name: string, entry: DeviceEntry | undefined): boolean => {
-    if (hubs.has(name)) return false;
-    if (state === undefined || state === 'alarm') return state === undefined || alertsOf.has(name);
-    const known = stateOf(name, entry?.lastSeenMs, entry?.availability === 'offline');
-    return withAlerts(known, entry?.lastSeenMs, alertsOf.get(name)) === state;
+export const isTest = ({ meta, location }: Row): boolean => meta?.manufacturer === SIMULATOR && !location;
+
+/** The sorted names of the site's devices that a change by selector applies to. Devices with only imported history are not among them. */
+export async function filterDevices(site: Site, filter: DeviceFilter, sees?: Sees): Promise<string[]> {
+  const query = { ...filter, imported: 'omit' } as const;
+  const { rows } = await new DeviceView(site).rows(query, { sees, isOperator: true }, site.config.site);
+  return (await selected(site, rows, query, sees)).map(({ device }) => device);
+}
+
+/** The rows that pass a query, in its order. */
+export async function selected(site: Site, all: Row[], query: DeviceQuery, sees?: Sees): Promise<Row[]> {
+  const { where, state, battery, search, location, tests, sort, order = 'asc' } = query;
+  const { devices, features } = site;
+  const needsAlerts = state !== undefined || sort === 'state' || sort === 'worst';
+  const firing = needsAlerts ? await features.get(alerts)?.service?.firing(sees) : [];
+  const [alertsOf, reader] = [Map.groupBy(firing ?? [], ({ device }) => device), stateReader(site)];
+  const stateOf = (row: Row) => withAlerts(reader.stateOf(row), row.lastSeenMs, alertsOf.get(row.device));
+  const hasState = (row: Row): boolean => {
+    if (state === undefined || state === 'alarm') return state === undefined || alertsOf.has(row.device);
+    return !row.isHub && (state === 'not-online' ? ['silent', 'offline'] : [state]).includes(stateOf(row));
   };
-  const hasBattery = (entry: DeviceEntry | undefined): boolean => {
+  const hasBattery = ({ site, device }: Row): boolean => {
     if (battery === undefined) return true;
+    const entry = devices.entryIn(site, device);
     const found = entry && batteryOf(entry, sees);
     return found !== undefined && (battery === 'low' || !found.isPercent ? found.isLow : found.charge < battery);
   };
-  const found: string[] = [];
-  for await (const slice of inSlices(names))
-    for (const name of slice) {
-      const entry = site.devices.entry(name);
-      if (hasState(name, entry) && hasBattery(entry)) found.push(name);
-    }
-  return found;
+  const place = location === undefined ? undefined : locationKey(location.trim());
+  const passes = (row: Row): boolean =>
+    (tests !== 'omit' || !isTest(row)) &&
+    (place === undefined || place === locationKey(factOf('location', row.device, factsOfListed(row)))) &&
+    (!where?.length || matchesWhere(where, row.device, factsOfListed(row))) &&
+    hasState(row) &&
+    hasBattery(row);
+  let rows: Row[] = [];
+  for await (const slice of inSlices(search ? searched(all, search) : all)) rows.push(...slice.filter(passes));
+  if (sort === undefined) {
+    const sign = order === 'asc' ? 1 : -1;
+    rows.sort((a, b) => ((a.site === b.site ? a.device < b.device : a.site < b.site) ? -sign : sign));
+  } else
+    rows = sortedDevices(rows, sort, order, {
+      stateOf,
+      alarms: new Map(alertsOf.keys().map((device, rank) => [device, rank])),
+      intervalMsOf({ site, device }) {
+        const entry = devices.entryIn(site, device);
+        return entry && devices.silenceOf(entry).intervalMs;
+      },
+    });
+  return tests === 'last' ? rows.sort((a, b) => Number(isTest(a)) - Number(isTest(b))) : rows;
 }

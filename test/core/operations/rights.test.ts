@@ -62,6 +62,7 @@ POST /hub/uplink/history admin console hub.backfill
 GET /jobs reader console
 POST /jobs/:name/run operator console job.run
 GET /devices reader console
+GET /device-list reader console
 GET /device-names reader console
 GET /devices/:site/:device reader console
 POST /devices/:site/:device admin console device.add

@@ -3,7 +3,6 @@ import { errorSchema, type Operation } from '../../../core/gateway-client/index.
 import { ADMIN } from '../../../core/operations/admin.ts';
 import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { FLEET } from '../../../core/operations/desired-state.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
 import { GATEWAY as STATE } from '../../../core/operations/gateway.ts';
 import { OPERATIONS } from '../../../core/operations/index.ts';
 import { ARTIFACTS, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
@@ -14,29 +13,8 @@ import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';
 import type { CopiesReport } from '../../../gateway/devices/artifacts/artifacts.ts';
 import { desiredSchema } from '../../../gateway/devices/desired-config/desired.ts';
 import type { RolledOut } from '../../../gateway/devices/multi-site/roll-out.ts';
-import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
 import { type Api, outline, type Route } from './api.ts';
 
-const device = outline<DeviceEntry>({
-  site: 'string',
-  device: 'string',
-  availability: 'string',
-  meta: 'object',
-  lastSeenMs: 'number',
-  metrics: 'object',
-  input: 'string',
-  address: 'string',
-  units: 'object',
-  labels: 'object',
-  states: 'object',
-  roles: 'object',
-  kinds: 'object',
-  issues: 'array',
-  settings: 'object',
-  raw: 'object',
-  outOfRange: 'object',
-  batteries: 'object',
-});
 const rollout = outline<RolloutView>({
   id: 'string',
   name: 'string',
@@ -69,8 +47,6 @@ const RESPONSES = new Map<Operation, z.ZodType>([
       sources: 'array',
     }),
   ],
-  [DEVICES.list, z.array(device)],
-  [DEVICES.get, device],
   [ARTIFACTS.chunk, z.unknown()],
   [ARTIFACTS.check, outline<CopiesReport>({ chunks: 'number', copiesMin: 'number', gateways: 'array' })],
   [ROLLOUTS.list, z.array(rollout)],

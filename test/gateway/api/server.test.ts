@@ -34,8 +34,6 @@ const status: GatewayStatus = {
 };
 
 let api: ReturnType<typeof createApi>;
-let names: string[];
-let built: number;
 let statusesAsked: number;
 let health: Partial<GatewayStatus>;
 const passwordHash = hashPassword('right');
@@ -43,7 +41,6 @@ beforeEach(async () => {
   const accounts = [{ username: 'operator', passwordHash: await passwordHash, role: 'operator' as const }];
   statusesAsked = 0;
   health = {};
-  [names, built] = [['d'], 0];
   api = createApi({
     authenticator: new Authenticator({ accounts, siteKey: SITE_KEY, clock: new VirtualClock() }),
     // The status changes on every call, as it does during ingestion.
@@ -59,12 +56,7 @@ beforeEach(async () => {
       gaps: async () => [],
       acknowledgeGaps: async (ids) => [...ids],
     },
-    devices: () => names.map((device) => ({ site: 'home', device })),
-    timestampOf: () => 7,
-    device(site, device) {
-      built++;
-      return { site, device, availability: 'online', meta: undefined, lastSeenMs: 9, metrics: {} };
-    },
+    device: () => undefined,
     agreement: undefined,
     clock: new VirtualClock(),
   });
@@ -86,11 +78,6 @@ describe('the API of a gateway', () => {
     },
   );
 
-  it('lists all devices with the timestamp of their last reading', async () => {
-    const response = await api.inject({ url: '/devices?all=true', headers: as('console', 'console') });
-    expect(response.json()).toMatchObject([{ device: 'd', lastSeenMs: 9, tsMs: 7 }]);
-  });
-
   it('lets only an operator acknowledge gaps', async () => {
     const post = (headers: Record<string, string>, ids: unknown) =>
       api.inject({ method: 'POST', url: '/gaps/acknowledge', headers, payload: { ids } });
@@ -111,32 +98,6 @@ describe('the API of a gateway', () => {
       }
     },
   );
-
-  it('lists a large fleet whole, and lets other work run meanwhile', async () => {
-    names = Array.from({ length: 1_500 }, (_, at) => `d${at}`);
-    const headers = as('console', 'console');
-    const response = api
-      .inject({ url: '/devices?all=true', headers })
-      .then((each) => each.json<{ device: string }[]>());
-    while (built === 0) await new Promise(setImmediate);
-    expect(built).toBeLessThan(names.length);
-    expect((await response).map(({ device }) => device)).toEqual(names);
-    expect((await api.inject({ url: '/devices', headers })).json()).toHaveLength(1_000);
-  });
-
-  it('marks a list that is cut, and pages through it while the order of readings changes', async () => {
-    names = Array.from({ length: 2_100 }, (_, at) => `d${at}`);
-    const listed: string[] = [];
-    for (let url: string | undefined = '/devices'; url; names.reverse()) {
-      const response = await api.inject({ url, headers: as('console', 'console') });
-      expect(response.headers['x-total-count']).toBe('2100');
-      listed.push(...response.json<{ device: string }[]>().map(({ device }) => device));
-      url = /<(.*)>; rel="next"/.exec(String(response.headers.link))?.[1];
-    }
-    expect(listed).toEqual(names.toSorted());
-    const { headers } = await api.inject({ url: '/devices?limit=0', headers: as('console', 'console') });
-    expect([headers['x-total-count'], headers.link]).toEqual(['2100', undefined]);
-  });
 
   it('exposes only its health to anyone', async () => {
     expect((await api.inject('/health')).json()).toEqual({

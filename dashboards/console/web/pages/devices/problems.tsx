@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { isFailure } from '../../../../../core/device/setup/report.ts';
-import type { DeviceSnapshot } from '../../../../../core/operations/devices.ts';
+import type { DeviceSnapshot } from '../../../../../core/operations/device-view.ts';
 import type { PiSetup } from '../../../../../core/operations/pi.ts';
 import { inputTone } from '../../alert-tone.ts';
 import { PAGE_ALERTS, useActiveAlerts } from '../../alerts.tsx';

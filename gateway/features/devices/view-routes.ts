@@ -1,0 +1,88 @@
+import { Readable } from 'node:stream';
+import type { FastifyRequest } from 'fastify';
+import { LatticeError } from '../../../core/errors/index.ts';
+import { urlOf, WARNING_HEADER } from '../../../core/gateway-client/index.ts';
+import type { DeviceQuery } from '../../../core/operations/device-view.ts';
+import { DEVICES, TOTAL_HEADER } from '../../../core/operations/devices.ts';
+import { TOTALS } from '../../../core/operations/totals.ts';
+import { inSlices } from '../../../core/structures/index.ts';
+import { notFound } from '../../api/errors.ts';
+import type { Route } from '../../api/router.ts';
+import type { Site } from '../../wiring/index.ts';
+import { alerts } from '../alerts/feature.ts';
+import { filterDevices, selected } from './filter.ts';
+import { deviceTotals } from './totals.ts';
+import type { DeviceView, Viewer } from './view.ts';
+
+const PAGE_SIZE = 1_000;
+const SITES_LISTED_MAX = 20;
+const JSON_TYPE = 'application/json; charset=utf-8';
+
+const viewerOf = ({ sees, identity }: FastifyRequest): Viewer => ({ sees, isOperator: identity?.role === 'operator' });
+
+/** Serves the lists and counts of devices, and single devices. */
+export function viewRoutes(route: Route, parts: Site, view: DeviceView, stopped: AbortSignal): void {
+  const { devices, config, features } = parts;
+  const otherSites = ({ sees }: Viewer): string[] => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX));
+  async function page(query: DeviceQuery, viewer: Viewer, site?: string, names?: string) {
+    const { rows: all, lacks } = await view.rows(query, viewer, site, names?.split(','));
+    const rows = await selected(parts, all, query, viewer.sees);
+    const { offset = 0, limit = query.all ? rows.length : PAGE_SIZE } = query;
+    const views = rows
+      .slice(offset, offset + limit)
+      .values()
+      .map(await view.builder(viewer, query.brief));
+    return { total: rows.length, lacks, views, next: limit > 0 && offset + limit < rows.length ? offset + limit : 0 };
+  }
+
+  route(DEVICES.list, async ({ query }, request, reply) => {
+    const isFiltered = (query.where ?? query.state ?? query.battery) !== undefined;
+    if (isFiltered && query.only) throw new LatticeError('USAGE', 'Give `only` or a filter, not both.');
+    const [site = isFiltered ? config.site : undefined, names] = query.only?.split('/') ?? [];
+    const { total, views, next } = await page(query, viewerOf(request), site, names);
+    if (next > 0) reply.header('link', `<${urlOf(DEVICES.list, { query: { ...query, offset: next } })}>; rel="next"`);
+    reply.type(JSON_TYPE).header(TOTAL_HEADER, total);
+    return Readable.from(jsonArray('[', views, ']'));
+  });
+  route(DEVICES.page, async ({ query }, request, reply) => {
+    const [viewer, { site = config.site, names }] = [viewerOf(request), query];
+    const { total, views, lacks } = await page(query, viewer, site, names);
+    const isWhole = site === config.site && names === undefined;
+    const notes = isWhole && { replacedLogins: view.replacedLogins(viewer.sees), otherSites: otherSites(viewer) };
+    reply.type(JSON_TYPE);
+    return Readable.from(
+      jsonArray(`${JSON.stringify({ total, lacks, ...notes }).slice(0, -1)},"devices":[`, views, ']}'),
+    );
+  });
+  route(DEVICES.get, async ({ params: { site, device } }, request, reply) => {
+    const [found] = device.includes(',') ? [] : (await page({}, viewerOf(request), site, device)).views;
+    if (found === undefined) return notFound(reply, `Device ${site}/${device} not found on this gateway.`);
+    // The warning about an unknown name does not know of imported devices.
+    reply.removeHeader(WARNING_HEADER);
+    return { ...found, alarmAfterMs: found.liveness && features.with('alarmAfterMs')[0]?.alarmAfterMs(found) };
+  });
+  route(DEVICES.matching, async ({ query, sees }) => ({
+    site: config.site,
+    devices: await filterDevices(parts, query, sees),
+  }));
+  route(DEVICES.otherSites, (_input, request) => otherSites(viewerOf(request)));
+
+  const totals = deviceTotals(parts, view, stopped);
+  route(TOTALS.get, ({ query, sees }) => totals(query, sees));
+  route(TOTALS.locations, async ({ sees }) => {
+    await devices.labels.load();
+    return [...new Set(devices.labels.locations().flatMap(([device, name]) => (sees?.(device) === false ? [] : name)))];
+  });
+  route(TOTALS.alarms, async ({ sees }) => {
+    const firing = await features.get(alerts)?.service?.firing(sees);
+    return { devices: [...new Set(firing?.map(({ device }) => device))] };
+  });
+}
+
+/** Streams the items of a JSON array in slices, so that a large fleet neither blocks the gateway nor needs much memory. */
+async function* jsonArray(start: string, items: Iterable<unknown>, end: string): AsyncGenerator<string> {
+  let slices = 0;
+  yield start;
+  for await (const slice of inSlices(items)) yield (slices++ === 0 ? '' : '\n,') + JSON.stringify(slice).slice(1, -1);
+  yield end;
+}

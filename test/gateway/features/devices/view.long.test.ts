@@ -1,0 +1,77 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { callGateways, gatewayRequest } from '../../../../core/gateway-client/index.ts';
+import { DEVICES } from '../../../../core/operations/devices.ts';
+import { TOTALS } from '../../../../core/operations/totals.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { TestSite } from '../../../support/in-process/index.ts';
+import { addDevices } from '../uses/site.ts';
+
+let site: TestSite;
+const page = (query: object = {}, account = site.node.endpoints) => callGateways(account, DEVICES.page, { query });
+const names = async (query: object): Promise<string> => (await page(query)).devices.map(({ device }) => device).join();
+
+beforeAll(async () => {
+  site = await TestSite.start();
+  const { node } = site;
+  for (const name of ['spare', 'zb', 'gone']) await node.cli(`device add ${name}`);
+  await addDevices(node, { t10: { location: 'Barn' }, t2: { area: 'Shed' }, 'zb.door': {}, gone: {} });
+  await node.cli('device set t10 --label Apples --attribute type=freezer');
+  await node.cli('device remove gone --yes');
+  const { store, ...account } = node.endpoints;
+  const body = Buffer.from(`reading,site=home,device=archive level=3 ${site.clock.wallMs() - 60_000}`);
+  const written = await gatewayRequest(`${store.url}/write?db=${store.db}&precision=ms`, {
+    account,
+    method: 'POST',
+    body,
+  });
+  expect(written.status).toBe(204);
+});
+afterAll(() => site.destroy());
+
+it('joins live state, accounts, labels and imported history, and agrees with a single device and the totals', async () => {
+  const { endpoints } = site.node;
+  await eventually(async () => expect(await names({})).toBe('archive,spare,t10,t2,zb,zb.door'));
+  const { devices, total } = await page();
+  expect(total).toBe(6);
+  expect(devices).toMatchObject([
+    { account: 'none', state: 'never', metrics: { level: 3 }, importedUntilMs: expect.any(Number) },
+    { account: 'registered', state: 'never', metrics: {}, topic: 'mesh/v1/home/spare/state' },
+    { account: 'derived', state: 'online', name: 'Apples', location: 'Barn', metrics: { temperature: 9 } },
+    { liveness: 'reporting', meta: { area: 'Shed' }, tsMs: expect.any(Number) },
+    { isHub: true },
+    {},
+  ]);
+  expect(await callGateways(endpoints, DEVICES.list)).toEqual(devices);
+  for (const each of devices) expect(await callGateways(endpoints, DEVICES.get, { params: each })).toMatchObject(each);
+  expect(await callGateways(endpoints, TOTALS.get)).toMatchObject({ total: 5, online: 3, never: 2 });
+  expect((await page({ brief: 'true' })).devices.map(({ state }) => state)).toEqual(devices.map(({ state }) => state));
+});
+
+it.each([
+  [{ sort: 'id', state: 'online' }, 't2,t10,zb.door'],
+  [{ sort: 'name', limit: 2 }, 't10,archive'],
+  [{ sort: 'location', order: 'desc', limit: 3 }, 't2,t10,archive'],
+  [{ search: 'appl type=freezer' }, 't10'],
+  [{ location: 'shed' }, 't2'],
+  [{ state: 'never', imported: 'omit' }, 'spare'],
+  [{ names: 't2,gone,archive,nobody' }, 'archive,t2'],
+])('selects and sorts by %j', async (query, expected) => expect(await names(query)).toBe(expected));
+
+it('links each page of GET /devices to the next', async () => {
+  const { endpoints: account } = site.node;
+  const listed: string[] = [];
+  for (let path: string | undefined = '/devices?limit=4'; path;) {
+    const response = await gatewayRequest(`${account.gateways[0]?.http}${path}`, { account });
+    expect(response.headers.get('x-total-count')).toBe('6');
+    listed.push(...(await response.json()).map(({ device }) => device));
+    path = /<(.*)>; rel="next"/.exec(response.headers.get('link') ?? '')?.[1];
+  }
+  expect(listed.join()).toBe(await names({}));
+});
+
+it("lists only a user's own devices", async () => {
+  const { password } = await site.node.json('user add ada --role reader --location Barn');
+  const ada = { ...site.node.endpoints, username: 'ada', password };
+  await eventually(async () => expect(await page({}, ada)).toMatchObject({ total: 1, devices: [{ device: 't10' }] }));
+  expect(await page({ names: 't2,spare,archive' }, ada)).toMatchObject({ total: 0, devices: [] });
+});
