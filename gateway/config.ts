@@ -7,6 +7,7 @@ import {
   withVersion,
 } from '../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
+import { LatticeError } from '../core/errors/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
 import { mainStoreSchema, outputOf } from '../core/store-client/index.ts';
@@ -14,7 +15,7 @@ import { tlsSchema } from '../core/tls/index.ts';
 import { adminConfigSchema } from './admin/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
 import { clockConfigSchema } from './clock-sync/index.ts';
-import { consensusSchema } from './cluster/bootstrap/index.ts';
+import { type ConsensusConfig, consensusSchema } from './cluster/bootstrap/index.ts';
 import { membershipConfigSchema } from './cluster/membership/index.ts';
 import { artifactsConfigSchema } from './devices/artifacts/index.ts';
 import { stateConfigSchema } from './devices/live-state/index.ts';
@@ -123,9 +124,11 @@ export const gatewayConfigSchema = z.strictObject({
     })
     .prefault({})
     .describe('Writes from the buffer to the stores.'),
-  agreement: consensusSchema.optional().describe('Consensus for leader election, locks and KV. Default: disabled.'),
-  time: clockConfigSchema.prefault({}).describe('Berkeley clock synchronization. Needs `agreement`.'),
-  membership: membershipConfigSchema.prefault({}).describe('SWIM failure detection. Needs `agreement`.'),
+  agreement: consensusSchema
+    .optional()
+    .describe('Consensus for leader election, locks and KV; required with several `members`. Default: a group of one.'),
+  time: clockConfigSchema.prefault({}).describe('Berkeley clock synchronization.'),
+  membership: membershipConfigSchema.prefault({}).describe('SWIM failure detection.'),
   state: stateConfigSchema.prefault({}).describe('CRDT fleet state replicated between gateways.'),
   jobs: jobsConfigSchema.prefault({}).describe("Schedules of the leader's jobs: cron in UTC, or `off`."),
   discovery: z
@@ -135,7 +138,7 @@ export const gatewayConfigSchema = z.strictObject({
       'MQTT discovery format. Home Assistant also reads `openhab`, without per-sensor availability. After a change, clear the old retained messages under `homeassistant/`.',
     ),
   anomalies: anomaliesConfigSchema.prefault({}).describe('Anomaly detection on readings.'),
-  artifacts: artifactsConfigSchema.prefault({}).describe('Storage of OTA releases. Needs `agreement`.'),
+  artifacts: artifactsConfigSchema.prefault({}).describe('Storage of OTA releases.'),
   retention: retentionConfigSchema
     .prefault({})
     .describe('Retention in the embedded store or InfluxDB 1.x; the same on all gateways.'),
@@ -152,6 +155,19 @@ export type GatewayConfig = z.output<typeof gatewayConfigSchema>;
 /** A gateway's broker URLs, the preferred one first. */
 export function brokersOf({ url, urls }: GatewayConfig['broker']): string[] {
   return [...new Set(url === undefined ? urls : [url, ...urls])];
+}
+
+/** The configured consensus, or else a Raft group of this gateway alone. Throws CONFIG_INVALID if it shares the shards with others. */
+export function consensusOf({ id, members, agreement }: GatewayConfig): ConsensusConfig {
+  if (agreement !== undefined) return agreement;
+  if (members.some((member) => member !== id))
+    throw new LatticeError(
+      'CONFIG_INVALID',
+      `Several gateways (${members.join(', ')}) need \`agreement\`. Stop them all, give each an \`agreement\` section that lists them all, and start them together; they keep their data. See "Run gateways on several machines" in docs/hand-written.md.`,
+    );
+  const group = consensusSchema.parse({ driver: 'raft', listen: { port: 0 } });
+  // No other gateway connects, so the member needs no real address.
+  return Object.assign(group, { members: [{ name: id, address: '127.0.0.1:0', role: 'voter' }] });
 }
 
 export function otherSitesOf({ agreement }: GatewayConfig): readonly { site: string; linkKey: string }[] {

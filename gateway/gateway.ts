@@ -8,7 +8,7 @@ import { delay, repeatAligned } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
 import { openLog } from '../core/wal/index.ts';
 import type { Consensus } from './cluster/bootstrap/index.ts';
-import { type GatewayConfig, withStoreAccount } from './config.ts';
+import { consensusOf, type GatewayConfig, withStoreAccount } from './config.ts';
 import { COLLECTIONS } from './features/collections.ts';
 import { FEATURES } from './features/index.ts';
 import { gatewayHealth } from './health.ts';
@@ -29,7 +29,7 @@ import {
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
 
 export interface GatewayService extends Service {
-  agreement: Consensus | undefined;
+  agreement: Consensus;
   features: Site['features'];
   switches: Site['switches'];
   requestAudit: Site['requestAudit'];
@@ -42,6 +42,7 @@ export async function startGateway(
   features: readonly Feature[] = FEATURES,
 ): Promise<GatewayService> {
   const config = withStoreAccount(given);
+  consensusOf(config);
   await useEncryption(config);
   trustConfigured(config.tls);
   await makePrivateDirectory(config.dataDir);

@@ -1,7 +1,7 @@
 import { residentBytes } from '../core/process/index.ts';
 import { type GatewayHealth, type GatewayStatus, isMaster } from '../core/protocol/index.ts';
 
-export function gatewayHealth(status: GatewayStatus, atMs: number): GatewayHealth {
+export function gatewayHealth(status: Omit<GatewayStatus, 'agreement'>, atMs: number): GatewayHealth {
   const { account, buffer, latencyMs } = status;
   return {
     kind: 'gateway',
@@ -27,7 +27,7 @@ export function gatewayHealth(status: GatewayStatus, atMs: number): GatewayHealt
   };
 }
 
-function clockHealth({ id, time }: GatewayStatus): Partial<GatewayHealth> {
+function clockHealth({ id, time }: Pick<GatewayStatus, 'id' | 'time'>): Partial<GatewayHealth> {
   if (time === undefined) return {};
   return {
     timeKind: time.kind,

@@ -15,9 +15,9 @@ type Placement = Pick<DeviceFacts, 'location' | 'attributes'>;
 /** The devices' labels, locations, attributes and silence limits, mirrored from the KV store once `load` has been called. */
 export class LabelMirror {
   isLoaded = false;
-  /** Whether the labels are current, or at least restored from the saved copy. Also true on a gateway without a KV store. */
+  /** Whether the labels are current, or at least restored from the saved copy. */
   isKnown = false;
-  readonly #deps: () => FollowDeps | undefined;
+  readonly #deps: () => FollowDeps;
   readonly #labels = new Map<string, DeviceLabel>();
   readonly #limitsMs = new Map<string, number>();
   readonly #attributes = new Map<string, Attributes>();
@@ -28,8 +28,7 @@ export class LabelMirror {
   /** Every change after the revision `from`, up to `to`. */
   #recent = { from: 0, to: -1, changes: [] as [revision: number, device: string][] };
 
-  /** `deps` is called by `load`, and returns undefined on a gateway without a KV store. */
-  constructor(deps: () => FollowDeps | undefined) {
+  constructor(deps: () => FollowDeps) {
     this.#deps = deps;
   }
 
@@ -82,11 +81,11 @@ export class LabelMirror {
     const deps = this.#deps();
     const [, head] = await Promise.all([
       this.load(),
-      deps?.group.range({ key: HEAD_KEY }, { timeoutMs: QUORUM_WAIT_MS }).catch(() => undefined),
+      deps.group.range({ key: HEAD_KEY }, { timeoutMs: QUORUM_WAIT_MS }).catch(() => undefined),
     ]);
     const isBehind = (): boolean => this.#recent.to < (head?.keyValues[0]?.modRevision ?? -1);
-    const untilMs = (deps?.clock.monotonicMs() ?? 0) + CATCH_UP_MS;
-    while (deps && isBehind() && deps.clock.monotonicMs() < untilMs)
+    const untilMs = deps.clock.monotonicMs() + CATCH_UP_MS;
+    while (isBehind() && deps.clock.monotonicMs() < untilMs)
       await waitAtMost(deps.clock, untilMs - deps.clock.monotonicMs(), this.#applied.promise);
     if (!this.isKnown || isBehind())
       throw new LatticeError(
@@ -97,8 +96,6 @@ export class LabelMirror {
 
   async #run(onAttempt: () => void): Promise<void> {
     const deps = this.#deps();
-    this.isKnown = deps === undefined;
-    if (deps === undefined) return onAttempt();
     const apply = ({ records, changed }: Followed): void => {
       this.isKnown = true;
       for (const key of changed) {

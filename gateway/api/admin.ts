@@ -33,7 +33,7 @@ interface BackupParts extends Pick<admin.SnapshotSources, 'shared' | 'sources'> 
 export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & { timeZone?: () => string }): void {
   const { config, authenticator, agreement, shared, sources, clock } = api;
   const { siteKey } = config;
-  const { required, assertAdmin, describe, accountSite } = adminAccess(config);
+  const { assertAdmin, describe, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
   const meshDir = config.admin?.meshDir;
   const managedDir = (advice: string): string => {
@@ -48,7 +48,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
   backupRoutes(route, api);
   route(SITE.describe, async ({ sees }) => {
     const timeZone = api.timeZone?.();
-    const site = describe(agreement === undefined || (await agreement.status()).leader !== undefined, timeZone);
+    const site = describe((await agreement.status()).leader !== undefined, timeZone);
     // A user with a scope gets only the time zone, since input rules and trusted accounts may name devices outside the scope.
     return sees ? { ...site, settings: { gateway: { timeZone } } } : site;
   });
@@ -66,7 +66,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
   route(ADMIN.enrol, async ({ body: key, user }) => {
     // Names the audit author after both user and key, since an author has one key and a user may have several machines.
     const name = `${user}@${key.publicKey.slice(0, 8)}`;
-    await enrolAuthor({ group: required(agreement, 'agreement').coordinator, clock }, siteKey, { name, key });
+    await enrolAuthor({ group: agreement.coordinator, clock }, siteKey, { name, key });
     return { name };
   });
   route(ADMIN.devicePassword, ({ body: { device, issue } }) => ({
@@ -86,7 +86,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
   });
   route(ADMIN.snapshot, async ({ user }, { ip }) => {
     const site = { meshDir: managedDir('docs/backup.md says how to back it up'), siteKey, shared, sources };
-    const log = required(auditLogOf(api), 'agreement');
+    const log = auditLogOf(api);
     await auditedTransaction(log, { act: ADMIN.snapshot.audit, details: { by: user, from: ip } });
     const records = await admin.snapshotSite({ ...site, coordinator: log.group });
     return Readable.from(records).map((record) => `${JSON.stringify(record)}\n`);

@@ -15,15 +15,14 @@ import type { Consensus } from '../cluster/bootstrap/index.ts';
 const ENTRY_AGE_MS_MAX = 600_000;
 
 export interface AuditParts {
-  /** Undefined on a gateway without consensus. */
-  agreement: Consensus | undefined;
+  agreement: Consensus;
   /** Signs this gateway's audit entries. */
-  author?: AuditAuthor | undefined;
+  author: AuditAuthor;
   clock: Clock;
 }
 
 export function auditLogOf({ agreement, author, clock }: AuditParts) {
-  return agreement && author && { group: agreement.coordinator, clock, author };
+  return { group: agreement.coordinator, clock, author };
 }
 
 export function actorOf({ identity, delegation }: FastifyRequest): Record<string, string> {
@@ -36,7 +35,7 @@ export async function callersEntry(
   request: FastifyRequest,
 ): Promise<AuditEntry | undefined> {
   const sequence = Number(request.headers[ENTRY_HEADER]);
-  const entry = agreement && (await entryAt(agreement.coordinator, sequence).catch(() => undefined));
+  const entry = await entryAt(agreement.coordinator, sequence).catch(() => undefined);
   // A remote user's author name ends in the start of its key.
   const isOwn = entry?.author.replace(/@[\da-f]{8}$/, '') === request.identity?.username;
   return entry && isOwn && Math.abs(clock.wallMs() - entry.atMs) < ENTRY_AGE_MS_MAX ? entry : undefined;
@@ -49,8 +48,8 @@ export function failureOf(act: string, sequence: number | undefined, error: unkn
 }
 
 /**
- * Writes a request's audit event before the operation runs. Resolves with a function that records a failure, or undefined on a
- * gateway without consensus.
+ * Writes a request's audit event before the operation runs. Resolves with a function that records a failure, or undefined if the
+ * operation has no event.
  */
 export async function beginAudit(
   parts: AuditParts,
@@ -59,7 +58,7 @@ export async function beginAudit(
   act = request.routeOptions.config.operation?.audit,
 ) {
   const log = auditLogOf(parts);
-  if (log === undefined || act === undefined) return undefined;
+  if (act === undefined) return undefined;
   const who = actorOf(request);
   const entered = await auditedTransaction(log, { act, details: { ...details, ...who } });
   if (!entered.succeeded) throw new LatticeError('COORDINATION_REJECTED', 'The audit entry could not be written.');

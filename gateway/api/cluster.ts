@@ -1,7 +1,6 @@
 import { LatticeError } from '../../core/errors/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { ClockStatus, JobsView, ShardsView, TimeTarget } from '../../core/protocol/index.ts';
-import { notFound } from './errors.ts';
 import type { Route } from './router.ts';
 
 export interface TimeService {
@@ -22,29 +21,24 @@ interface JobsApi {
   runNow(name: string): { startedAtMs: number };
 }
 
-/** The cluster services behind the API. Each is undefined on a gateway that does not run it. */
+/** The cluster services behind the API. */
 export interface ClusterApi {
-  time?: TimeService | undefined;
-  shards?: ShardsApi | undefined;
-  jobs?: JobsApi | undefined;
+  time: TimeService;
+  shards: ShardsApi;
+  jobs: JobsApi;
 }
 
 export function clusterRoutes(route: Route, { time, shards, jobs }: ClusterApi): void {
-  const noTime = 'Clock synchronization is not running on this gateway.';
-  route(GATEWAY.time, (_input, _request, reply) => time?.status() ?? notFound(reply, noTime));
-  route(GATEWAY.setTime, ({ body }, _request, reply) => time?.set(body.to) ?? notFound(reply, noTime));
-  const noShards = 'This gateway uses static shard assignment.';
-  route(GATEWAY.shards, (_input, _request, reply) => shards?.view() ?? notFound(reply, noShards));
-  if (shards !== undefined) {
-    route(GATEWAY.setWeight, async ({ params: { gateway }, body: { weight } }) => {
-      if (!shards.view().members.includes(gateway)) {
-        throw new LatticeError('COORDINATION_REJECTED', `${gateway} is not one of the gateways that share the shards.`);
-      }
-      await shards.setWeight(gateway, weight);
-      return { gateway, weight };
-    });
-  }
-  if (jobs === undefined) return;
+  route(GATEWAY.time, () => time.status());
+  route(GATEWAY.setTime, ({ body }) => time.set(body.to));
+  route(GATEWAY.shards, () => shards.view());
+  route(GATEWAY.setWeight, async ({ params: { gateway }, body: { weight } }) => {
+    if (!shards.view().members.includes(gateway)) {
+      throw new LatticeError('COORDINATION_REJECTED', `${gateway} is not one of the gateways that share the shards.`);
+    }
+    await shards.setWeight(gateway, weight);
+    return { gateway, weight };
+  });
   route(GATEWAY.jobs, () => jobs.view());
   route(GATEWAY.runJob, ({ params }) => jobs.runNow(params.name));
 }

@@ -60,8 +60,7 @@ export class RequestAudit {
     act = request.routeOptions.config.operation?.audit,
   ): Promise<(error: unknown) => Promise<unknown>> {
     const { staff } = request.routeOptions.config.operation ?? {};
-    if (act === undefined || !auditLogOf(this.#parts) || (await this.#isEntered(request, details)))
-      return async () => {};
+    if (act === undefined || (await this.#isEntered(request, details))) return async () => {};
     if ([...this.#pending].filter((each) => each.act === act).length >= PENDING_MAX) {
       // What staff may do, such as stopping a pump, can be urgent.
       if (!staff) throw new LatticeError('COORDINATION_UNAVAILABLE', 'Too many audit entries wait for a quorum.');
@@ -127,8 +126,8 @@ export class RequestAudit {
   #append(act: Act, onCommit?: (sequence: number) => unknown): Promise<void> {
     const log = auditLogOf(this.#parts);
     const attempt = async (): Promise<void> => {
-      const outcome = log && (await auditedTransaction(log, act).catch((error: unknown) => this.#report(error)));
-      if (!outcome?.succeeded) return;
+      const outcome = await auditedTransaction(log, act).catch((error: unknown) => this.#report(error));
+      if (!outcome.succeeded) return;
       this.#isFailing = false;
       this.#pending.delete(act);
       onCommit?.(outcome.entry.sequence);

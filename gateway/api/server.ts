@@ -29,7 +29,7 @@ import { applyScopes, type ScopesApi } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
 import { matchingShadowsRoute } from './shadows-matching.ts';
 
-/** The services behind the HTTP API. The options `fleet` and `shadows` are absent on a gateway that runs without consensus. */
+/** The services behind the HTTP API. */
 export interface ApiOptions extends ClusterApi, CoordinationApi {
   scopes?: ScopesApi;
   device: (site: string, device: string) => DeviceEntry | undefined;
@@ -42,9 +42,9 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   /** Throws QUERY_INVALID. */
   query?: ((text: string) => Answer) | undefined;
   fillMetrics?: (registry: Registry) => void;
-  fleet?: Fleet | undefined;
-  shadows?: ShadowsApi | undefined;
-  matching?: (where: string[]) => Promise<{ site: string; devices: string[] }>;
+  fleet: Fleet;
+  shadows: ShadowsApi;
+  matching: (where: string[]) => Promise<{ site: string; devices: string[] }>;
   delivery?: DeliveryApi;
   trace?: { rejections(inquiry: Inquiry): Promise<DeviceRejections>; trace(inquiry: Inquiry): Promise<TraceView> };
   allowedOrigins?: () => readonly string[] | undefined;
@@ -89,8 +89,8 @@ export function createApi(options: ApiOptions): FastifyInstance {
     route(DEVICES.trace, ({ params, body }, request) => trace.trace({ ...params, user: userOf(request), trace: body }));
   }
   if (runQuery !== undefined) route(GATEWAY.query, ({ query }) => runQuery(query.q));
-  if (fleet !== undefined) fleetRoutes(app, fleet);
-  if (shadows !== undefined) shadowRoutes(app, shadows, options.device);
+  fleetRoutes(app, fleet);
+  shadowRoutes(app, shadows, options.device);
   matchingShadowsRoute(app, options);
   if (delivery !== undefined) deliveryRoutes(route, delivery);
   clusterRoutes(route, options);

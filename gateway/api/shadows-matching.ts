@@ -14,7 +14,6 @@ export function matchingShadowsRoute(
   app: FastifyInstance,
   { fleet, shadows, matching, device: entryOf }: ApiOptions,
 ): void {
-  if (!fleet || !shadows || !matching) return;
   router(app)(SHADOWS.updateMatching, async ({ body: { where, state, dryRun }, user }) => {
     parseShadowRequest({ state });
     const { site, devices } = await matching(where);

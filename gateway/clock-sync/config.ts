@@ -11,7 +11,7 @@ const listen = z.strictObject({
   port: port.describe('UDP port.'),
 });
 
-/** Clock synchronisation between a site's gateways. Applies only to gateways with consensus enabled (the `agreement` setting). */
+/** Clock synchronisation between a site's gateways. */
 export const clockConfigSchema = z.strictObject({
   roundMs: z.int().min(100).max(60_000).default(CLOCK_NODE_DEFAULTS.roundMs).describe('Interval between sync rounds.'),
   stableBackoff: z

@@ -1,4 +1,3 @@
-import { LatticeError } from '../../core/errors/index.ts';
 import { Collection } from './collection.ts';
 import type { CollectionDeps, Declaration, NameChange, Ref } from './declaration.ts';
 import { followName, type Release, refsOf, releaseName } from './names.ts';
@@ -11,14 +10,14 @@ export interface Use {
   refs: Ref[];
 }
 
-/** A site's collections of user-defined records, such as alert rules, in the KV store. A gateway without consensus has none. */
+/** A site's collections of user-defined records, such as alert rules, in the KV store. */
 export class Collections {
-  readonly deps: CollectionDeps | undefined;
+  readonly deps: CollectionDeps;
   readonly #byPrefix = new Map<string, Collection>();
 
-  constructor(declarations: readonly Declaration[], deps: CollectionDeps | undefined) {
+  constructor(declarations: readonly Declaration[], deps: CollectionDeps) {
     this.deps = deps;
-    if (deps) for (const declaration of declarations) this.add(new Collection(declaration, deps));
+    for (const declaration of declarations) this.add(new Collection(declaration, deps));
   }
 
   get all(): Collection[] {
@@ -34,15 +33,9 @@ export class Collections {
     return collection;
   }
 
-  /** Throws CONFIG_INVALID without consensus. */
   of<T>(declaration: Declaration<T>): Collection<T> {
-    if (this.deps)
-      return (
-        (this.#byPrefix.get(declaration.prefix) as Collection<T>) ?? this.add(new Collection(declaration, this.deps))
-      );
-    throw new LatticeError(
-      'CONFIG_INVALID',
-      "This needs `agreement` in the gateway's configuration; see docs/hand-written.md.",
+    return (
+      (this.#byPrefix.get(declaration.prefix) as Collection<T>) ?? this.add(new Collection(declaration, this.deps))
     );
   }
 

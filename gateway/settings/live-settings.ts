@@ -38,10 +38,9 @@ export class LiveSettings {
 
   /**
    * Starts following the site's settings in the replicated KV store, and waits up to COPY_WAIT_MS for this gateway's locally saved copy to
-   * be applied. Without a KV store (`group`), only the gateway's configuration and the defaults apply.
+   * be applied.
    */
-  async open(group: Coordinator | undefined): Promise<void> {
-    if (group === undefined) return this.#apply([], 'current');
+  async open(group: Coordinator): Promise<void> {
     this.#group = group;
     const { config, clock } = this.#options;
     const { signal } = this.#stopped;

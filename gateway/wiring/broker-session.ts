@@ -58,9 +58,9 @@ export class BrokerSession {
       connector: this.connector,
       gatewayId: config.id,
       password: loginPassword(config.siteKey, 'gateway', config.id),
-      shards: site.fixedShards,
+      shards: [],
       onSubscribed: (shards) => {
-        site.shards?.service.subscribed(shards);
+        site.shards.service.subscribed(shards);
         site.readings.feed.restart();
       },
       onClosed: () => this.feed.disconnected(),
@@ -113,10 +113,10 @@ export class BrokerSession {
     const of = parseShardTopic(topic);
     if (of === undefined) return undefined;
     if (FED_KINDS.has(parseMeshTopic(of.topic)?.kind ?? '')) {
-      return shards?.mirrored.has(of.shard) ? undefined : intake.take(topic, payload);
+      return shards.mirrored.has(of.shard) ? undefined : intake.take(topic, payload);
     }
     if (!owns(of.shard)) return undefined;
-    const answer = cluster.time?.answer(topic, payload);
+    const answer = cluster.time.answer(topic, payload);
     // Publishes the time response without a retry, since a device that gets none asks again.
     if (answer !== undefined) this.send(answer.topic, Buffer.from(answer.payload));
     // A health report refused by a full buffer is dropped without closing the connection; the next follows in seconds.

@@ -9,7 +9,7 @@ import { type AuditAuthor, selfEnrolling } from '../cluster/audit-log/index.ts';
 import { type Consensus, openConsensus } from '../cluster/bootstrap/index.ts';
 import { type Membership, openMembership } from '../cluster/membership/index.ts';
 import { Collections, type Declaration, engineOptions } from '../collections/index.ts';
-import type { GatewayConfig } from '../config.ts';
+import { consensusOf, type GatewayConfig } from '../config.ts';
 import { openSites, type Sites } from '../devices/multi-site/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
 import { LiveSettings } from '../settings/index.ts';
@@ -27,7 +27,7 @@ export class ClusterParts {
   /** Tracks whether `meshClock` can be trusted, and when it was stepped. */
   readonly timeTrust: StepLog;
   readonly settings: LiveSettings;
-  collections = new Collections([], undefined);
+  collections!: Collections;
   readonly #declarations: readonly Declaration[];
   #agreement: Consensus | undefined;
   #author: AuditAuthor | undefined;
@@ -52,12 +52,9 @@ export class ClusterParts {
     this.settings = new LiveSettings({ config, defaultZone, clock: this.meshClock, log: deps.log });
   }
 
-  /**
-   * Whether the gateway knows the site's synchronized time. Always true if consensus is not configured, as the machine's clock is used
-   * then.
-   */
+  /** Whether the gateway knows the site's synchronized time. */
   get knowsTime(): boolean {
-    return this.#config.agreement === undefined || this.#time?.isKnown === true;
+    return this.#time?.isKnown === true;
   }
 
   /** Whether mesh time may be far behind, as after a boot without a real-time clock. */
@@ -71,40 +68,39 @@ export class ClusterParts {
     return { clock: this.meshClock, uncertaintyMs: () => this.#time?.uncertaintyMs() ?? Number.POSITIVE_INFINITY };
   }
 
-  /** This getter and the following ones return undefined if consensus is not configured, and before `open`. */
-  get agreement(): Consensus | undefined {
-    return this.#agreement;
+  get agreement(): Consensus {
+    return this.#agreement as Consensus;
   }
 
-  get author(): AuditAuthor | undefined {
-    return this.#author;
+  get author(): AuditAuthor {
+    return this.#author as AuditAuthor;
   }
 
-  get sites(): Sites | undefined {
-    return this.#sites;
+  get sites(): Sites {
+    return this.#sites as Sites;
   }
 
-  get time(): ClockService | undefined {
-    return this.#time;
+  get time(): ClockService {
+    return this.#time as ClockService;
   }
 
-  get membership(): Membership | undefined {
-    return this.#membership;
+  get membership(): Membership {
+    return this.#membership as Membership;
   }
 
-  get leaderTasks(): LeaderTasks | undefined {
-    return this.#leaderTasks;
+  get leaderTasks(): LeaderTasks {
+    return this.#leaderTasks as LeaderTasks;
   }
 
   async open(store: TimeSeriesStore, topics: TimeTopics, readings: OwnReadings): Promise<void> {
     await this.#openConsensus(store, readings);
-    await this.settings.open(this.#agreement?.coordinator);
+    await this.settings.open(this.agreement.coordinator);
     await this.#openClock(topics);
   }
 
-  timeService(): TimeService | undefined {
-    const time = this.#time;
-    return time && { status: () => time.status(), set: async (to) => time.set(to) };
+  timeService(): TimeService {
+    const { time } = this;
+    return { status: () => time.status(), set: async (to) => time.set(to) };
   }
 
   fillMetrics(registry: Registry): void {
@@ -129,8 +125,8 @@ export class ClusterParts {
   }
 
   async #openConsensus(store: TimeSeriesStore, readings: OwnReadings): Promise<void> {
-    const { agreement: config, id, site, siteKey, dataDir, members } = this.#config;
-    if (config === undefined) return;
+    const config = consensusOf(this.#config);
+    const { id, site, siteKey, dataDir, members } = this.#config;
     const own = { name: id, site, siteKey, dataDir, members, ...engineOptions(this.#declarations) };
     const agreement = await openConsensus(config, { ...this.#deps, ...own, stamps: this.stamps });
     this.#agreement = agreement;
@@ -172,8 +168,7 @@ export class ClusterParts {
 
   async #openClock(topics: TimeTopics): Promise<void> {
     const { time: config, id, site, siteKey, previousSiteKeys, dataDir, members } = this.#config;
-    const agreement = this.#agreement;
-    if (agreement === undefined) return;
+    const { agreement } = this;
     const own = { site, name: id };
     const time = new ClockService({
       config,

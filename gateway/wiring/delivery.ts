@@ -1,6 +1,5 @@
 import { addedRuleSchema, bySpecificity, createInputRouter, withRules } from '../../core/inputs/index.ts';
-import { type DeliveryGap, type DeliveryStatus, type ReadingAccount, sumAccounts } from '../../core/protocol/index.ts';
-import { wholeAccount } from '../pipeline/accounting/index.ts';
+import type { DeliveryGap, DeliveryStatus } from '../../core/protocol/index.ts';
 import { isCounted, type Readable } from '../pipeline/buffer/index.ts';
 import {
   type Choice,
@@ -129,12 +128,5 @@ export class Delivery {
 
   discardLetters(choice: Choice): Promise<number> {
     return discard(this.#options.letters, choice);
-  }
-
-  /** Totals the delivery counts (stored, buffered, dropped and so on) of all readings that this gateway has ingested. */
-  account(shards: readonly number[]): ReadingAccount {
-    const { dedupIndex, tally, delivery } = this.#options.recovered;
-    const plain = shards.map((shard) => delivery.plainAccount(shard));
-    return sumAccounts([wholeAccount(dedupIndex, tally, this.#readings.intake.counters), ...plain]);
   }
 }

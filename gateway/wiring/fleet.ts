@@ -80,9 +80,8 @@ export class FleetParts implements DeviceNotes {
     return this.#state?.shared;
   }
 
-  /** Undefined without consensus. */
-  get shadows(): Shadows | undefined {
-    return this.#shadows?.shadows;
+  get shadows(): Shadows {
+    return (this.#shadows as ShadowService).shadows;
   }
 
   get gatherer(): Gatherer | undefined {
@@ -192,15 +191,14 @@ export class FleetParts implements DeviceNotes {
     if (this.#gatherer !== undefined) fillStatisticsMetrics(registry, this.#gatherer.leftOut);
   }
 
-  status(): StateStatus | undefined {
-    return this.#state?.status();
+  status(): StateStatus {
+    return (this.#state as FleetState).status();
   }
 
   #startShadows({ shared, devices }: FleetState): void {
     const { config, deps, cluster, broker, owns } = this.#options;
     const isOwner = (ofSite: string, device: string): boolean => owns(shardOf(ofSite, device));
     const { agreement, author, meshClock } = cluster;
-    if (agreement === undefined || author === undefined) return;
     this.#shadows = new ShadowService({
       site: config.site,
       shared,

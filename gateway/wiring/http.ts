@@ -44,20 +44,20 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     }),
     device: devices.entryIn,
     query: (text) => fleet.query(text),
-    seen: (status) => withMembership(status, cluster.membership?.status()),
+    seen: (status) => withMembership(status, cluster.membership.status()),
     fillMetrics: (registry) => {
       for (const each of [cluster, fleet, ...features.with('fillMetrics')]) each.fillMetrics(registry);
     },
-    fleet: cluster.sites && renamedFleet(cluster.sites, site),
-    shadows: fleet.shadows && renamedShadows(fleet.shadows, site),
+    fleet: renamedFleet(cluster.sites, site),
+    shadows: renamedShadows(fleet.shadows, site),
     matching: async (where) => ({ site: config.site, devices: await devices.matching(where) }),
     time: cluster.timeService(),
-    shards: site.shards?.service,
+    shards: site.shards.service,
     delivery: readings.delivery,
     jobs: cluster.leaderTasks,
   });
   app.addHook('preHandler', async ({ routeOptions }) => {
-    if (site.shards?.settings.hasCopy === false && NEEDS_STATE.test(routeOptions.url ?? ''))
+    if (!site.shards.settings.hasCopy && NEEDS_STATE.test(routeOptions.url ?? ''))
       throw new LatticeError('SETTINGS_NOT_LOADED', `${id} is waiting for the site's settings.`);
   });
   const sources = features.with('backup').map((each) => () => each.backup());
@@ -65,7 +65,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     ...admin,
     shared,
     sources,
-    backups: cluster.leaderTasks?.backups,
+    backups: cluster.leaderTasks.backups,
     timeZone: () => site.decoding.timeZone,
   });
   storeRoutes(app, config, admin.clock, () => site.connected?.directory && site.connected.has, site.expiry);
@@ -90,7 +90,7 @@ function renamedShadows(shadows: Shadows, { devices }: Site): Pick<Shadows, 'get
 }
 
 /** Translates renamed devices to the names under which their desired settings are stored. The response uses the request's names. */
-function renamedFleet(sites: NonNullable<ApiOptions['fleet']>, { devices: { ownName } }: Site): typeof sites {
+function renamedFleet(sites: ApiOptions['fleet'], { devices: { ownName } }: Site): typeof sites {
   return {
     status: () => sites.status(),
     desired: (site, device) => sites.desired(site, ownName(device, site)),

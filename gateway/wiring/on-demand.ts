@@ -25,7 +25,7 @@ export function onDemand<T extends Loaded>(
   key: string,
   load: (value: string) => Promise<T | undefined>,
 ): OnDemand<T> {
-  const group = cluster.agreement?.coordinator;
+  const group = cluster.agreement.coordinator;
   const stopping = new AbortController();
   let running = new AbortController();
   let current: T | undefined;
@@ -56,18 +56,17 @@ export function onDemand<T extends Loaded>(
   }
   const apply = (value: string | undefined): Promise<void> => enqueue(() => replace(value));
 
-  if (group !== undefined)
-    void follow({ group, clock, log }, { key }, stopping.signal, {
-      unloaded: 'wait',
-      saved: ({ records }) => void apply(records.get(key)?.value),
-      current: ({ records }) => apply(records.get(key)?.value),
-    });
+  void follow({ group, clock, log }, { key }, stopping.signal, {
+    unloaded: 'wait',
+    saved: ({ records }) => void apply(records.get(key)?.value),
+    current: ({ records }) => apply(records.get(key)?.value),
+  });
   const parts = (): Hooks[] => current?.parts ?? [];
   return {
     get current() {
       return current;
     },
-    refresh: async () => apply((await group?.get(key))?.value).then(() => current),
+    refresh: async () => apply((await group.get(key))?.value).then(() => current),
     observe(batch, from, to) {
       if (current !== undefined) for (const part of current.parts) part.observe?.(batch, from, to);
     },

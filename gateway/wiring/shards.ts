@@ -55,20 +55,18 @@ export class ShardParts {
   #covering: Timer | undefined;
   readonly #stopListening: () => void;
 
-  /** Call it after consensus is open. Resolves with undefined on a gateway without consensus. */
-  static async open(options: ShardPartsOptions): Promise<ShardParts | undefined> {
-    const { agreement } = options.cluster;
-    if (agreement === undefined) return undefined;
+  /** Call it after consensus is open. */
+  static async open(options: ShardPartsOptions): Promise<ShardParts> {
     const mapFile = join(options.config.dataDir, MAP_FILE);
-    return new ShardParts(options, agreement, mapFile, await loadMap(mapFile));
+    return new ShardParts(options, mapFile, await loadMap(mapFile));
   }
 
   private constructor(
     { config, deps, cluster, readings, shared, client }: ShardPartsOptions,
-    agreement: NonNullable<ClusterParts['agreement']>,
     mapFile: string,
     savedMap: ShardMap | undefined,
   ) {
+    const { agreement } = cluster;
     const { coordinator, transport } = agreement;
     const { intake, recovered, buffer } = readings;
     this.#readings = readings;

@@ -5,7 +5,6 @@ import { Authenticator, type Authority } from '../../core/auth/index.ts';
 import { createInputs } from '../../core/inputs/index.ts';
 import { type Liveness, livenessOf, type SilenceLimit } from '../../core/liveness/index.ts';
 import type { DecodeOptions } from '../../core/protocol/index.ts';
-import { SHARD_COUNT, shardPreference, shardsOwnedBy } from '../../core/protocol/index.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { editDevices, LabelMirror } from '../admin/index.ts';
 import { type AdminApi, adminAccess, type Expiry, RequestAudit } from '../api/index.ts';
@@ -69,18 +68,15 @@ export class Site {
   readonly readings: Readings;
   readonly devices: DeviceDirectory;
   readonly scopes: Scopes;
-  /** This gateway's shards under static sharding. */
-  readonly fixedShards: number[];
   readonly startedMs: number;
-  /** Undefined under static sharding. */
-  shards: ShardParts | undefined;
+  shards!: ShardParts;
   /** Asks the site's other gateways and its brokers about a device or topic. Set by `open`. */
   inspector!: SiteInspector;
   /** Set by `open`. */
   requestAudit!: RequestAudit;
   /** Set by the hub feature as it starts. */
   connected: ConnectedSites | undefined;
-  /** Set by the automations feature as it starts. Undefined without consensus. */
+  /** Set by the automations feature as it starts. */
   switches: Switches | undefined;
   /** Counts the readings that a retention deletes. Set by the problems feature as it starts. */
   expiry: Expiry | undefined;
@@ -114,7 +110,6 @@ export class Site {
       this.decoding.timeZone = this.settings.current.timeZone;
     });
     this.startedMs = clock.monotonicMs();
-    this.fixedShards = shardsOwnedBy(config.id, config.members);
     this.authenticator = new Authenticator({ ...config, clock });
     const { directory } = this.authenticator;
     this.#accounts = followAccounts({ ...config, directory, brokers: brokersOf(config.broker), clock, log });
@@ -169,22 +164,18 @@ export class Site {
       accountsReady: (accounts, signal) => awaitBridgeRecords(this, accounts, this.#accounts.isBehind, signal),
       feedClient: this.broker.feed,
       owns: this.owns,
-      beforeCommit: () => this.shards?.watermarks.publish(),
+      beforeCommit: () => this.shards.watermarks.publish(),
     });
-    const labels = new LabelMirror(() => cluster.agreement && { ...deps, group: cluster.agreement.coordinator });
+    const labels = new LabelMirror(() => ({ ...deps, group: cluster.agreement.coordinator }));
     this.devices = deviceDirectory(config.site, this.fleet, this.readings.live.registry, labels, directory);
     this.scopes = new Scopes(config.site, () =>
-      this.shards?.settings.hasCopy === false
-        ? undefined
-        : { labels, settings: this.state.settings, names: this.fleet.names },
+      !this.shards.settings.hasCopy ? undefined : { labels, settings: this.state.settings, names: this.fleet.names },
     );
   }
 
   /** Whether this gateway ingests the devices of a shard. */
   readonly owns = (shard: number): boolean =>
-    this.shards === undefined
-      ? this.fixedShards.includes(shard)
-      : this.shards.settings.hasCopy && this.shards.service.roles.of(shard) === 'owner';
+    this.shards?.settings.hasCopy === true && this.shards.service.roles.of(shard) === 'owner';
 
   /** A device's silence limit, and its state by that limit now. */
   livenessOf(entry: DeviceEntry): { silence: SilenceLimit; liveness: Liveness; overdue?: string[] } {
@@ -263,8 +254,8 @@ export class Site {
       shared: this.state.shared,
       client: broker.client,
     });
-    if (this.shards !== undefined) broker.client.setShards(this.shards.service.wanted);
-    cluster.leaderTasks?.start();
+    broker.client.setShards(this.shards.service.wanted);
+    cluster.leaderTasks.start();
     this.inspector = new SiteInspector({
       config,
       clock: this.clock,
@@ -273,9 +264,7 @@ export class Site {
       watch: readings.watch,
       feed: broker.feed,
       agreement: cluster.agreement,
-      owners: () =>
-        this.shards?.service.roles.entries.map(({ owner }) => owner) ??
-        Array.from({ length: SHARD_COUNT }, (_, shard) => shardPreference(shard, config.members)[0] ?? ''),
+      owners: () => this.shards.service.roles.entries.map(({ owner }) => owner),
       lastSeenMs: (site, device) => devices.entryIn(site, devices.nameOf(device, site))?.lastSeenMs,
       pollOf: (site, device) => devices.entryIn(site, devices.nameOf(device, site))?.meta?.poll,
       unread: this.inputs.unread,
@@ -284,15 +273,15 @@ export class Site {
 
   /** Connects to a broker and begins to ingest. */
   async start(): Promise<void> {
-    this.cluster.leaderTasks?.startJobs();
-    await this.shards?.migrate(this);
+    this.cluster.leaderTasks.startJobs();
+    await this.shards.migrate(this);
     this.#accounts.start();
     this.broker.client.start();
     this.readings.start();
-    const loaded = this.shards?.start();
-    this.readings.feed.start((unreachableMs) => this.shards?.settings.mayFetch(unreachableMs) !== false);
+    const loaded = this.shards.start();
+    this.readings.feed.start((unreachableMs) => this.shards.settings.mayFetch(unreachableMs));
     // Waits briefly for a new gateway to receive the site's settings, so that `lattice status` normally succeeds right after startup.
-    if (loaded && !this.shards?.settings.hasCopy) await waitAtMost(this.clock, SETTINGS_WAIT_MS, loaded);
+    if (!this.shards.settings.hasCopy) await waitAtMost(this.clock, SETTINGS_WAIT_MS, loaded);
   }
 
   /** Stops the features, and then the services in reverse dependency order. One failure does not keep the others from flushing. */
@@ -308,7 +297,7 @@ export class Site {
       ...features.shutdown('close'),
       () => this.devices.labels.stop(),
       () => this.#accounts.stop(),
-      () => this.shards?.stop(),
+      () => this.shards.stop(),
       () => readings.stop(),
       closeApi,
       () => this.requestAudit.stop(),

@@ -9,7 +9,7 @@ import type { Site } from './site.ts';
 
 /** The problems that a restart may fix, which are the only ones that fail `/health`. */
 export function faultsOf({ readings, cluster }: Site): Finding[] {
-  const errors = [readings.fault, cluster.agreement?.failure].filter((error) => error !== undefined);
+  const errors = [readings.fault, cluster.agreement.failure].filter((error) => error !== undefined);
   return errors.map((error) => {
     const errno = error instanceof Error ? errnoOf(error.cause) : undefined;
     return { code: codeOf(error), reason: messageOf(error), subject: {}, ...(errno && { values: { errno } }) };
@@ -22,42 +22,35 @@ export function faultsOf({ readings, cluster }: Site): Finding[] {
  */
 export async function wholeStatus(site: Site, { syncs = true } = {}): Promise<GatewayStatus> {
   const { config, cluster, readings, features } = site;
-  const [agreement] = await Promise.all([cluster.agreement?.status(), readings.feed.refresh({ syncs })]);
-  const status: GatewayStatus = {
+  const [agreement] = await Promise.all([cluster.agreement.status(), readings.feed.refresh({ syncs })]);
+  return {
     ...localStatus(site),
+    agreement: withMembership(agreement, cluster.membership.status()),
     delivery: readings.delivery.status(),
     refusals: [...site.state.budget.quotas.refusals(), ...readings.delivery.letters.quota.refusals()],
     problems: [
-      ...ofPart(config.id, [
-        ...faultsOf(site),
-        ...(site.shards?.settings.problems() ?? []),
-        ...readings.retimer.problems(),
-      ]),
+      ...ofPart(config.id, [...faultsOf(site), ...site.shards.settings.problems(), ...readings.retimer.problems()]),
       ...features.with('findings').flatMap((each) => each.findings()),
       ...ofPart(config.id, damageProblems(config.dataDir)),
-      ...(cluster.agreement?.problems ?? []),
-      ...(cluster.sites?.problems() ?? []),
-      ...(cluster.leaderTasks?.problems ?? []),
+      ...(cluster.agreement.problems ?? []),
+      ...cluster.sites.problems(),
+      ...cluster.leaderTasks.problems,
     ],
     ...joinedStatus(features.with('status')),
   };
-  return agreement ? { ...status, agreement: withMembership(agreement, cluster.membership?.status()) } : status;
 }
 
 /** The part of the status that needs no request to another process. */
-export function localStatus(site: Site): GatewayStatus {
+export function localStatus(site: Site): Omit<GatewayStatus, 'agreement'> {
   const { config, cluster, readings } = site;
   const { replicator, outputs, delivery, live } = readings;
   const { time, membership } = cluster;
   const state = site.fleet.status();
   delivery.noteDrained();
-  const sharding = site.shards?.status();
-  const repairs = cluster.leaderTasks?.repairs ?? [];
+  const sharding = site.shards.status();
+  const { repairs } = cluster.leaderTasks;
   const { refusal } = readings;
-  const account =
-    sharding === undefined
-      ? delivery.account(site.fixedShards)
-      : sumAccounts([sharding.own, ...sharding.owned.map((owned) => owned.account)]);
+  const account = sumAccounts([sharding.own, ...sharding.owned.map((owned) => owned.account)]);
   return {
     id: config.id,
     site: config.site,
@@ -68,11 +61,11 @@ export function localStatus(site: Site): GatewayStatus {
     stores: outputs.status(),
     ...(repairs.length === 0 ? {} : { repairs }),
     deadLetters: delivery.letters.size,
-    shards: sharding?.owned.map(({ shard }) => shard) ?? site.fixedShards,
+    shards: sharding.owned.map(({ shard }) => shard),
     devices: live.registry.size,
     account,
     written: { ...readings.recovered.tally.written },
-    ...(sharding === undefined ? {} : { sharding }),
+    sharding,
     buffer: {
       readings: account.buffered,
       bytes: readings.buffer.log.bytes,
@@ -82,9 +75,9 @@ export function localStatus(site: Site): GatewayStatus {
     },
     stream: live.stream.status(),
     latencyMs: outputs.latency.percentiles(),
-    ...(membership === undefined ? {} : { membership: membership.status() }),
-    ...(time === undefined ? {} : { time: time.status() }),
-    ...(state === undefined ? {} : { state }),
+    membership: membership.status(),
+    time: time.status(),
+    state,
   };
 }
 

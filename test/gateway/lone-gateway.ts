@@ -8,7 +8,7 @@ import { systemClock } from '../../core/time/index.ts';
 import { gatewayConfigSchema } from '../../gateway/config.ts';
 import { startGateway } from '../../gateway/gateway.ts';
 import { cleanup, SITE, SITE_KEY } from '../broker/support/harness.ts';
-import { freePorts } from '../support/free-port.ts';
+import { freePort } from '../support/free-port.ts';
 
 export const OPERATOR = { username: 'ann', password: 'right' };
 
@@ -20,7 +20,7 @@ export async function gatewayAt(
 ) {
   const dataDir = await mkdtemp(join(tmpdir(), 'lattice-gateway-'));
   cleanup(() => rm(dataDir, { recursive: true, force: true }));
-  const [port, dead] = (await freePorts(2)) as [number, number];
+  const dead = await freePort();
   const accounts = [
     { username: OPERATOR.username, passwordHash: await hashPassword(OPERATOR.password), role: 'operator' },
   ];
@@ -34,11 +34,6 @@ export async function gatewayAt(
     http: { port: 0 },
     broker: { url: `mqtt://127.0.0.1:${brokerPort}` },
     store: { url: `http://127.0.0.1:${dead}`, database: 'none' },
-    agreement: {
-      driver: 'raft',
-      listen: { port },
-      members: [{ name: 'gateway-1', address: `127.0.0.1:${port}` }],
-    },
     ...overrides,
   });
   const deps = { clock: systemClock, random: systemRandom(), log: pino({ level: 'silent' }) };

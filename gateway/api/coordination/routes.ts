@@ -6,7 +6,6 @@ import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { type Act, auditedTransaction, auditLogLines, checkedAppend } from '../../cluster/audit-log/index.ts';
 import { type AuditParts, actorOf, auditLogOf, callersEntry } from '../audit.ts';
-import { sendError } from '../errors.ts';
 import { requireOperator, router } from '../router.ts';
 import { callOptions, changeOptions, rangeOf } from './requests.ts';
 import { checkNotReserved, visibleTo } from './reserved.ts';
@@ -29,20 +28,14 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     const watches = quotasOf(scope).of('KV watches', WATCHES_MAX);
 
     scope.addHook('preClose', async () => closing.abort());
-    // Every method but GET needs the operator role. As a hook, this also covers HEAD and the catch-all route below.
+    // Every method but GET needs the operator role. As a hook, this also covers HEAD.
     scope.addHook('onRequest', async (request) => void (request.method === 'GET' || requireOperator(request)));
-    if (agreement === undefined) {
-      scope.all('/*', { errorHandler: sendError }, () => {
-        throw new LatticeError('COORDINATION_UNAVAILABLE', 'Consensus is not running on this gateway.');
-      });
-      return;
-    }
     const { coordinator } = agreement;
     const optionsOf = ({ headers }: FastifyRequest) => changeOptions(coordinator, headers);
     /** Writes an audit log entry for a membership change, unless the caller has. */
     const audit = async (request: FastifyRequest, name: string, details: Act['details']): Promise<void> => {
       const [log, entry] = [auditLogOf(api), await callersEntry(api, request)];
-      if (log === undefined || (entry?.act.startsWith('gateway.') && entry.details['name'] === name)) return;
+      if (entry?.act.startsWith('gateway.') && entry.details['name'] === name) return;
       await auditedTransaction(log, { act: COORDINATION.members.audit, details: { ...details, ...actorOf(request) } });
     };
 

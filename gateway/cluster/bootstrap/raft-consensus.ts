@@ -4,12 +4,12 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, recordDamage } from '../../../core/files/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { consensusCauseOf } from '../../../core/protocol/status/consensus-status.ts';
-import { delay } from '../../../core/time/index.ts';
+import { delay, untilDone } from '../../../core/time/index.ts';
 import { GroupNode, type MemberChange, type ReplicaStatus } from '../consensus/index.ts';
 import { GroupMachine } from '../coordination/drivers/log/index.ts';
 import { RaftCoordinator } from '../coordination/drivers/raft/index.ts';
 import type { Coordinator } from '../coordination/index.ts';
-import type { TcpTransport, Transport } from '../transport/index.ts';
+import { isAddress, type TcpTransport, type Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';
@@ -30,6 +30,8 @@ export class RaftConsensus implements Consensus {
   readonly #group: GroupNode;
   /** Configured member addresses, which override the replicated ones. */
   readonly #addresses: ReadonlyMap<string, string>;
+  /** This gateway's address in its configuration, if it is listed there. */
+  readonly #ownAddress: string | undefined;
   readonly #leadership = new Leadership();
   readonly #stopped = new AbortController();
   #failure: unknown;
@@ -41,6 +43,7 @@ export class RaftConsensus implements Consensus {
     this.#options = options;
     const configured = config.addresses === 'configured' ? config.members : [];
     this.#addresses = new Map(configured.map(({ name: member, address }) => [member, address]));
+    this.#ownAddress = config.members.find((member) => member.name === name)?.address;
     const isAlone = [...options.members, ...config.members.map((member) => member.name)].every((it) => it === name);
     const address = isAlone ? config.members[0]?.address : undefined;
     this.#transport = connectionsOf(config, options);
@@ -185,6 +188,16 @@ export class RaftConsensus implements Consensus {
 
   #onRole({ role, term }: ReplicaStatus): void {
     this.#leadership.set(role === 'StateLeader' ? term : undefined);
+    if (role === 'StateLeader') void this.#registerAddress();
+  }
+
+  /** A group that began without `agreement` has no address for its member. Gateways that join later need the one that is configured now. */
+  async #registerAddress(): Promise<void> {
+    const [{ name, clock }, address = ''] = [this.#options, this.#ownAddress];
+    const own = this.#group.status?.members.find((member) => member.name === name);
+    if (own === undefined || isAddress(own.address) || !isAddress(address)) return;
+    const register = () => this.#group.changeMembers([{ change: 'add', name, address, role: 'voter' }], RETRY_MS);
+    await untilDone(clock, RETRY_MS, register, this.#stopped.signal);
   }
 
   #onFailed(error: unknown): void {

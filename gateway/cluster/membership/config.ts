@@ -12,7 +12,7 @@ const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits,
 const port = z.int().min(0).max(65_535);
 const place = { host: z.string().min(1).describe('Gateway host.'), port: port.min(1).describe('UDP port.') };
 
-/** Failure detection among a site's gateways. Applies only to gateways that have `agreement` configured. */
+/** Failure detection among a site's gateways. */
 export const membershipConfigSchema = z
   .strictObject({
     listen: z

@@ -5,7 +5,7 @@ import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
 import { type DeviceMeta, deviceKey, isProbe, type StateStatus, type Values } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
-import { type Clock, HlcClock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import { guessesUnits } from '../../../core/units/assumed.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
@@ -50,8 +50,7 @@ export interface FleetStateOptions {
   /** This gateway's name. */
   name: string;
   dataDir: string;
-  /** The site's consensus service. If undefined, the state is not shared with other gateways. */
-  agreement: Consensus | undefined;
+  agreement: Pick<Consensus, 'transport' | 'onMembers' | 'onLeadership'>;
   /** No other gateway has a copy of the state. */
   isAlone?: boolean;
   otherSites: readonly string[];
@@ -90,14 +89,14 @@ export class FleetState {
   readonly #options: FleetStateOptions;
   readonly #lastValues: LastValues;
   readonly #fieldNotes: FieldNotes;
-  readonly #link: GatewayLink | undefined;
+  readonly #link: GatewayLink;
   readonly #stops: (() => void)[] = [];
   #members: string[] = [];
   #isLeader = false;
   #stopHearingSites: (() => void) | undefined;
   #loggedFullMs = Number.NEGATIVE_INFINITY;
 
-  private constructor(options: FleetStateOptions, shared: SharedState, link: GatewayLink | undefined) {
+  private constructor(options: FleetStateOptions, shared: SharedState, link: GatewayLink) {
     this.#options = options;
     this.shared = shared;
     this.#link = link;
@@ -155,18 +154,16 @@ export class FleetState {
 
   /** Rejects if the disk is unusable. */
   static async open(options: FleetStateOptions): Promise<FleetState> {
-    const { config, site, name, dataDir, agreement, siteLink, clock, stamps, random, log } = options;
-    const transport = agreement?.transport;
+    const { config, site, name, dataDir, agreement, siteLink, clock, random, log } = options;
+    const { transport } = agreement;
     let members: string[] = [name];
     let opened: FleetState | undefined;
-    const link =
-      transport &&
-      new GatewayLink({
-        transport,
-        log,
-        onMessage: (from, message) => opened?.shared.receive(from, message),
-        onRefused: (_from, reason) => opened?.shared.noteRefused(reason),
-      });
+    const link = new GatewayLink({
+      transport,
+      log,
+      onMessage: (from, message) => opened?.shared.receive(from, message),
+      onRefused: (_from, reason) => opened?.shared.noteRefused(reason),
+    });
     const directory = join(dataDir, 'state');
     const shared = await SharedState.open({
       site,
@@ -182,10 +179,10 @@ export class FleetState {
       beforeExport: () => {
         if (opened !== undefined) opened.#lastValues.flush();
       },
-      hlc: transport?.hlc ?? new HlcClock(stamps),
+      hlc: transport.hlc,
       link: {
         send: (to, message) => {
-          if (!to.startsWith('site/')) link?.send(to, message);
+          if (!to.startsWith('site/')) link.send(to, message);
           // Checks leadership again, since it may have changed while the message waited for a disk sync.
           else if (opened?.speaksForSite) siteLink?.send(to, message);
         },
@@ -197,9 +194,7 @@ export class FleetState {
       isAgreed: (replica) => members.some((member) => replica.startsWith(`${site}/${member}~`)),
     });
     opened = new FleetState(options, shared, link);
-    if (agreement !== undefined) {
-      opened.#stops.push(agreement.onMembers((names) => (members = names)));
-    }
+    opened.#stops.push(agreement.onMembers((names) => (members = names)));
     return opened;
   }
 
@@ -210,12 +205,8 @@ export class FleetState {
 
   start(): void {
     const { agreement } = this.#options;
-    this.#link?.start();
+    this.#link.start();
     this.shared.start();
-    if (agreement === undefined) {
-      this.shared.setPeers([], []);
-      return;
-    }
     const { transport } = agreement;
     this.#stops.push(
       agreement.onMembers((names) => {
@@ -237,7 +228,7 @@ export class FleetState {
     this.#lead(false);
     this.#lastValues.stop();
     await this.shared.stop();
-    this.#link?.stop();
+    this.#link.stop();
   }
 
   /** Call when a device's values or last-seen time have changed. `change` is a bit mask of CHANGE flags. */
@@ -454,7 +445,7 @@ export class FleetState {
 
   #peers(): string[] {
     const { name, agreement, otherSites } = this.#options;
-    const up = this.#members.filter((member) => member !== name && agreement?.transport.isUp(member) === true);
+    const up = this.#members.filter((member) => member !== name && agreement.transport.isUp(member));
     return this.#isLeader ? [...up, ...otherSites.map(siteName)] : up;
   }
 

@@ -26,7 +26,7 @@ export const addresses: Feature = { name: 'addresses', start };
 
 function start(site: Site): Running | undefined {
   const [{ clock, config, devices, log }, { network }, { agreement }] = [site, site.deps, site.cluster];
-  if (!network || !agreement || isTrialFolder(config.admin?.meshDir ?? config.dataDir)) return undefined;
+  if (!network || isTrialFolder(config.admin?.meshDir ?? config.dataDir)) return undefined;
   // Taken before the first reading, since the devices that do come back would make all others look long gone after a downtime.
   const lossAtStart = lossNow(site);
   const servedSinceStart = new Set(network().given);

@@ -39,7 +39,7 @@ export class DowntimeWatch {
     const upMs = this.#site.deps.clock.monotonicMs() - this.#startedMs;
     if (previous === undefined) return { upMs, lastRanMs: undefined };
     const startMs = this.#site.clock.wallMs() - upMs;
-    const savedMs = Math.max(previous.atMs, this.#site.cluster.time?.savedMs ?? 0);
+    const savedMs = Math.max(previous.atMs, this.#site.cluster.time.savedMs ?? 0);
     return {
       upMs,
       lastRanMs: this.#seenMs.reduce((last, atMs) => (atMs > last && atMs < startMs ? atMs : last), savedMs),

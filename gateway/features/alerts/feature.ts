@@ -28,64 +28,61 @@ const FULL_PERCENT = 99.9;
 /** Extracts the id of an embedded store from an output name of the form `embedded ID/...`. */
 const EMBEDDED = /^embedded ([^/]+)\//;
 
-/** Anomaly detection, and on a gateway with consensus the users' alert rules. */
-export const alerts: Feature<Running & { service: AlertService | undefined }> = {
+/** Anomaly detection, and the users' alert rules. */
+export const alerts: Feature<Running & { service: AlertService }> = {
   name: 'alerts',
   start(site) {
     const { config, broker, state } = site;
     const anomalies = new Alerts({ gatewayId: config.id, config: config.anomalies, publish: broker.publish });
     const service = createService(site, anomalies);
-    const engine = service?.engine;
-    state.settings.onChange(() => engine?.watcher.reindex());
+    const { engine } = service;
+    state.settings.onChange(() => engine.watcher.reindex());
     site.readings.onShardsLost.push((shards) => anomalies.forget(shards));
-    for (const each of service?.collections.all ?? []) site.collections.add(each);
+    for (const each of service.collections.all) site.collections.add(each);
     void site.devices.labels.load();
-    engine?.start();
+    engine.start();
     return {
       service,
       routes: (app) => alertRoutes(app, service, site.devices.inPath, site),
       observe(batch, from, to) {
-        engine?.excursions.note(batch, from, to);
-        if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
+        engine.excursions.note(batch, from, to);
+        if (engine.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
         else anomalies.noteBatch(batch, from, to);
       },
       observeUnstored(batch, index) {
-        if (engine?.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, index, index + 1, anomalies);
+        if (engine.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, index, index + 1, anomalies);
       },
       status() {
         const [used, max] = [anomalies.detector?.devices ?? 0, config.anomalies.devicesMax];
         const advice = 'more are not monitored: raise gateway.anomalies.devicesMax';
-        return { alerts: engine?.status(), limits: [{ name: 'devices in anomaly detection', used, max, advice }] };
+        return { alerts: engine.status(), limits: [{ name: 'devices in anomaly detection', used, max, advice }] };
       },
-      hasRules: () => (engine?.mirror.rules.size ?? 0) > 0,
-      isAway: (device) => engine?.mirror.away.has(device) === true,
+      hasRules: () => engine.mirror.rules.size > 0,
+      isAway: (device) => engine.mirror.away.has(device),
       alarmAfterMs(entry) {
-        if (!engine || entry.site !== config.site || engine.mirror.away.has(entry.device)) return undefined;
+        if (entry.site !== config.site || engine.mirror.away.has(entry.device)) return undefined;
         const monitors = (field: string): boolean => anomalies.detector?.monitors(field) === true;
         return alarmAfterMs([...engine.mirror.rules.values()], entry, site.devices, monitors);
       },
       onEdit: (event) => followEdit(event, config.site, service, anomalies),
-      findings: () =>
-        engine === undefined
-          ? []
-          : [
-              ...engine.findings(),
-              ...clockFindings(site.readings.live.registry.devices(), engine.directory, site.clock.wallMs()),
-            ],
+      findings: () => [
+        ...engine.findings(),
+        ...clockFindings(site.readings.live.registry.devices(), engine.directory, site.clock.wallMs()),
+      ],
       fillMetrics(registry) {
         anomalies.fillMetrics(registry);
-        fillAlertMetrics(registry, engine?.status());
+        fillAlertMetrics(registry, engine.status());
       },
-      close: () => engine?.stop(),
+      close: () => engine.stop(),
     };
   },
 };
 
-async function followEdit(event: EditEvent, site: string, service: AlertService | undefined, { detector }: Alerts) {
+async function followEdit(event: EditEvent, site: string, service: AlertService, { detector }: Alerts) {
   if (event.kind === 'moveSeen') {
     const { from, to, untilMs } = event.move;
     detector?.move(site, from, untilMs === undefined ? to : undefined);
-  } else if (event.kind === 'replace') await service?.engine.noteReplaced(event.move, event.replacement);
+  } else if (event.kind === 'replace') await service.engine.noteReplaced(event.move, event.replacement);
   else if (event.kind === 'forget') detector?.move(event.site, event.device);
   else if (event.kind === 'delete') {
     const { entry, isDeleted } = event;
@@ -95,10 +92,9 @@ async function followEdit(event: EditEvent, site: string, service: AlertService 
   }
 }
 
-function createService(site: Site, anomalies: Alerts): AlertService | undefined {
+function createService(site: Site, anomalies: Alerts): AlertService {
   const { config, deps, clock, state, readings, owns } = site;
   const { agreement, author, timeTrust } = site.cluster;
-  if (agreement === undefined || author === undefined) return undefined;
   const { delivery } = readings.recovered;
   const downtime = new DowntimeWatch(site);
   let percent: number | undefined;
@@ -183,7 +179,7 @@ function createService(site: Site, anomalies: Alerts): AlertService | undefined 
           .map(([broker]) => `${broker} acknowledges with one copy`),
         diskPercent: percent,
         isDiskFull: isDiskFull(),
-        hasHandedOver: site.shards?.service.hasHandedOver || undefined,
+        hasHandedOver: site.shards.service.hasHandedOver || undefined,
         ...(await downtime.report()),
         losses: gaps.map(({ node, cause, toMs }) => ({ node, cause, atMs: toMs })),
       };

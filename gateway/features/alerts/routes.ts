@@ -1,5 +1,4 @@
 import type { FastifyInstance } from 'fastify';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertRule } from '../../../core/protocol/alerts/alert-rules.ts';
 import { router } from '../../api/router.ts';
@@ -13,31 +12,27 @@ import { alertWriteBacks, timed, withSilences } from './write-back.ts';
 
 export function alertRoutes(
   app: FastifyInstance,
-  alerts: AlertService | undefined,
+  service: AlertService,
   inPath: (params: { site: string; device: string }) => string,
   site: Pick<Site, 'config' | 'clock' | 'devices' | 'settings'>,
 ): void {
   const { config, clock, devices } = site;
   const route = router(app, { invalid });
-  const service = (): AlertService => {
-    if (alerts !== undefined) return alerts;
-    throw new LatticeError('CONFIG_INVALID', 'Alerts need `agreement` in the gateway configuration.');
-  };
-  const recordOf = (name: string) => service().collections.of(ALERT_RULES).get(name);
+  const recordOf = (name: string) => service.collections.of(ALERT_RULES).get(name);
   const shown = (rule: AlertRule, user: string): AlertRule => TypedLimits.shown(site, rule, user);
   const warned = (saved: AlertRule, user: string): AlertRule => ({
     ...shown(saved, user),
-    warnings: [...saved.warnings, ...shortWaits(service().engine.mirror.rules.get(saved.name), devices)],
+    warnings: [...saved.warnings, ...shortWaits(service.engine.mirror.rules.get(saved.name), devices)],
   });
   const back = alertWriteBacks(service, { config, clock });
   route(ALERTS.view, async ({ sees, query, user }, { identity }) => {
-    const view = await service().view(sees, query.units, identity, query);
+    const view = await service.view(sees, query.units, identity, query);
     return { ...view, rules: view.rules.map((rule) => shown(rule, user)) };
   });
-  route(ALERTS.active, ({ sees, query }) => service().active(query, sees));
-  route(ALERTS.rules, async ({ sees, user }) => (await service().rules(sees)).map((rule) => shown(rule, user)));
-  route(ALERTS.history, ({ query, sees }) => service().history(query, sees));
-  route(ALERTS.ofMetric, ({ query, sees }) => service().ofMetric(query, sees));
+  route(ALERTS.active, ({ sees, query }) => service.active(query, sees));
+  route(ALERTS.rules, async ({ sees, user }) => (await service.rules(sees)).map((rule) => shown(rule, user)));
+  route(ALERTS.history, ({ query, sees }) => service.history(query, sees));
+  route(ALERTS.ofMetric, ({ query, sees }) => service.ofMetric(query, sees));
   route(
     ALERTS.add,
     async ({ body: { silences, recurringSilences, ...typed }, user }) => {
@@ -47,7 +42,7 @@ export function alertRoutes(
       const body = limits.rule(typed, known);
       limits.checkRule({ until: null, ...body }, known);
       const lists = { silences: silences?.map((each) => timed(each, clock.wallMs())), recurringSilences };
-      return warned(await withSilences(service(), await service().add(body, user), lists, user), user);
+      return warned(await withSilences(service, await service.add(body, user), lists, user), user);
     },
     back.rule,
   );
@@ -55,7 +50,7 @@ export function alertRoutes(
     const body = (await TypedLimits.of(site, { ...typed, user })).rule(typed);
     const { source, readers } = openSource({ ...config, clock });
     try {
-      return await service().preview(body, { source, isCancelled: () => reply.raw.destroyed });
+      return await service.preview(body, { source, isCancelled: () => reply.raw.destroyed });
     } finally {
       for (const reader of readers) reader.close();
     }
@@ -64,21 +59,21 @@ export function alertRoutes(
     const known = await recordOf(params.name);
     const limits = await TypedLimits.of(site, { ...known?.selector, ...body, user });
     limits.checkRule(body, known);
-    return warned(await service().edit(params.name, limits.rule(body, known), user), user);
+    return warned(await service.edit(params.name, limits.rule(body, known), user), user);
   });
-  route(ALERTS.remove, ({ params, user }) => service().remove(params.name, user));
+  route(ALERTS.remove, ({ params, user }) => service.remove(params.name, user));
   route(
     ALERTS.silence,
     ({ params, body, user, sees }, { identity }) =>
-      service().silence(params.name, timed(body, clock.wallMs()), user, sees, identity?.role === 'staff'),
+      service.silence(params.name, timed(body, clock.wallMs()), user, sees, identity?.role === 'staff'),
     back.silence,
   );
-  route(ALERTS.unsilence, ({ params, query, user, sees }) => service().unsilence(params.name, user, query, sees));
-  route(ALERTS.ack, ({ params, body, user, sees }) => service().acknowledge(params.name, body, user, sees));
-  route(ALERTS.away, ({ params, body, user }) => service().setAway(inPath(params), body.isAway, user));
-  route(ALERTS.heartbeat, () => service().heartbeat());
-  route(ALERTS.setHeartbeat, ({ body, user }) => service().setHeartbeat(body, user), back.heartbeat);
-  route(ALERTS.removeHeartbeat, ({ user }) => service().removeHeartbeat(user));
-  route(ALERTS.testHeartbeat, ({ user }) => service().testHeartbeat(user));
-  route(ALERTS.test, ({ params, user }) => service().test(params.name, user));
+  route(ALERTS.unsilence, ({ params, query, user, sees }) => service.unsilence(params.name, user, query, sees));
+  route(ALERTS.ack, ({ params, body, user, sees }) => service.acknowledge(params.name, body, user, sees));
+  route(ALERTS.away, ({ params, body, user }) => service.setAway(inPath(params), body.isAway, user));
+  route(ALERTS.heartbeat, () => service.heartbeat());
+  route(ALERTS.setHeartbeat, ({ body, user }) => service.setHeartbeat(body, user), back.heartbeat);
+  route(ALERTS.removeHeartbeat, ({ user }) => service.removeHeartbeat(user));
+  route(ALERTS.testHeartbeat, ({ user }) => service.testHeartbeat(user));
+  route(ALERTS.test, ({ params, user }) => service.test(params.name, user));
 }

@@ -60,8 +60,8 @@ export async function withSilences(
   }
 }
 
-export function alertWriteBacks(alerts: () => AlertService, { config, clock }: Pick<Site, 'config' | 'clock'>) {
-  const recordOf = (name = '') => alerts().collections.of(ALERT_RULES).get(name);
+export function alertWriteBacks(alerts: AlertService, { config, clock }: Pick<Site, 'config' | 'clock'>) {
+  const recordOf = (name = '') => alerts.collections.of(ALERT_RULES).get(name);
   const rule = writeBack({
     view: alertRuleSchema.extend({ destinations: z.array(z.looseObject({})) }),
     async stored({ name }) {
@@ -108,12 +108,12 @@ export function alertWriteBacks(alerts: () => AlertService, { config, clock }: P
     under: 'heartbeat',
     async bodyOf(body, { host }) {
       if ('url' in body) return body;
-      const known = await alerts().collections.of(HEARTBEAT).get();
+      const known = await alerts.collections.of(HEARTBEAT).get();
       const [destination] = known && known.host === host ? decryptDestinations(known.secret, config) : [];
       return { ...body, url: destination?.channel === 'webhook' ? destination.url : refuseMasked('url') };
     },
     async stored() {
-      const known = await alerts().collections.of(HEARTBEAT).get();
+      const known = await alerts.collections.of(HEARTBEAT).get();
       return known && { host: known.host, intervalMs: known.intervalMs, idleMs: known.idleMs };
     },
   });

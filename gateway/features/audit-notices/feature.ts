@@ -16,9 +16,8 @@ const RECENT_MS = 120_000;
 /** On the leader, turns the brokers' and stores' notices (core/accounts/audit-notices.ts) into audit entries, at least once each. */
 export const auditNotices: Feature = { name: 'audit-notices', start };
 
-function start(site: Site): Running | undefined {
+function start(site: Site): Running {
   const [{ broker, clock, cluster, devices }, log] = [site, auditLogOf(site.admin)];
-  if (log === undefined) return undefined;
   let [isLeader, isBusy] = [false, false];
   const recentEntries = async (): Promise<AuditEntry[]> => {
     const { sequence = 0 } = JSON.parse((await log.group.get(HEAD_KEY))?.value ?? '{}');
@@ -56,13 +55,13 @@ function start(site: Site): Running | undefined {
   });
   const retry: OnDemandTimer = new OnDemandTimer(clock, RETRY_MS, () => timer.arm());
   broker.onNotice = () => void (isLeader && timer.arm());
-  const unsubscribe = cluster.agreement?.onLeadership((token) => {
+  const unsubscribe = cluster.agreement.onLeadership((token) => {
     isLeader = token !== undefined;
     broker.onNotice();
   });
   return {
     stop() {
-      unsubscribe?.();
+      unsubscribe();
       isLeader = false;
       timer.cancel();
       retry.cancel();

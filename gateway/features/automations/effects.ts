@@ -47,7 +47,7 @@ export interface MeshEffectsOptions {
   connector: BrokerConnector;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
-  shadows: Pick<Shadows, 'desire'> | undefined;
+  shadows: Pick<Shadows, 'desire'>;
   ownName: (device: string) => string;
   outputs: () => Iterable<Output>;
   canIngest: () => boolean;
@@ -155,7 +155,7 @@ export class MeshEffects implements Effects {
       );
     } else if (action.kind === 'shadow') {
       const request = parseShadowRequest({ state: { desired: action.settings } });
-      await shadows?.desire(site, ownName(action.device), request, `automation ${name}`);
+      await shadows.desire(site, ownName(action.device), request, `automation ${name}`);
     } else {
       const atMs = Math.floor(clock.wallMs());
       const state = isEntered ? 'firing' : 'resolved';

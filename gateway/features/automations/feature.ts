@@ -15,14 +15,12 @@ import { automationRoutes } from './routes.ts';
 /** How often a doubted time is checked again. */
 const TIME_CHECK_MS = 5_000;
 
-/** Rules that turn switches on and off. On a gateway without consensus configured, the routes only return an error that says so. */
+/** Rules that turn switches on and off. */
 export const automations: Feature = { name: 'automations', start };
 
 async function start(site: Site): Promise<Running> {
   const { config, clock, log, cluster, fleet, readings, devices, decoding, latest } = site;
   const { agreement, author, timeTrust } = cluster;
-  if (agreement === undefined || author === undefined)
-    return { routes: (app) => automationRoutes(app, site, undefined) };
   const file = stateFile(
     join(config.dataDir, 'automations.json'),
     { parse: (json) => json as Saved, migrate: migratedAutomationsFile },
@@ -109,7 +107,7 @@ async function start(site: Site): Promise<Running> {
   });
   const isWaitOver = async (): Promise<boolean> =>
     clock.monotonicMs() >= waitEndMs ||
-    cluster.time?.meshAt(clock.monotonicMs()).kind === 'absolute' ||
+    cluster.time.meshAt(clock.monotonicMs()).kind === 'absolute' ||
     isConfirmed(clock, systemClock);
   engine.start(last, !(await isWaitOver()));
   const timeCheck = repeat(clock, TIME_CHECK_MS, async () => {

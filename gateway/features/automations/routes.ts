@@ -16,13 +16,13 @@ import { automationWriteBack } from './write-back.ts';
 export function automationRoutes(
   app: FastifyInstance,
   parts: Pick<Site, 'config' | 'clock' | 'devices' | 'settings'>,
-  automations: AutomationService | undefined,
+  automations: AutomationService,
 ): void {
   const { config, clock } = parts;
-  const { required, assertAdmin } = adminAccess(config);
+  const { assertAdmin } = adminAccess(config);
   const route = router(app, { assertAdmin, invalid });
   const service = (site = config.site): AutomationService => {
-    if (site === config.site) return required(automations, 'agreement');
+    if (site === config.site) return automations;
     throw new LatticeError('USAGE', `This gateway switches the devices of the site ${config.site}.`);
   };
   const stored = async (body: Output<typeof AUTOMATIONS.add, 'body'>, user: string) =>

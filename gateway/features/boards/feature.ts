@@ -16,7 +16,7 @@ export const boards: Feature = { name: 'boards', start };
 function start(own: Site): Running {
   const { config, collections } = own;
   const [{ directory }, { entry, ownName }] = [own.authenticator, own.devices];
-  const { required, assertAdmin } = adminAccess(config);
+  const { assertAdmin } = adminAccess(config);
   const recordOf = (ownName: string) => {
     if (directory.isComplete) return directory.records.get(ownName);
     throw new LatticeError('UNREACHABLE', 'This gateway has not loaded the accounts yet.');
@@ -35,44 +35,44 @@ function start(own: Site): Running {
       (await importedAmong(own, [device])).length > 0,
     isSimulated: (device: string) => entry(device)?.meta?.manufacturer === SIMULATOR,
   };
-  const all = collections.deps && new Boards({ ...collections.deps, devices, authority: own.authority });
-  if (all) collections.add(all.records);
+  const all = new Boards({ ...collections.deps, devices, authority: own.authority });
+  collections.add(all.records);
   const stopped = new AbortController();
-  void untilDone(own.deps.clock, RETRY_MS, () => all?.adoptLinks(), stopped.signal);
+  void untilDone(own.deps.clock, RETRY_MS, () => all.adoptLinks(), stopped.signal);
   return {
-    routes: (app) => serve(router(app, { assertAdmin }), () => required(all, 'agreement'), own),
-    tokens: (read) => required(all, 'agreement').tokens(read),
+    routes: (app) => serve(router(app, { assertAdmin }), all, own),
+    tokens: (read) => all.tokens(read),
     stop: () => stopped.abort(),
   };
 }
 
-function serve(route: Route, all: () => Boards, gateway: Site): void {
+function serve(route: Route, all: Boards, gateway: Site): void {
   const own = gateway.config.site;
   route(BOARDS.list, async ({ query, sees }, { identity }) => {
-    const list = await all().list(query.local);
+    const list = await all.list(query.local);
     return { ...list, boards: visibleBoards(list.boards, sees, (site) => seesSite(identity?.scope, site, own)) };
   });
   const board = writeBack({
     view: boardSchema,
-    stored: async ({ name }) => (await all().list()).boards.find((each) => each.name === name),
+    stored: async ({ name }) => (await all.list()).boards.find((each) => each.name === name),
     bodyOf: (body, { links = [] }, stored) =>
       links.every(({ hash }) => stored?.links.some((each) => each.hash === hash))
         ? body
         : refuseMasked('links', 'Leave them out, and create new links here.'),
   });
-  route(BOARDS.add, ({ body }, request) => all().add(body, actorOf(request)), board);
-  route(BOARDS.rename, ({ params, body }, request) => all().rename(params.id, body.name, actorOf(request)));
+  route(BOARDS.add, ({ body }, request) => all.add(body, actorOf(request)), board);
+  route(BOARDS.rename, ({ params, body }, request) => all.rename(params.id, body.name, actorOf(request)));
   route(BOARDS.units, ({ params, body }, request) =>
-    all().setUnits(params.id, body.units ?? undefined, actorOf(request)),
+    all.setUnits(params.id, body.units ?? undefined, actorOf(request)),
   );
-  route(BOARDS.remove, ({ params }, request) => all().remove(params.id, actorOf(request)));
-  route(BOARDS.pin, ({ params, body }, request) => all().pin(params.id, body.item, actorOf(request)));
-  route(BOARDS.unpin, ({ params, body }, request) => all().unpin(params.id, body.item, actorOf(request)));
-  route(BOARDS.move, ({ params, body }, request) => all().move(params.id, body.item, body.position, actorOf(request)));
-  route(BOARDS.link, ({ params, body }, request) => all().link(params.id, body.name, actorOf(request)));
+  route(BOARDS.remove, ({ params }, request) => all.remove(params.id, actorOf(request)));
+  route(BOARDS.pin, ({ params, body }, request) => all.pin(params.id, body.item, actorOf(request)));
+  route(BOARDS.unpin, ({ params, body }, request) => all.unpin(params.id, body.item, actorOf(request)));
+  route(BOARDS.move, ({ params, body }, request) => all.move(params.id, body.item, body.position, actorOf(request)));
+  route(BOARDS.link, ({ params, body }, request) => all.link(params.id, body.name, actorOf(request)));
   route(BOARDS.open, async ({ params }, request) => {
     assertConsole(request);
-    await all().open(params.id, params.hash, await gateway.currentAuthority());
+    await all.open(params.id, params.hash, await gateway.currentAuthority());
   });
-  route(BOARDS.revoke, ({ params }, request) => all().revoke(params.id, params.hash, actorOf(request)));
+  route(BOARDS.revoke, ({ params }, request) => all.revoke(params.id, params.hash, actorOf(request)));
 }

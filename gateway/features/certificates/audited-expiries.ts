@@ -10,7 +10,7 @@ export async function recordAuditedExpiries(
   { config, cluster, authenticator }: Site,
   devices: string[],
 ): Promise<void> {
-  if (cluster.agreement === undefined || devices.length === 0) return;
+  if (devices.length === 0) return;
   const { directory } = authenticator;
   const records = devices.map((device) => [device, directory.records.get(device)] as const);
   const expiriesMs = await auditedExpiriesMs(auditLogLines(cluster.agreement.coordinator));

@@ -24,8 +24,8 @@ const unitsOfZone = (timeZone: string): UnitSystem => (US_ZONE.test(timeZone) ? 
 export const checklist: Feature<Running & { isShown(): boolean }> = { name: 'checklist', start };
 
 function start(site: Site) {
-  const { config, cluster, collections, settings } = site;
-  if (!cluster.agreement || !config.admin) return undefined;
+  const { config, collections, settings } = site;
+  if (!config.admin) return undefined;
   // Only `lattice serve` sets `config.machines`. The demo and hand-written configurations never count as new sites.
   let isEstablished = config.machines === undefined;
   const isNew = (): boolean => {
@@ -61,7 +61,7 @@ async function stepsOf(site: Site, callerZone: string | undefined): Promise<Omit
     collections.of(CONTACTS).read(),
     collections.of(ALERT_RULES).read(),
     collections.of(HEARTBEAT).read(),
-    cluster.leaderTasks?.backups?.view(),
+    cluster.leaderTasks.backups?.view(),
     recoveryCodes(collections.of(RECOVERY_CODES), clock, directory).valid(),
   ]);
   const fixedZone = overrides.find(({ name }) => name === 'timeZone')?.value.toString();

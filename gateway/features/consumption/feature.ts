@@ -42,7 +42,7 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   });
   let isAfterChange = false;
   const changed: OnDemandTimer = new OnDemandTimer(clock, SETTLE_MS, () => {
-    if (cluster.leaderTasks?.tryRun(NAME, () => changed.arm())) isAfterChange = true;
+    if (cluster.leaderTasks.tryRun(NAME, () => changed.arm())) isAfterChange = true;
   });
   settings.onChange(() => changed.arm());
   cluster.settings.onChange(({ timeZone }) => {
@@ -51,7 +51,7 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   cluster.settings.onRecord(() => {
     if (JSON.stringify(cluster.settings.record.meters ?? meters) !== JSON.stringify(meters)) changed.arm();
   });
-  cluster.leaderTasks?.addJob({
+  cluster.leaderTasks.addJob({
     name: NAME,
     schedule: jobs.consumption,
     async run({ signal, isAskedFor, progress }) {
@@ -66,7 +66,7 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   return {
     onEdit(event) {
       // Runs the job now if this gateway leads. If not, the leader's scheduled runs find the imported readings.
-      if (event.kind === 'import') cluster.leaderTasks?.tryRun(NAME);
+      if (event.kind === 'import') cluster.leaderTasks.tryRun(NAME);
       if (event.kind !== 'history') return;
       job.noteEdited(event.devices);
       changed.arm();

@@ -43,12 +43,12 @@ export function batchRoutes(
 ): void {
   const { config, clock, admin, devices, authenticator } = parts;
   const { site, siteKey } = config;
-  const { required, assertAdmin, describe, accountSite } = adminAccess(config);
+  const { assertAdmin, describe, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
-  const auditLog = () => required(auditLogOf(admin), 'agreement');
+  const auditLog = auditLogOf(admin);
   /** Reads the KV store, since the mirror may lack a change that was just made. */
   const settingsOf = async (names: readonly string[]): Promise<(DeviceSettings | undefined)[]> => {
-    const [labels, found] = [new Collection(LABELS, auditLog()), [] as (DeviceSettings | undefined)[]];
+    const [labels, found] = [new Collection(LABELS, auditLog), [] as (DeviceSettings | undefined)[]];
     for (const some of chunksOf(names, READS_AT_ONCE))
       found.push(...(await Promise.all(some.map((device) => labels.get(device)))));
     return found;
@@ -146,7 +146,7 @@ export function batchRoutes(
           plans[at]?.settings ? { device, change, location: plans[at].settings.location } : [],
         );
         const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
-        await changeLabels(auditLog(), labels, act, writesOfMove(user));
+        await changeLabels(auditLog, labels, act, writesOfMove(user));
         await write(DEVICES.add.audit, added);
         await write('device.acl', changed);
         await untilIssue(clock, Math.max(0, ...added.map(({ change }) => change.issue ?? 0)));

@@ -34,7 +34,7 @@ function start(parts: Site): Running {
   const stopped = new AbortController();
   const view = new DeviceView(parts);
   let tenure: AbortController | undefined;
-  const unsubscribe = agreement?.onLeadership((token) => {
+  const unsubscribe = agreement.onLeadership((token) => {
     tenure?.abort();
     if (token === undefined) return;
     tenure = new AbortController();
@@ -121,7 +121,7 @@ function start(parts: Site): Running {
     },
     stop() {
       stopped.abort();
-      unsubscribe?.();
+      unsubscribe();
       tenure?.abort();
     },
   };

@@ -33,8 +33,8 @@ export function stemOf(label: string): string {
  */
 export async function reserveName(site: Site, { label, dryRun }: { label: string; dryRun: boolean }, actor: object) {
   const { config, admin, devices, fleet } = site;
-  const { required, accountSite } = adminAccess(config);
-  const labels = new Collection(LABELS, required(auditLogOf(admin), 'agreement'));
+  const { accountSite } = adminAccess(config);
+  const labels = new Collection(LABELS, auditLogOf(admin));
   const { records } = await labels.read();
   const accounts = site.authenticator.directory;
   for (const [device, each] of records)

@@ -47,7 +47,7 @@ export function deviceRoutes(
 ): void {
   const { config, authenticator, clock } = api;
   const { site, siteKey } = config;
-  const { required, assertAdmin, describe, accountSite } = adminAccess(config);
+  const { assertAdmin, describe, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
   const deviceOf = (params: { site: string; device: string }): string => {
     if (params.site !== site)
@@ -179,7 +179,7 @@ export function deviceRoutes(
       await editDevices(accountSite(), clock, async ({ directory }) => assertDevice(directory, own), { names: [own] });
     }
     const act = { act: DEVICES.label.audit, details: { site, ...actorOf(request) } };
-    const log = required(auditLogOf(api), 'agreement');
+    const log = auditLogOf(api);
     return { site, device, ...(await changeLabel(log, device, body, act, writesOfMove(user))) };
   });
   route(DEVICES.labels, async ({ query, sees }, { identity }) => {
@@ -190,9 +190,7 @@ export function deviceRoutes(
       void mirror.load();
       return mirror.changedBetween(query.revision ?? -1, revision);
     };
-    const labels: DeviceLabels = log
-      ? await readLabels(log, query.revision, query.attributes, select)
-      : { revision: 0, labels: [] };
+    const labels: DeviceLabels = await readLabels(log, query.revision, query.attributes, select);
     if (identity?.role !== 'operator') for (const each of labels.attributes ?? []) each[1] = withoutSecrets(each[1]);
     // Lists the sensors that were replaced by a merge at `atMs`. Omits a name whose login was set later, as a new sensor is using it.
     const replaced = [...names.replaced].filter(([device, atMs]) => {

@@ -102,11 +102,8 @@ class Edits implements Running {
       start: (move, add) => this.#start(move, add),
     });
     fleet.edits.onChange = () => void (this.#isStopped || this.#timer.arm());
-    if (cluster.agreement === undefined) this.#lead(true);
-    else {
-      this.#stops.push(cluster.agreement.onMembers((names) => (this.#members = names)));
-      this.#stops.push(cluster.agreement.onLeadership((token) => this.#lead(token !== undefined)));
-    }
+    this.#stops.push(cluster.agreement.onMembers((names) => (this.#members = names)));
+    this.#stops.push(cluster.agreement.onLeadership((token) => this.#lead(token !== undefined)));
     this.#wake();
   }
 
@@ -148,7 +145,7 @@ class Edits implements Running {
       gateways: () =>
         this.#members.map((name) => ({
           name,
-          isUp: name === config.id || cluster.agreement?.transport.isUp(name) === true,
+          isUp: name === config.id || cluster.agreement.transport.isUp(name),
         })),
       follow: async (move) => {
         const replacement = fleet.edits.replacementOf(move.id);

@@ -24,7 +24,7 @@ export const enrolment: Feature = {
 
 function routes(app: FastifyInstance, site: Site): void {
   const { config, admin, devices, features } = site;
-  const { required, assertAdmin, accountSite } = adminAccess(config);
+  const { assertAdmin, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
   const inFlight = quotasOf(app).of('enrolment requests', REQUESTS_MAX);
   /** A flashed Pi has readings, but no account record. */
@@ -45,7 +45,7 @@ function routes(app: FastifyInstance, site: Site): void {
     }
   });
   route(ENROLMENT.list, async (): Promise<WaitingPi[]> => {
-    const waiting = site.cluster.agreement ? await enrolments(site).waiting() : [];
+    const waiting = await enrolments(site).waiting();
     const claims = Map.groupBy(waiting, ({ login }) => login);
     return waiting
       .sort((one, other) => one.sinceMs - other.sinceMs)
@@ -106,7 +106,7 @@ function routes(app: FastifyInstance, site: Site): void {
         const { label, location = isReplaced ? undefined : token.location } = body;
         if (label !== undefined || location !== undefined)
           await changeLabel(
-            required(auditLogOf(admin), 'agreement'),
+            auditLogOf(admin),
             device,
             { ...(label !== undefined && { label }), ...(location !== undefined && { location }) },
             { act: DEVICES.label.audit, details: { site: config.site, ...actorOf(request) } },

@@ -20,10 +20,9 @@ const PER_ROUND_MAX = 1_000;
  */
 export const eviction: Feature = { name: 'eviction', start };
 
-function start(site: Site): Running | undefined {
+function start(site: Site): Running {
   const { clock, log, state, authenticator } = site;
   const { agreement } = site.cluster;
-  if (agreement === undefined) return undefined;
   let isLeader = false;
   let evictedTotal = 0;
   const round: OnDemandTimer = new OnDemandTimer(clock, ROUND_MS.soon, async () => {

@@ -5,7 +5,7 @@ import type { Greeting } from '../../../core/hub/handshake.ts';
 import { idOf } from '../../../core/hub/token.ts';
 import { HUB_KEYS, HUB_MEMBERS } from '../../../core/operations/hub.ts';
 import { serial } from '../../../core/structures/index.ts';
-import { adminAccess, auditLogOf } from '../../api/index.ts';
+import { auditLogOf } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { type Followed, follow } from '../../cluster/coordination/index.ts';
 import { recordIn } from '../../collections/index.ts';
@@ -107,7 +107,7 @@ export class Members {
   }
 
   get #log() {
-    return adminAccess(this.#site.config).required(auditLogOf(this.#site.admin), 'agreement');
+    return auditLogOf(this.#site.admin);
   }
 
   #set(name: string, member: Member | undefined): void {

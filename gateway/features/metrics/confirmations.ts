@@ -123,12 +123,11 @@ export class Confirmations {
   }
 
   async #applyDue(): Promise<void> {
-    const { cluster, collections, config, state, log } = this.#site;
+    const { collections, config, state, log } = this.#site;
     const due = this.#due;
     this.#due = new Set();
     try {
-      const saved = cluster.agreement && collections.of(CONFIRMED_UNITS);
-      const all = (saved && (await saved.get('', { consistency: 'serializable' }))) || [];
+      const all = (await collections.of(CONFIRMED_UNITS).get('', { consistency: 'serializable' })) ?? [];
       // A device that states its units must not pass for one that does not.
       if (all.length > 0) state.saveFields();
       const changes: DeviceChange[] = [];

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { LatticeError, phrase } from '../../../core/errors/index.ts';
 import { timeMsOf } from '../../../core/history/index.ts';
 import { NOTES, type Note, noteSchema } from '../../../core/operations/notes.ts';
-import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
+import { actorOf, type Route, router, writeBack } from '../../api/index.ts';
 import { devicesIn } from '../../edits/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
@@ -14,9 +14,8 @@ const AHEAD_MS_MAX = 300_000;
 /** The notes on charts and in reports. They outlast deleted readings, since they explain the gap. */
 export const notes: Feature = { name: 'notes', start: (site) => ({ routes: (app) => serve(router(app), site) }) };
 
-/** Undefined on a gateway without consensus. */
-export function notesOf(site: Site): Notes | undefined {
-  return site.collections.deps && new Notes(site.collections.deps, (device) => reusedSinceMs(site, device));
+export function notesOf(site: Site): Notes {
+  return new Notes(site.collections.deps, (device) => reusedSinceMs(site, device));
 }
 
 /**
@@ -34,18 +33,18 @@ function reusedSinceMs({ authenticator, clock, devices, fleet }: Site, device: s
 
 function serve(route: Route, site: Site): void {
   const { config, devices, settings, store, clock } = site;
-  const all = () => adminAccess(config).required(notesOf(site), 'agreement');
+  const all = notesOf(site);
   const exists = async (device: string) =>
     devices.has(device) || (await devicesIn(store, config.site).catch((): string[] => [])).includes(device);
   route(NOTES.list, async ({ query, sees }, { identity }) => {
     const { records } = await siteViewOf(site, query.site, identity?.scope);
-    const found = records?.notes(query) ?? (sees?.(query.device) === false ? [] : notesOf(site)?.list(query));
-    return (await found)?.filter(({ isFormer }) => !isFormer) ?? [];
+    const found = records?.notes(query) ?? (sees?.(query.device) === false ? [] : all.list(query));
+    return (await found).filter(({ isFormer }) => !isFormer);
   });
   const note = writeBack({
     view: noteSchema.extend({ atMs: z.int().min(-8e15).max(8e15) }),
     stored: async ({ device = '', atMs, text }, { sees }) =>
-      (sees?.(device) === false ? [] : await all().list({ device })).find(
+      (sees?.(device) === false ? [] : await all.list({ device })).find(
         (each) => each.atMs === atMs && each.text === text && !each.isFormer,
       ),
     bodyOf: (body, { atMs }) => ({ at: atMs === undefined ? undefined : new Date(atMs).toISOString(), ...body }),
@@ -58,13 +57,13 @@ function serve(route: Route, site: Site): void {
       const createdAtMs = Math.floor(clock.wallMs());
       const atMs = timeMsOf(phrase`--at`, at, settings.current.timeZone, createdAtMs);
       if (atMs > createdAtMs + AHEAD_MS_MAX) throw new LatticeError('USAGE', phrase`--at must not be in the future.`);
-      return all().add({ device, atMs, text, createdAtMs }, actorOf(request));
+      return all.add({ device, atMs, text, createdAtMs }, actorOf(request));
     },
     note,
   );
   route(NOTES.remove, ({ params, sees, user }, request) => {
     const isAllowed = ({ device, by }: Note) =>
       sees?.(device) !== false && (by === user || request.identity?.role === 'operator');
-    return all().remove(params.id, isAllowed, actorOf(request));
+    return all.remove(params.id, isAllowed, actorOf(request));
   });
 }

@@ -3,7 +3,7 @@ import { type Host, Notifications } from './notifications.ts';
 import { contactRoutes } from './routes.ts';
 
 interface Started extends Running {
-  /** Undefined until `open`, which a gateway without consensus never calls. */
+  /** Undefined until the alerts feature calls `open`. */
   service?: Notifications;
   open(host: Host): Notifications;
 }
@@ -18,9 +18,9 @@ export const notifications: Feature<Started> = {
         const options = {
           site: config.site,
           keys: config,
-          group: cluster.agreement!.coordinator,
-          transport: cluster.agreement!.transport,
-          author: cluster.author!,
+          group: cluster.agreement.coordinator,
+          transport: cluster.agreement.transport,
+          author: cluster.author,
           siteContact: () => site.settings.current.notify,
           hasSettings: () => site.settings.state !== 'unloaded',
           people: { accounts: () => site.authenticator.directory },
@@ -35,7 +35,7 @@ export const notifications: Feature<Started> = {
         for (const each of started.service.collections.all) site.collections.add(each);
         return started.service;
       },
-      routes: (app) => contactRoutes(app, started.service),
+      routes: (app) => started.service && contactRoutes(app, started.service),
       findings: () => started.service?.contacts.findings() ?? [],
     };
     return started;

@@ -9,18 +9,11 @@ import { refuseMasked, writeBack } from '../../api/write-back.ts';
 import { hasLogin } from './contacts/contact-services.ts';
 import type { Notifications } from './notifications.ts';
 
-export function contactRoutes(app: FastifyInstance, notifications: Notifications | undefined): void {
+export function contactRoutes(app: FastifyInstance, service: Notifications): void {
   const route = router(app, { invalid });
-  const service = (): Notifications => {
-    if (notifications !== undefined) return notifications;
-    throw new LatticeError('CONFIG_INVALID', 'Alerts need `agreement` in the gateway configuration.');
-  };
   const contact = writeBack({
     view: alertContactSchema,
-    stored: ({ name }, { identity }) =>
-      service()
-        .contacts.list(identity)
-        .find((each) => each.name === name),
+    stored: ({ name }, { identity }) => service.contacts.list(identity).find((each) => each.name === name),
     bodyOf(body, { label, staff, isMine }, stored) {
       if (!(body['destination'] ?? body['address']) && (!stored || stored.label !== label))
         refuseMasked('destination', 'Add `destination` or `address`.');
@@ -30,7 +23,7 @@ export function contactRoutes(app: FastifyInstance, notifications: Notifications
   });
   const services = writeBack({
     view: servicesViewSchema,
-    stored: (_, { identity }) => service().setup.services(identity!),
+    stored: (_, { identity }) => service.setup.services(identity!),
     bodyOf(body, { ntfy, hasNtfyLogin, hasMail, hasPushover }, stored) {
       const isKept = ntfy === stored?.ntfy;
       if (hasNtfyLogin && !hasLogin(ntfy) && !(isKept && stored?.hasNtfyLogin)) refuseMasked('ntfy');
@@ -39,12 +32,12 @@ export function contactRoutes(app: FastifyInstance, notifications: Notifications
       return { ...body, ntfy: isKept ? undefined : ntfy };
     },
   });
-  route(ALERTS.addContact, ({ body }, { identity }) => service().setup.add(body, identity!), contact);
-  route(ALERTS.setOwnContact, ({ body }, { identity }) => service().setup.setOwn(body.address, identity!));
-  route(ALERTS.testContact, ({ body }, { identity }) => service().setup.test(body, identity!));
-  route(ALERTS.services, (_, { identity }) => service().setup.services(identity!));
-  route(ALERTS.setServices, ({ body, user }) => service().setup.setServices(body, user), services);
-  route(ALERTS.removeContact, ({ params, user }) => service().contacts.remove(params.name, user));
+  route(ALERTS.addContact, ({ body }, { identity }) => service.setup.add(body, identity!), contact);
+  route(ALERTS.setOwnContact, ({ body }, { identity }) => service.setup.setOwn(body.address, identity!));
+  route(ALERTS.testContact, ({ body }, { identity }) => service.setup.test(body, identity!));
+  route(ALERTS.services, (_, { identity }) => service.setup.services(identity!));
+  route(ALERTS.setServices, ({ body, user }) => service.setup.setServices(body, user), services);
+  route(ALERTS.removeContact, ({ params, user }) => service.contacts.remove(params.name, user));
 }
 
 export function invalid(error: z.ZodError): LatticeError {

@@ -41,7 +41,7 @@ function start(site: Site): Running {
   const [{ directory }, stopped] = [site.authenticator, new AbortController()];
   const followLockOut = (login: string): void => {
     const lockOut = directory.lockOuts.get(login);
-    if (lockOut !== undefined && site.cluster.agreement)
+    if (lockOut !== undefined)
       void untilDone(site.deps.clock, RETRY_MS, () => tokensOf(site).voidBefore(login, lockOut), stopped.signal);
   };
   directory.onChange(followLockOut);
@@ -147,7 +147,7 @@ function routes(app: FastifyInstance, parts: Site): void {
     );
     // The Pi would download its last OTA release again, in place of the new shim. A failure must not withhold the new password.
     const [{ shadows }, { wanted }] = [parts.fleet, FIRMWARE_TRACK];
-    if (shadows?.get(site, login)?.state.desired?.[wanted] !== undefined)
+    if (shadows.get(site, login)?.state.desired?.[wanted] !== undefined)
       await shadows
         .desire(site, login, { state: { desired: { [wanted]: encodeWanted('keep') } } }, 'install line')
         .catch((error) => request.log.warn({ reason: messageOf(error) }, 'could not withdraw the OTA release'));

@@ -39,7 +39,7 @@ export function setupRoutes(route: Route, parts: Site, { installer, hasInstallLi
       throw usage(`${name} is not a Pi, or has not connected yet.`);
     if (entry.meta.updates === false)
       return { unavailable: `${name} takes no changes, since its shim.yaml has no \`updates\`.` };
-    const { state, version: shadowVersion = 0 } = fleet.shadows?.get(site, device) ?? {};
+    const { state, version: shadowVersion = 0 } = fleet.shadows.get(site, device) ?? {};
     const report = state?.reported?.[SETUP_REPORT] as SetupReport | undefined;
     if (!Array.isArray(report?.changes) || !Array.isArray(report.items)) {
       const remedy = `If its shim is too old for that, update it with a new install line: lattice device add ${name} --kind pi`;
@@ -94,7 +94,7 @@ export function setupRoutes(route: Route, parts: Site, { installer, hasInstallLi
     }
     const update = { state: { desired: { [SETUP_SETTING]: changes } }, version: shadowVersion };
     const details = { site, device: name, version, signature: change.signature, ...namesIn(options) };
-    await auditedRequest(admin, request, details, async () => fleet.shadows?.desire(site, device, update, user));
+    await auditedRequest(admin, request, details, async () => fleet.shadows.desire(site, device, update, user));
     return { version };
   });
 }

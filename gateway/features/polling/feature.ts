@@ -26,7 +26,7 @@ function start(site: Site): Running {
       timeZone: () => decoding.timeZone,
       connector: broker.connector,
       clock,
-      transport: cluster.agreement?.transport,
+      transport: cluster.agreement.transport,
       accounts,
       // The automations' separate broker connection (`switches`) counts too. Polling thus continues, and automations can still control
       // polled switches, while the broker refuses the gateway's main connection.

@@ -14,7 +14,7 @@ const TICK_MS = 500;
 export interface PollingOptions extends Omit<Host, 'scheduler' | 'counts'> {
   accounts: Pick<AccountDirectory, 'records' | 'isRevoked'>;
   /** Undefined for a gateway without a cluster. */
-  transport: Pick<Transport, 'send' | 'onFrame' | 'peers'> | undefined;
+  transport: Pick<Transport, 'send' | 'onFrame' | 'peers'>;
   isBrokerUp: () => boolean;
 }
 
@@ -30,7 +30,7 @@ export class PollingService {
   readonly #assignments = new Map<string, Assignment | string>();
   readonly #devices = new Map<string, PolledDevice>();
   readonly #stopping = new Set<Promise<void>>();
-  readonly #unlisten: (() => void) | undefined;
+  readonly #unlisten: () => void;
   #timer: Timer | undefined;
   #tickedMs = 0;
 
@@ -39,7 +39,7 @@ export class PollingService {
     this.#options = options;
     this.#host = { ...options, scheduler: new Scheduler(clock), counts: { polls: 0, failed: 0, skipped: 0 } };
     this.#election = new Election(gateway, clock.monotonicMs());
-    this.#unlisten = transport?.onFrame(CHANNEL, (peer, [isReady, isActing]) =>
+    this.#unlisten = transport.onFrame(CHANNEL, (peer, [isReady, isActing]) =>
       this.#election.hear(peer, { isReady: isReady === 1, isActing: isActing === 1 }, clock.monotonicMs()),
     );
   }
@@ -84,7 +84,7 @@ export class PollingService {
   }
 
   async stop(): Promise<void> {
-    this.#unlisten?.();
+    this.#unlisten();
     this.#assignments.clear();
     this.#sleep();
     for (const name of this.#devices.keys()) this.#reconcile(name);
@@ -112,12 +112,12 @@ export class PollingService {
 
   #beat({ isReady, isActing }: Beat): void {
     const bytes = Buffer.of(Number(isReady), Number(isActing));
-    for (const { id } of this.#peers()) this.#options.transport?.send(id, CHANNEL, bytes);
+    for (const { id } of this.#peers()) this.#options.transport.send(id, CHANNEL, bytes);
   }
 
   /** The other gateways of this site. */
   #peers(): ReturnType<Transport['peers']> {
-    return this.#options.transport?.peers().filter(({ id }) => !id.includes('/')) ?? [];
+    return this.#options.transport.peers().filter(({ id }) => !id.includes('/'));
   }
 
   #reconcile(name: string, peers = this.#peers()): void {

@@ -96,7 +96,7 @@ export class ExpiryCount {
   }
 
   get #group() {
-    return this.#site.cluster.agreement!.coordinator;
+    return this.#site.cluster.agreement.coordinator;
   }
 
   async #advance(reader: EngineReader): Promise<void> {

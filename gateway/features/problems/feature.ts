@@ -16,7 +16,7 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     const { settings, clock, cluster, log } = site;
     const service = site.features.get(alerts)?.service;
     const outbox = site.features.get(notifications)?.service;
-    if (service === undefined || outbox === undefined || cluster.agreement === undefined) return undefined;
+    if (service === undefined || outbox === undefined) return undefined;
     const { mirror } = outbox.host;
     const disk = new DiskWatch(site);
     const survey = new Survey(site, cluster.agreement.transport, disk);

@@ -17,7 +17,7 @@ const TICKET_MS = 3_600_000;
 export const recovery: Feature = {
   name: 'recovery',
   start(site) {
-    const backups = site.cluster.leaderTasks?.backups;
+    const backups = site.cluster.leaderTasks.backups;
     const revocations = backups && new RevocationWriter(site, backups);
     revocations?.start();
     return {
@@ -45,7 +45,7 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Si
 
   route(RECOVERY.allowDownload, ({ body, user }, request) =>
     confirmedRequest(admin, request, body.password, async () => {
-      const backups = cluster.leaderTasks?.backups ?? refuse('A site with hand-written configurations has no backups.');
+      const backups = cluster.leaderTasks.backups ?? refuse('A site with hand-written configurations has no backups.');
       const granted = { ticket: randomUUID(), recoveryKey: await backups.recoveryKey() };
       allowed = { ...granted, user, untilMs: clock.monotonicMs() + TICKET_MS };
       download.problem = undefined;
@@ -73,7 +73,7 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Si
     async function* whole(): AsyncGenerator<Uint8Array> {
       yield* output;
       await ended;
-      void cluster.leaderTasks?.backups?.made({ isOffDisk: true, needsKey: false }).catch(() => {});
+      void cluster.leaderTasks.backups?.made({ isOffDisk: true, needsKey: false }).catch(() => {});
     }
     // The command encrypts a snapshot's files one by one, so that a restore can read them in any order.
     return Readable.from(isSnapshot ? whole() : encryptStream(readRecoveryKey(allowed.recoveryKey), whole()));

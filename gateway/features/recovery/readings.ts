@@ -29,7 +29,7 @@ export function readingsRoutes(app: FastifyInstance, { config, admin, cluster, d
     const { source, device = [], from, to, dryRun } = body;
     const [place, input] = source
       ? [isAbsolute(source) && source]
-      : ((await cluster.leaderTasks?.backups?.destination()) ?? []);
+      : ((await cluster.leaderTasks.backups?.destination()) ?? []);
     if (!place || !meshDir) throw new LatticeError('USAGE', 'Give the full path of the folder that has the backups.');
     const flags = [
       ...device.map((name) => `--device=${name}`),

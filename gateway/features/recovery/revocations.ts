@@ -151,7 +151,7 @@ export class RevocationWriter {
         grants.set(prefix, ids);
         if (old?.join() !== ids.join()) this.#wake();
       };
-      const group = cluster.agreement!.coordinator;
+      const group = cluster.agreement.coordinator;
       void follow({ ...deps, group }, { prefix }, this.#stopped.signal, {
         unloaded: 'wait',
         saved: apply,

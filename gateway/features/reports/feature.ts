@@ -3,7 +3,7 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../../core/report/index.ts';
-import { actorOf, adminAccess, auditLogOf, router, writeBack } from '../../api/index.ts';
+import { actorOf, auditLogOf, router, writeBack } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
@@ -41,37 +41,33 @@ function start(site: Site): Running {
     stopped: stopping.signal,
     timeZone: (name?: string) => (name && site.connected?.directory?.timeZone(name)) || site.settings.current.timeZone,
   };
-  const mails = audit && new ReportMails({ ...audit, ...deps, clock, send: (mail) => send(site, mail) });
-  const all = (): ReportMails => adminAccess(config).required(mails, 'agreement');
-  const job: Job = { name: NAME, schedule: '5 * * * *', run: ({ signal }) => all().sendDue(signal) };
+  const mails = new ReportMails({ ...audit, ...deps, clock, send: (mail) => send(site, mail) });
+  const job: Job = { name: NAME, schedule: '5 * * * *', run: ({ signal }) => mails.sendDue(signal) };
   let known: ReportMail[] = [];
   let runner: JobRunner | undefined;
-  if (agreement !== undefined) {
-    const { coordinator, driver } = agreement;
-    const lead = { scope: `${config.site}/${NAME}/${driver}`, onLeadership: agreement.onLeadership.bind(agreement) };
-    void follow({ group: coordinator, clock, log }, { key: MAILS_KEY }, stopping.signal, {
-      unloaded: 'wait',
-      saved: 'wait',
-      async current({ records }) {
-        known = mailsIn(records.get(MAILS_KEY)?.value);
-        if (known.length === 0) {
-          await runner?.stop();
-          runner = undefined;
-        } else
-          runner ??= new JobRunner({ ...site.deps, ...deps, ...lead, coordinator, gateway: config.id, jobs: [job] });
-        runner?.start();
-      },
-    });
-  }
+  const { coordinator, driver } = agreement;
+  const lead = { scope: `${config.site}/${NAME}/${driver}`, onLeadership: agreement.onLeadership.bind(agreement) };
+  void follow({ group: coordinator, clock, log }, { key: MAILS_KEY }, stopping.signal, {
+    unloaded: 'wait',
+    saved: 'wait',
+    async current({ records }) {
+      known = mailsIn(records.get(MAILS_KEY)?.value);
+      if (known.length === 0) {
+        await runner?.stop();
+        runner = undefined;
+      } else runner ??= new JobRunner({ ...site.deps, ...deps, ...lead, coordinator, gateway: config.id, jobs: [job] });
+      runner?.start();
+    },
+  });
   return {
     routes(app) {
       const route = router(app);
-      route(REPORTS.mails, () => all().list());
-      route(REPORTS.removeMail, ({ params }, request) => all().remove(params.id, actorOf(request)));
+      route(REPORTS.mails, () => mails.list());
+      route(REPORTS.removeMail, ({ params }, request) => mails.remove(params.id, actorOf(request)));
       const mail = writeBack({
         view: REPORTS.mails.response.element,
         under: 'subject',
-        stored: async ({ id }) => (await all().list()).find((each) => each.id === id),
+        stored: async ({ id }) => (await mails.list()).find((each) => each.id === id),
       });
       route(
         REPORTS.addMail,
@@ -81,7 +77,7 @@ function start(site: Site): Running {
           await reportOf(site, subject);
           addressOf(site, contact);
           // Saves the units too, so that the given limits keep their meaning when the site's units change.
-          await all().add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
+          await mails.add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
         },
         mail,
       );

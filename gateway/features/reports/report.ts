@@ -198,7 +198,7 @@ async function ownRecords(site: Site, range: TimeRange & { device: string }, see
     .sort((a, b) => a.atMs - b.atMs);
   return {
     pasts: () => pasts,
-    notes: async (query) => notesOf(site)?.list(query) ?? [],
+    notes: (query) => notesOf(site).list(query),
     history(subject) {
       const naming = namingOf(subject.device, site.fleet.names, site.fleet.edits.edits);
       const changes = changesOf(past?.acts ?? [], {

@@ -53,7 +53,7 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
       const advice = ` Choose the user's devices with \`lattice user set ${user} --device NAME\`, then run \`lattice user acl ${user} --revoke ${shellQuote(filter)}\`.`;
       return findingOf('DENY_INCOMPLETE', { user }, { filter }, advice);
     });
-  let isLeader = cluster.agreement === undefined;
+  let isLeader = false;
   let written: ScopeFacts | undefined;
   let [failures, cause] = [0, ''];
   const write = async (facts: ScopeFacts | undefined): Promise<void> => {
@@ -77,7 +77,7 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
             .catch(() => undefined)
         : undefined;
     // Waits until this gateway has caught up after a restart, so that it does not overwrite the published facts with outdated ones.
-    const isBehind = !facts || state.shared.isCatchingUp || (cluster.agreement && !devices.labels.isLoaded);
+    const isBehind = !facts || state.shared.isCatchingUp || !devices.labels.isLoaded;
     if (scoped.size > 0 && isBehind) return retry.arm();
     const beforeMs = directory.updatedMs(FACTS_ACCOUNT);
     try {
@@ -101,7 +101,7 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
   });
   devices.labels.onMoved(update);
   state.settings.onChange(update);
-  cluster.agreement?.onLeadership((token) => {
+  cluster.agreement.onLeadership((token) => {
     isLeader = token !== undefined;
     update();
   });

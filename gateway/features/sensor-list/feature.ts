@@ -5,7 +5,7 @@ import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { pricesIn } from '../prices/prices.ts';
 import { SensorListWriter } from './index.ts';
 
-/** The leader, or without consensus the first gateway, stores each sensor's label, unit and quantity, for Grafana. */
+/** The leader stores each sensor's label, unit and quantity, for Grafana. */
 export const sensorList: Feature = { name: 'sensor-list', start };
 
 function start({
@@ -23,7 +23,6 @@ function start({
   if (outputOf(config.store).language === undefined) return undefined;
   const { site } = config;
   const { labels, entryIn } = devices;
-  const known = cluster.agreement ? labels : { isLoaded: true, labelOf: () => undefined };
   const names = () => state.devices.names();
   const deviceCount = () => readings.live.registry.size;
   const outputs = [store, ...copies]
@@ -31,7 +30,7 @@ function start({
     .filter(({ descriptor }) => descriptor.language !== undefined);
   const tariff = () => ({ timeZone: settings.current.timeZone, prices: pricesIn(settings.record) ?? [] });
   const calibrations = (device: string, metric: string) => state.settings.calibrations(deviceKey(site, device), metric);
-  const facts = { site, names, deviceCount, entryIn, labels: known, tariff, calibrations };
+  const facts = { site, names, deviceCount, entryIn, labels, tariff, calibrations };
   let tenure: AbortController | undefined;
   let writer: SensorListWriter | undefined;
   labels.onChange(() => writer?.wake());
@@ -47,15 +46,14 @@ function start({
     void labels.load();
     void writer.run(tenure.signal);
   };
-  const unsubscribe = cluster.agreement?.onLeadership(onLeadership);
-  if (cluster.agreement === undefined && config.id === config.members.toSorted()[0]) onLeadership(0);
+  const unsubscribe = cluster.agreement.onLeadership(onLeadership);
   return {
     onEdit(event) {
       if (event.kind === 'move' || event.kind === 'remove') writer?.wake();
       if (event.kind === 'history') writer?.wake(event.devices);
     },
     stop() {
-      unsubscribe?.();
+      unsubscribe();
       tenure?.abort();
     },
   };

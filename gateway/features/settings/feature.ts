@@ -30,7 +30,7 @@ export const siteSettings: Feature = { name: 'settings', start };
 function start(site: Site): Running {
   const { config, settings, cluster, deps } = site;
   const apply: OnDemandTimer = new OnDemandTimer(deps.clock, APPLY_AFTER_MS, () => {
-    cluster.leaderTasks?.tryRun('retention', () => apply.arm());
+    cluster.leaderTasks.tryRun('retention', () => apply.arm());
   });
   settings.onChange((before) => {
     if (before.retentionDays !== settings.current.retentionDays) apply.arm();
@@ -86,9 +86,9 @@ function serve(route: Route, site: Site): void {
     SETTINGS.set,
     async ({ body }, request) => {
       await assertApplies(body);
-      const log = adminAccess(config).required(auditLogOf(site.admin), 'agreement');
+      const log = auditLogOf(site.admin);
       const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request));
-      if (body.timeZone !== undefined) await site.cluster.leaderTasks?.backups?.setTimeZone(view.settings.timeZone);
+      if (body.timeZone !== undefined) await site.cluster.leaderTasks.backups?.setTimeZone(view.settings.timeZone);
       return withContact(view);
     },
     writeBack({ view: SETTINGS.get.response, under: 'saved' }),
@@ -112,7 +112,7 @@ function serve(route: Route, site: Site): void {
     return { own: settings.record.unitsOf(user), site: settings.current.units, hasChecklist };
   });
   route(SETTINGS.setUnits, async ({ user, body }) => {
-    const { coordinator } = adminAccess(config).required(site.cluster.agreement, 'agreement');
+    const { coordinator } = site.cluster.agreement;
     await coordinator.put(SETTING_KEYS.userUnits(user), JSON.stringify(body.units));
   });
   route(SETTINGS.node, () => usageOf(site));

@@ -34,13 +34,15 @@ function serve(app: FastifyInstance, site: Site): void {
   });
 }
 
-async function gather({ features, deps, cluster }: Site): Promise<{ tokens: Revocable[]; unreachable: string[] }> {
+async function gather({ features, deps }: Site): Promise<{ tokens: Revocable[]; unreachable: string[] }> {
   // Falls back to this gateway's copy, so that a join token can be revoked without a quorum.
-  const stored = (cluster.agreement ? features.with('tokens') : []).map((each) =>
-    each
-      .tokens({ timeoutMs: QUORUM_WAIT_MS })
-      .catch(() => each.tokens({ timeoutMs: QUORUM_WAIT_MS, consistency: 'serializable' })),
-  );
+  const stored = features
+    .with('tokens')
+    .map((each) =>
+      each
+        .tokens({ timeoutMs: QUORUM_WAIT_MS })
+        .catch(() => each.tokens({ timeoutMs: QUORUM_WAIT_MS, consistency: 'serializable' })),
+    );
   const [joins, ...others] = await Promise.all([deps.nodeAdmin?.tokens(), ...stored]);
   const tokens = [...(joins?.tokens ?? []), ...others.flat()];
   tokens.sort((a, b) => a.kind.localeCompare(b.kind) || a.subject.localeCompare(b.subject));

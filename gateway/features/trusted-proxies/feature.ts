@@ -30,7 +30,7 @@ function start({ config, clock, log, settings, cluster, authenticator: { directo
   });
   settings.onRecord(update);
   directory.onChange((name) => name === PROXIES_ACCOUNT && update());
-  cluster.agreement?.onLeadership((token) => {
+  cluster.agreement.onLeadership((token) => {
     isLeader = token !== undefined;
     update();
   });

@@ -25,10 +25,9 @@ async function start({
   fleet: { shadows },
   state,
   devices,
-}: Site): Promise<Running | undefined> {
+}: Site): Promise<Running> {
   const { id, site } = config;
   const { agreement, sites, membership } = cluster;
-  if (agreement === undefined || sites === undefined || shadows === undefined) return undefined;
   const { transport, coordinator: group } = agreement;
   let members: readonly string[] = [];
   agreement.onMembers((names) => {
@@ -44,7 +43,7 @@ async function start({
     config: config.artifacts,
     transport,
     group,
-    gateways: () => [id, ...members.filter((name) => name !== id && !membership?.dead().has(name))],
+    gateways: () => [id, ...members.filter((name) => name !== id && !membership.dead().has(name))],
     directory: join(config.dataDir, 'artifacts'),
   });
   const renamed = (rename: (device: string, site: string) => string) => (key: string) => {

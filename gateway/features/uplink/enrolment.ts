@@ -5,7 +5,7 @@ import { hubKeyOf } from '../../../core/hub/cipher.ts';
 import { HubClient } from '../../../core/hub/client.ts';
 import { type Credential, credentialOf, credentialSchema, parseToken } from '../../../core/hub/token.ts';
 import { HUB, HUB_KEYS, type UplinkStatus } from '../../../core/operations/hub.ts';
-import { adminAccess, auditLogOf } from '../../api/index.ts';
+import { auditLogOf } from '../../api/index.ts';
 import { auditedTransaction } from '../../cluster/audit-log/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import type { SourceFactory } from './source.ts';
@@ -17,7 +17,6 @@ const FLUSH_TIMEOUT_MS = 10_000;
 const savedSchema = credentialSchema.extend({ connectedMs: z.number() });
 type Actor = Record<string, string>;
 
-const logOf = ({ config, admin }: Site) => adminAccess(config).required(auditLogOf(admin), 'agreement');
 const read = ({ config }: Site, value = '') => savedSchema.safeParse(decryptSecret(PURPOSE, value, config)).data;
 /**
  * The CRDT entry which records that the site has disconnected from its hub. It is kept outside the KV store (etcd or ZooKeeper), since
@@ -52,7 +51,7 @@ export async function connect(site: Site, token: string, actor: Actor, state?: U
   const { id, name, urls, hubKey } = credential;
   if (allSiteKeys(config).some((each) => hubKeyOf(each).publicKey.toString('base64url') === hubKey))
     throw new LatticeError('USAGE', 'This is the hub that made the token. Use it on the other site.');
-  const entry = await logOf(site).group.get(key);
+  const entry = await auditLogOf(site.admin).group.get(key);
   const old = read(site, entry?.value);
   if (old?.id === id || hasEnded(site, id))
     throw new LatticeError('HUB_REFUSED', 'This site has already used this token.');
@@ -64,7 +63,7 @@ export async function connect(site: Site, token: string, actor: Actor, state?: U
   await shakeHands(site, credential);
   const saved = { ...credential, secret: undefined, connectedMs: Math.round(clock.wallMs()) };
   const act = { act: HUB.connect.audit, details: { name, urls, ...actor } };
-  const { succeeded } = await auditedTransaction(logOf(site), act, {
+  const { succeeded } = await auditedTransaction(auditLogOf(site.admin), act, {
     compare: [{ key, target: 'modRevision', op: '=', value: entry?.modRevision ?? 0 }],
     operations: [{ op: 'put', key, value: encryptSecret(PURPOSE, saved, config) }],
   });
@@ -72,11 +71,11 @@ export async function connect(site: Site, token: string, actor: Actor, state?: U
 }
 
 export async function disconnect(site: Site, actor: Actor): Promise<void> {
-  const entry = await logOf(site).group.get(key);
+  const entry = await auditLogOf(site.admin).group.get(key);
   if (entry === undefined) throw new LatticeError('USAGE', 'This site is not connected to a hub.');
   const saved = read(site, entry.value);
   const act = { act: HUB.disconnect.audit, details: { name: saved?.name ?? '', ...actor } };
-  await auditedTransaction(logOf(site), act, { operations: [{ op: 'delete', range: { key } }] });
+  await auditedTransaction(auditLogOf(site.admin), act, { operations: [{ op: 'delete', range: { key } }] });
   if (saved !== undefined) site.state.shared.write(endOf(saved.id), true);
   await site.state.shared.flushed(FLUSH_TIMEOUT_MS);
 }

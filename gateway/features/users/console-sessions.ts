@@ -27,12 +27,12 @@ export function withRestoreTime(entries: KeyValue[], nowMs: number): KeyValue[] 
 /** Ends those of the sessions that are from before the last restore. A restore with a clock that was ahead must lock nobody out. */
 export async function sinceRestore(
   sessions: SessionEntry[],
-  group: Pick<Coordinator, 'range'> | undefined,
+  group: Pick<Coordinator, 'range'>,
   nowMs: number,
 ): Promise<SessionEntry[]> {
   if (sessions.length === 0) return sessions;
   const read = { consistency: 'serializable', timeoutMs: TIMEOUT_MS } as const;
-  const found = await group?.range({ key: RESTORED_KEY }, read).catch(() => undefined);
+  const found = await group.range({ key: RESTORED_KEY }, read).catch(() => undefined);
   const restoredMs = Number(found?.keyValues[0]?.value);
   return sessions.map((each) =>
     each.openedMs < restoredMs && restoredMs <= nowMs ? { ...each, isEnded: true } : each,

@@ -90,7 +90,7 @@ function serve(
       clock,
       async (editor) => {
         const all = [...editor.directory.users.keys()].map((username) => userOf(editor, username));
-        if (cluster.agreement) all.push(...(await invited(editor).list()));
+        all.push(...(await invited(editor).list()));
         return all.sort((a, b) => a.username.localeCompare(b.username));
       },
       { groups: ['users'] },
@@ -187,7 +187,7 @@ function serve(
   });
   route(USERS.mergeSessions, async ({ body }, request) => {
     assertConsole(request);
-    const sessions = await sinceRestore(body.sessions, cluster.agreement?.coordinator, clock.wallMs());
+    const sessions = await sinceRestore(body.sessions, cluster.agreement.coordinator, clock.wallMs());
     return storeSessions(collections.of(SESSIONS), { ...body, sessions });
   });
 }

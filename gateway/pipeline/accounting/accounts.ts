@@ -1,4 +1,4 @@
-import { type ReadingAccount, SHARD_COUNT, type ShardAccount, sumAccounts } from '../../../core/protocol/index.ts';
+import { type ReadingAccount, type ShardAccount, sumAccounts } from '../../../core/protocol/index.ts';
 import type { DedupIndex } from './dedup-index.ts';
 import type { Delivery } from './delivery.ts';
 import type { Tally } from './tally.ts';
@@ -38,14 +38,4 @@ export function ownAccount(
   };
   const counted = { ...NOTHING, ...counters, duplicates: dedupIndex.duplicates };
   return sumAccounts([unnumbered, counted]);
-}
-
-/** The reading counts under static sharding, where everything in the dedup index belongs to this gateway. */
-export function wholeAccount(
-  dedupIndex: DedupIndex,
-  tally: Tally,
-  counters: { received: number; refused: number },
-): ReadingAccount {
-  const all = shardAccounts(dedupIndex, Array(SHARD_COUNT).keys());
-  return sumAccounts([ownAccount(dedupIndex, tally, counters), ...all.map(({ account }) => account)]);
 }

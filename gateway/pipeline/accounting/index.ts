@@ -1,4 +1,4 @@
-export { ownAccount, shardAccounts, wholeAccount } from './accounts.ts';
+export { ownAccount, shardAccounts } from './accounts.ts';
 export type { Restored } from './boot-dedup-index.ts';
 export {
   DedupIndex,

@@ -27,8 +27,8 @@ export interface SiteInspectorOptions {
   log: Logger;
   watch: PipelineWatch;
   feed: Pick<FeedClient, 'request'>;
-  /** The cluster's transport and member list. If undefined, other gateways cannot be queried. */
-  agreement: Pick<Consensus, 'transport' | 'onMembers'> | undefined;
+  /** The cluster's transport and member list. */
+  agreement: Pick<Consensus, 'transport' | 'onMembers'>;
   owners: () => string[];
   lastSeenMs: (site: string, device: string) => number | undefined;
   pollOf?: (site: string, device: string) => TraceView['poll'];
@@ -47,23 +47,23 @@ const INSPECT = defineMethod({ name: 'trace.inspect', request: inquirySchema, re
  */
 export class SiteInspector {
   readonly #options: SiteInspectorOptions;
-  readonly #rpc: Rpc | undefined;
-  readonly #stopListening: (() => void) | undefined;
+  readonly #rpc: Rpc;
+  readonly #stopListening: () => void;
   #members: readonly string[];
 
   constructor(options: SiteInspectorOptions) {
     const { agreement, config, watch } = options;
     this.#options = options;
     this.#members = config.members;
-    this.#stopListening = agreement?.onMembers((names) => {
+    this.#stopListening = agreement.onMembers((names) => {
       this.#members = names;
     });
     // Caches RPC responses only briefly: they are large and frequent, and repeating a call does no harm.
     const limits = { answerAgeMsMax: GATEWAY_TIMEOUT_MS };
-    this.#rpc = agreement && new Rpc({ ...options, limits, transport: agreement.transport, channel: 'trace' });
-    this.#rpc?.handle(INSPECT, (inquiry) => this.#findings(inquiry));
-    this.#rpc?.handle(UNREAD, async (sampled) => options.unread(sampled ?? undefined));
-    this.#rpc?.handle(ARM, async (inquiry) => {
+    this.#rpc = new Rpc({ ...options, limits, transport: agreement.transport, channel: 'trace' });
+    this.#rpc.handle(INSPECT, (inquiry) => this.#findings(inquiry));
+    this.#rpc.handle(UNREAD, async (sampled) => options.unread(sampled ?? undefined));
+    this.#rpc.handle(ARM, async (inquiry) => {
       watch.inspect(inquiry);
       return null;
     });
@@ -97,12 +97,12 @@ export class SiteInspector {
   /** The other gateways that this one cannot reach. */
   get offline(): string[] {
     const { config, agreement } = this.#options;
-    return this.#members.filter((name) => name !== config.id && !agreement?.transport.isUp(name));
+    return this.#members.filter((name) => name !== config.id && !agreement.transport.isUp(name));
   }
 
   stop(): void {
-    this.#stopListening?.();
-    this.#rpc?.stop();
+    this.#stopListening();
+    this.#rpc.stop();
     this.#options.watch.stop();
   }
 
@@ -135,10 +135,8 @@ export class SiteInspector {
 
   async #askPeers<T>(ask: (rpc: Rpc, peer: string) => Promise<T>): Promise<T[]> {
     const { config, agreement } = this.#options;
-    const rpc = this.#rpc;
-    if (rpc === undefined) return [];
-    const peers = this.#members.filter((name) => name !== config.id && agreement?.transport.isUp(name));
-    const results = await Promise.allSettled(peers.map((peer) => ask(rpc, peer)));
+    const peers = this.#members.filter((name) => name !== config.id && agreement.transport.isUp(name));
+    const results = await Promise.allSettled(peers.map((peer) => ask(this.#rpc, peer)));
     return results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   }
 

@@ -89,7 +89,7 @@ export const GATEWAY_OPERATIONS: readonly Operation[] = [
 
 export const GATEWAY: Api = {
   port: 8181,
-  description: `Most routes beyond status, metrics and devices need \`agreement\` in the configuration. For read-your-writes and monotonic reads across gateways, send the \`${VERSION_HEADER}\` response header back as \`${AFTER_HEADER}\`; a gateway that cannot catch up responds with 503.`,
+  description: `For read-your-writes and monotonic reads across gateways, send the \`${VERSION_HEADER}\` response header back as \`${AFTER_HEADER}\`; a gateway that cannot catch up responds with 503.`,
   error: errorSchema,
   routes: Object.fromEntries(GATEWAY_OPERATIONS.map(routeOf)),
 };

@@ -120,6 +120,9 @@ describe('/v1/coordination', () => {
   });
 
   it('accepts only appends to the audit log', async () => {
+    // A membership change in an earlier test has begun the audit log.
+    await site.stop();
+    site = await HttpSite.start();
     const sent: unknown[] = [];
     const key = createSigningKey();
     const coordinator = site.coordinator();

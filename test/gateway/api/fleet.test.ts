@@ -4,6 +4,7 @@ import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import type { DeviceChange } from '../../../gateway/devices/desired-config/index.ts';
+import { loneConsensus } from '../../support/lone-consensus.ts';
 
 const passwordHash = hashPassword('right');
 let api: ReturnType<typeof createApi>;
@@ -21,7 +22,7 @@ beforeEach(async () => {
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
     devices: () => [],
     device: () => undefined,
-    agreement: undefined,
+    agreement: loneConsensus(),
     clock: new VirtualClock(),
     fleet: {
       rollOut: async (changes) => {

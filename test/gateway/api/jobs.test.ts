@@ -6,6 +6,7 @@ import { type JobRecord, jobsViewSchema } from '../../../core/protocol/index.ts'
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { jobsView } from '../../../gateway/jobs/scheduler/index.ts';
+import { loneConsensus } from '../../support/lone-consensus.ts';
 
 const START_MS = Date.UTC(2030, 0, 1, 3);
 const run = { startedAtMs: START_MS, gateway: 'g2', fencingToken: 4 };
@@ -38,7 +39,7 @@ beforeEach(async () => {
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
     devices: () => [],
     device: () => undefined,
-    agreement: undefined,
+    agreement: loneConsensus(),
     clock: new VirtualClock(),
     jobs: {
       view: async () => jobsView(jobs, records, 'g1'),

@@ -4,6 +4,7 @@ import { parseQuery } from '../../../core/protocol/fleet-query/parser.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
 import { createApi } from '../../../gateway/api/index.ts';
+import { loneConsensus } from '../../support/lone-consensus.ts';
 
 let api: ReturnType<typeof createApi>;
 afterEach(() => api.close());
@@ -21,7 +22,7 @@ it('answers reader queries, with its state version', async () => {
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
     devices: () => [],
     device: () => undefined,
-    agreement: undefined,
+    agreement: loneConsensus(),
     shared: { version: () => 'v1', reach: async () => {} },
     query: (text) => {
       asked.push(parseQuery(text).source);

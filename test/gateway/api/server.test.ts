@@ -4,6 +4,7 @@ import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { clockStatus } from '../../support/clocks.ts';
+import { loneConsensus } from '../../support/lone-consensus.ts';
 
 const SITE_KEY = 'a site key of some length';
 const status: GatewayStatus = {
@@ -57,7 +58,7 @@ beforeEach(async () => {
       acknowledgeGaps: async (ids) => [...ids],
     },
     device: () => undefined,
-    agreement: undefined,
+    agreement: loneConsensus(),
     clock: new VirtualClock(),
   });
 });

@@ -4,6 +4,7 @@ import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
 import type { ShadowDocument } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
+import { loneConsensus } from '../../support/lone-consensus.ts';
 import { nestedArrays } from '../../support/nested.ts';
 
 const passwordHash = hashPassword('right');
@@ -29,7 +30,7 @@ beforeEach(async () => {
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
     devices: () => [],
     device: () => undefined,
-    agreement: undefined,
+    agreement: loneConsensus(),
     clock: new VirtualClock(),
     shadows: { get: (_site, device) => (device === 'lamp' ? shadow : undefined), desire: answer, settle: answer },
   });

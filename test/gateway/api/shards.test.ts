@@ -3,6 +3,7 @@ import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth
 import { type ShardsView, shardsViewSchema } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi, type ShardsApi } from '../../../gateway/api/index.ts';
+import { loneConsensus } from '../../support/lone-consensus.ts';
 
 const passwordHash = hashPassword('right');
 let api: ReturnType<typeof createApi>;
@@ -32,7 +33,7 @@ async function start(shards?: ShardsApi): Promise<void> {
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
     devices: () => [],
     device: () => undefined,
-    agreement: undefined,
+    agreement: loneConsensus(),
     clock: new VirtualClock(),
     shards,
   });
@@ -66,10 +67,5 @@ describe('the shards in the API of a gateway', () => {
       expect((await weigh(gateway, body)).json()).toMatchObject({ code: 'COORDINATION_REJECTED' });
     }
     expect(set).toHaveLength(1);
-  });
-
-  it('are absent with static assignment', async () => {
-    await start();
-    expect((await api.inject({ url: '/shards', headers: as('reader') })).json()).toMatchObject({ code: 'NOT_FOUND' });
   });
 });

@@ -5,6 +5,7 @@ import type { TimeTarget } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi, type TimeService } from '../../../gateway/api/index.ts';
 import { clockStatus, NEW_YEAR_MS } from '../../support/clocks.ts';
+import { loneConsensus } from '../../support/lone-consensus.ts';
 
 const passwordHash = hashPassword('right');
 let api: ReturnType<typeof createApi>;
@@ -29,7 +30,7 @@ async function start(time?: TimeService): Promise<void> {
     health: () => ({ id: 'g', brokerUp: true, storeUp: true }),
     devices: () => [],
     device: () => undefined,
-    agreement: undefined,
+    agreement: loneConsensus(),
     clock: new VirtualClock(),
     time,
   });
@@ -87,12 +88,5 @@ describe('the time in the API of a gateway', () => {
     const answer = await set({ to: 'reference' });
     expect(answer.statusCode).toBe(status);
     expect(answer.json()).toMatchObject({ code, detail: 'gateway-2 is the master.' });
-  });
-
-  it('is absent on a gateway without clock sync', async () => {
-    await start();
-    const got = await api.inject({ url: '/time', headers: as('reader') });
-    expect([got.statusCode, got.json().code]).toEqual([404, 'NOT_FOUND']);
-    expect((await set({ to: 'wall' })).statusCode).toBe(404);
   });
 });

@@ -11,7 +11,7 @@ import { type GatewayProgress, ProgressSaver } from '../../../gateway/pipeline/c
 import { Reserve } from '../../../gateway/pipeline/checkpoint/reserve.ts';
 import { scratchFolder } from '../../core/wal/support.ts';
 import { PowerCutFs } from '../../support/power-cut-fs.ts';
-import { SHARD, startPipeline, TestOrigin } from './feed/support.ts';
+import { startPipeline, TestOrigin } from './feed/support.ts';
 import { PointStore } from './overflow/buffered-gateway.ts';
 
 /*
@@ -98,7 +98,7 @@ async function expectRecovery(fs: PowerCutFs, dataDir: string, before: Survivors
   gateway.readings.feed.restart();
   await gateway.run(1_500);
   const { counts } = await gateway.status();
-  const account = gateway.readings.delivery.account([SHARD]);
+  const account = gateway.account();
   await gateway.stop();
 
   const received = before.messages.length;

@@ -97,7 +97,7 @@ export class Keeper {
       deletion,
     ];
     const total = isSweep || (kind !== 'correction' && !range) ? readings : 'open';
-    if (!log || audited === total) return;
+    if (audited === total) return;
     const details = {
       name,
       id,

@@ -34,12 +34,12 @@ export class GrafanaWriter {
 
   async start(stopped: AbortSignal): Promise<void> {
     let tenure: AbortController | undefined;
-    const unsubscribe = this.#site.cluster.agreement?.onLeadership((token) => {
+    const unsubscribe = this.#site.cluster.agreement.onLeadership((token) => {
       tenure?.abort();
       [tenure, this.#failures] = [new AbortController(), new Map()];
       if (token !== undefined) this.#lead(AbortSignal.any([stopped, tenure.signal]));
     });
-    stopped.addEventListener('abort', () => unsubscribe?.());
+    stopped.addEventListener('abort', () => unsubscribe());
   }
 
   findings(): Finding[] {

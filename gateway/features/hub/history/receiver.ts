@@ -65,15 +65,15 @@ export function historyReceivers(site: Site, context: ReceiverContext): [EditsRe
     },
     async exclusively(work) {
       charge(from, COST.change);
-      const session = cluster.agreement && (await Session.open(cluster.agreement.coordinator, deps, { ttlMs: 30_000 }));
+      const session = await Session.open(cluster.agreement.coordinator, deps, { ttlMs: 30_000 });
       try {
-        const lock = session && (await new Lock(session, `hub/${from.site}`).acquire({ timeoutMs: MINUTE_MS }));
+        const lock = await new Lock(session, `hub/${from.site}`).acquire({ timeoutMs: MINUTE_MS });
         // Pauses the site's writes. An external store is edited by copying, deleting and copying back, which would lose new readings.
         if (!outputOf(config.store).isEmbedded) writer.paused.add(from.site);
-        await work(lock?.lost ?? new AbortController().signal);
+        await work(lock.lost);
       } finally {
         writer.paused.delete(from.site);
-        await session?.close();
+        await session.close();
       }
     },
   });

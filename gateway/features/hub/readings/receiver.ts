@@ -60,7 +60,7 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
     return Promise.all([touch(times), copies?.append(from.site, points)]);
   });
   let peers: string[] = [];
-  const stopListening = cluster.agreement?.onMembers((names) => (peers = names));
+  const stopListening = cluster.agreement.onMembers((names) => (peers = names));
   const live: ReadingsReceiver = {
     ...sectionReceiver(SECTION.live, writer),
     writer,
@@ -70,7 +70,7 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
       shared: site.state.shared,
       queue: copies,
       peers: () => peers,
-      isUp: (peer) => cluster.agreement?.transport.isUp(peer) === true,
+      isUp: (peer) => cluster.agreement.transport.isUp(peer),
       clock,
       signal: stopping.signal,
     }),
@@ -99,7 +99,7 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
     }),
     stop() {
       timer.cancel();
-      stopListening?.();
+      stopListening();
       stopping.abort();
       return Promise.all([save(), copies?.close()]);
     },

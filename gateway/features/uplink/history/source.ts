@@ -95,8 +95,7 @@ export class HistorySource implements Source {
         if (collection === 'edit' || (collection === COLLECTION && leaf.startsWith(NOTES))) this.#woken.abort();
       }),
     );
-    if (cluster.agreement === undefined) this.#onLeadership(true);
-    else this.#stops.push(cluster.agreement.onLeadership((token) => this.#onLeadership(token !== undefined)));
+    this.#stops.push(cluster.agreement.onLeadership((token) => this.#onLeadership(token !== undefined)));
   }
 
   async stop(): Promise<void> {

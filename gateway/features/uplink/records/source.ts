@@ -31,7 +31,7 @@ export function recordsSource(site: Site): Source {
   let cursor: Cursor | undefined;
   let notes = { version: '', all: [] as Note[] };
   let replayed: { version: string; past: Past } | undefined;
-  const stop = cluster.agreement?.onLeadership((token) => {
+  const stop = cluster.agreement.onLeadership((token) => {
     [isLeader, cursor] = [token !== undefined, undefined];
   });
 
@@ -42,13 +42,13 @@ export function recordsSource(site: Site): Source {
       site.features.get(alerts)?.service,
       await readPrices(settings),
     ];
-    if (!log || !service?.state.revision || !prices || site.state.shared.isCatchingUp) return undefined;
+    if (!service?.state.revision || !prices || site.state.shared.isCatchingUp) return undefined;
     const range: Coordinator['range'] = (keys, options) =>
       log.group.range(keys, { ...options, timeoutMs: READ_TIMEOUT_MS });
     const audit = cursor && (await actsAfter({ range }, cursor, settings.current.timeZone, bytesMax));
     // Every change of a note adds an audit entry, so the notes are reread only when the audit log has advanced.
     if (!audit || notes.version !== String(audit.to))
-      notes = { version: String(audit?.to), all: (await notesOf(site)?.all()) ?? [] };
+      notes = { version: String(audit?.to), all: await notesOf(site).all() };
     const [{ state }, { edits, names }] = [service, site.fleet];
     const version = `${notes.version} ${state.rulesVersion} ${names.revision}`;
     if (replayed?.version !== version) replayed = { version, past: await service.past(edits.edits, { range }) };
@@ -95,5 +95,5 @@ export function recordsSource(site: Site): Source {
     };
     return outgoing;
   }
-  return { kind: SECTION.records, next, stop: () => stop?.() };
+  return { kind: SECTION.records, next, stop };
 }

@@ -49,7 +49,7 @@ export class StateSource implements Source {
     const { intervalMs } = site.config.uplink;
     await site.devices.labels.load();
     // Alerts and settings that have not loaded yet must not be reported as none.
-    if (!service?.state.revision || site.shards?.settings.hasCopy === false) return undefined;
+    if (!service?.state.revision || !site.shards.settings.hasCopy) return undefined;
     const [atMs, heartbeatMs] = [site.clock.monotonicMs(), INTERVALS.heartbeat * intervalMs];
     if (atMs - this.#devices.atMs >= Math.min(intervalMs / 2, CACHED_MS_PER_DEVICE * this.#devices.items.length))
       this.#devices = { atMs, items: await deviceItems(site) };

@@ -1,10 +1,11 @@
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify';
-import { Authenticator, hashPassword } from '../../../../core/auth/index.ts';
+import { Authenticator, createSigningKey, hashPassword } from '../../../../core/auth/index.ts';
 import { GatewaysCaller, type HttpTarget } from '../../../../core/coordination/http/caller.ts';
 import { HttpCoordinator } from '../../../../core/coordination/http/coordinator.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type ApiOptions, createApi, type TimeService } from '../../../../gateway/api/index.ts';
+import { selfEnrolling } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { freePort } from '../../../support/free-port.ts';
 import { RaftSite, type SiteMember } from '../../../support/raft-site.ts';
@@ -20,6 +21,7 @@ export class HttpSite {
   readonly #timeOf: (name: string) => TimeService | undefined;
   readonly #moreOf: (member: SiteMember) => Promise<Extras>;
   readonly #apis = new Map<string, FastifyInstance>();
+  readonly #keys = new Map<string, ReturnType<typeof createSigningKey>>();
   readonly #ports = new Map<string, number>();
   #gate: PromiseWithResolvers<void> | undefined;
 
@@ -97,9 +99,14 @@ export class HttpSite {
 
   async #serve(member: SiteMember): Promise<void> {
     const { routes, ...options } = await this.#moreOf(member);
+    const key = this.#keys.getOrInsertComputed(member.name, () => createSigningKey());
     const api = createApi({
       authenticator: this.#authenticator,
       agreement: agreementOf(member),
+      author: selfEnrolling({ group: member.coordinator, clock: systemClock }, { siteKey: SITE_KEY }, {
+        name: member.name,
+        key,
+      }),
       clock: systemClock,
       status: () => Promise.reject(new Error('nobody asks')),
       health: () => ({ id: member.name, brokerUp: true, storeUp: true }),

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { systemRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { FleetState, stateConfigSchema } from '../../../../gateway/devices/live-state/index.ts';
+import { loneConsensus } from '../../../support/lone-consensus.ts';
 import { folder } from '../../cluster/crdt/gateways.ts';
 
 const START_MS = Date.now() - 60_000;
@@ -14,7 +15,7 @@ function open(name: string, dataDir: string): Promise<FleetState> {
     site: 'home',
     name,
     dataDir,
-    agreement: undefined,
+    agreement: loneConsensus(name),
     otherSites: [],
     siteLink: undefined,
     clock: systemClock,

@@ -14,7 +14,7 @@ it('has a timer only while a device is to be polled, and reports settings that i
     connector: new BrokerConnector({ brokers: [] }),
     clock,
     accounts,
-    transport: undefined,
+    transport: { send: () => false, onFrame: () => () => {}, peers: () => [] },
     isBrokerUp: () => false,
     nameOf: (name) => name,
     timeZone: () => 'UTC',

@@ -72,7 +72,7 @@ test('writes each change as one series, after an outage too, and an unchanged li
   expect(await after(1)).toEqual(['live', 'end']);
 });
 
-test('a gateway without consensus writes the list', async () => {
+test('a lone gateway writes the list', async () => {
   const written = Promise.withResolvers<Point>();
   const start = (site: Site) => {
     vi.spyOn(site.state.devices, 'names').mockReturnValue([{ site: SITE, device: 'lamp' }] as never);
@@ -83,7 +83,7 @@ test('a gateway without consensus writes the list', async () => {
     });
     return sensorList.start(site);
   };
-  await gatewayAt((await startBroker()).port, [{ ...sensorList, start }], { agreement: undefined });
+  await gatewayAt((await startBroker()).port, [{ ...sensorList, start }]);
   expect((await written.promise).fields).toMatchObject({ list_device: 'lamp', list_quantity: 'power' });
 });
 

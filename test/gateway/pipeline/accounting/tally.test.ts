@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { isClosed } from '../../../../core/protocol/verdict.ts';
-import {
-  DedupIndex,
-  ownAccount,
-  shardAccounts,
-  Tally,
-  wholeAccount,
-} from '../../../../gateway/pipeline/accounting/index.ts';
+import { DedupIndex, ownAccount, shardAccounts, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
+import { wholeAccount } from './whole-account.ts';
 
 const device = { site: 's', device: 'd', boot: 'b' };
 const NOTHING = { taken: 0, stored: 0, rejected: 0, buffered: 0, dropped: 0 };

@@ -40,7 +40,7 @@ describe('failover and restart', () => {
     });
     await counted(second, { received: 11, stored: 9, duplicates: 2 });
     expect(points().map(({ timeNs }) => Number(timeNs / 1_000_000n) - T0)).toEqual([0, 0, 0, 0, 0, 1, 2, 0, 3]);
-    expect(second.readings.delivery.account([SHARD])).toMatchObject({ sent: 9, stored: 9, missing: 0 });
+    expect(second.account()).toMatchObject({ sent: 9, stored: 9, missing: 0 });
   });
 
   it('counts once when two gateways own a shard', async () => {
@@ -83,7 +83,7 @@ describe('failover and restart', () => {
     origin.publish(numbered(4));
     await counted(second, { received: 6, stored: 6 });
     expect(points()).toHaveLength(6);
-    expect(second.readings.delivery.account([SHARD])).toMatchObject({ sent: 6, stored: 6, missing: 0, lost: 0 });
+    expect(second.account()).toMatchObject({ sent: 6, stored: 6, missing: 0, lost: 0 });
   });
 
   it('commits again what the broker has forgotten', async () => {
@@ -115,7 +115,7 @@ describe('failover and restart', () => {
       const second = await start(loss === 'the folder' ? {} : { dataDir });
       await counted(second, { received: 6, stored: 5, duplicates: 1 });
       expect(points()).toHaveLength(5);
-      expect(second.readings.delivery.account([SHARD])).toMatchObject({ sent: 5, stored: 5, lost: 0, buffered: 0 });
+      expect(second.account()).toMatchObject({ sent: 5, stored: 5, lost: 0, buffered: 0 });
     },
   );
 });
@@ -137,7 +137,7 @@ describe('sequence numbers', () => {
     const second = await start({ dataDir: first.dataDir });
     await counted(second, { received: 9, stored: 9 });
     expect(points()).toHaveLength(9);
-    expect(second.readings.delivery.account([SHARD])).toMatchObject({ sent: 9, stored: 9 });
+    expect(second.account()).toMatchObject({ sent: 9, stored: 9 });
   });
 
   it('may restart with the first value unchanged, which alone looks like a retry', async () => {
@@ -161,9 +161,9 @@ describe('sequence numbers', () => {
     origin.publish(numbered(...Array.from({ length: 100 }, (_, index) => 2 * index + 2)));
     const gateway = await start();
     await counted(gateway, { received: 100, stored: 100 });
-    expect(gateway.readings.delivery.account([SHARD]).missing).toBe(100);
+    expect(gateway.account().missing).toBe(100);
     await gateway.readings.delivery.acknowledgeGaps('all');
-    expect(gateway.readings.delivery.account([SHARD])).toMatchObject({
+    expect(gateway.account()).toMatchObject({
       sent: 200,
       stored: 100,
       dropped: 100,
@@ -222,10 +222,10 @@ describe('readings that give no new point', () => {
     origin.publish([...plain(2), ...numbered(1)]);
     const gateway = await start();
     await counted(gateway, { received: 3, stored: 1, rejected: 2 });
-    expect(gateway.readings.delivery.account([SHARD])).toMatchObject({ sent: 3, stored: 1, rejected: 2 });
+    expect(gateway.account()).toMatchObject({ sent: 3, stored: 1, rejected: 2 });
     await gateway.readings.delivery.replayLetters('all');
     await counted(gateway, { received: 3, stored: 3 });
-    expect(gateway.readings.delivery.account([SHARD])).toMatchObject({ sent: 3, stored: 3, rejected: 0 });
+    expect(gateway.account()).toMatchObject({ sent: 3, stored: 3, rejected: 0 });
   });
 });
 

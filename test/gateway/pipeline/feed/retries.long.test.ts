@@ -26,7 +26,7 @@ async function statusAt(site: Site, gateway: TestPipeline, received: number): Pr
     return status;
   });
   const parts = { site: 'home', brokers: [], brokersDown: [], gateways: [], gatewaysDown: [], closed: true };
-  const account = gateway.readings.delivery.account([SHARD]);
+  const account = gateway.account();
   const storeCount = site.points().filter(({ fields }) => 'seq' in fields).length;
   return (lost = 0) =>
     withStore({ ...parts, delivery, account }, { storeCount, storePoints: site.points().length - lost });

@@ -29,6 +29,7 @@ import { FeedClient } from '../../../../gateway/pipeline/feed/index.ts';
 import type { Features } from '../../../../gateway/wiring/features.ts';
 import { Readings } from '../../../../gateway/wiring/index.ts';
 import { scratchFolder } from '../../../core/wal/support.ts';
+import { wholeAccount } from '../accounting/whole-account.ts';
 import { PointStore } from '../overflow/buffered-gateway.ts';
 
 export const SHARD = shardOf('home', 'd1');
@@ -210,6 +211,8 @@ export async function startPipeline(origin: TestOrigin, stores: TimeSeriesStore[
     await readings.feed.refresh();
     return meshDelivery([{ delivery: readings.delivery.status() }])!;
   };
-  return { dataDir, readings, buffer, stop, status };
+  const { dedupIndex, tally, delivery } = readings.recovered;
+  const account = () => wholeAccount(dedupIndex, tally, readings.intake.counters, delivery);
+  return { dataDir, readings, buffer, stop, status, account };
 }
 export type TestPipeline = Awaited<ReturnType<typeof startPipeline>>;

@@ -7,7 +7,7 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { openLog } from '../../../../core/wal/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/index.ts';
-import { settleReading, wholeAccount } from '../../../../gateway/pipeline/accounting/index.ts';
+import { settleReading } from '../../../../gateway/pipeline/accounting/index.ts';
 import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { ProgressSaver, recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { Intake } from '../../../../gateway/pipeline/ingest/index.ts';
@@ -15,6 +15,7 @@ import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits
 import { BufferLimits } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
 import { RecentLatency, Replicator } from '../../../../gateway/pipeline/replication/index.ts';
 import { SeriesTable } from '../../../../gateway/series/index.ts';
+import { wholeAccount } from '../accounting/whole-account.ts';
 
 const SILENT = pino({ level: 'silent' });
 
