@@ -1,11 +1,5 @@
 import { count, shortDuration, signed, table } from '../../core/command/output.ts';
-import {
-  type ClockRow,
-  clockRows,
-  masterOf,
-  type TimeReferenceStatus,
-  timeReferenceSchema,
-} from '../../core/protocol/index.ts';
+import { type ClockRow, clockRows, masterOf, type TimeReferenceStatus } from '../../core/protocol/index.ts';
 import type { ClockSample, MeshNow } from '../clients/mesh-clocks.ts';
 
 const HEADINGS = ['GATEWAY', 'ROLE', 'KIND', 'BEHIND', '±', 'PPM', 'RTT', 'SAMPLES', 'VERDICT', 'REJECTED'] as const;
@@ -40,11 +34,10 @@ function pinnedLines(clocks: Parameters<typeof clockRows>[0]): string[] {
   return text === undefined ? [] : [`${text}.`];
 }
 
-function referenceLines(reference: unknown): string[] {
+function referenceLines(reference: TimeReferenceStatus | null | undefined): string[] {
   if (reference === undefined) return [];
-  const { data } = timeReferenceSchema.safeParse(reference);
-  if (data === undefined) return ['Reference  unrecognised format'];
-  const { kind, stratum, lastSample, fault, servers } = data;
+  if (reference === null) return ['Reference  unrecognised format'];
+  const { kind, stratum, lastSample, fault, servers } = reference;
   const parts = [
     kind,
     ...(stratum === undefined ? [] : [`stratum ${stratum}`]),

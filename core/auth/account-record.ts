@@ -1,6 +1,7 @@
 import { createCipheriv, createDecipheriv, createHmac, hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { migrateAccount } from '../../migrations/accounts.ts';
+import { anyJson } from '../protocol/any-json.ts';
 import { accountSchema } from './accounts.ts';
 import { grantsSchema } from './grants.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
@@ -44,7 +45,7 @@ export const recordSchema = z
     /** Set for a device that has an upload URL: the kind of sender. */
     httpKind: z.string().optional(),
     /** The settings of a polled device, which may hold secrets; see core/polling. */
-    poll: z.unknown().optional(),
+    poll: anyJson.optional(),
     /**
      * When this account was declared to belong to another broker's MQTT bridge, rather than to a direct client. Absent for other accounts.
      */

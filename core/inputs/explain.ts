@@ -1,9 +1,11 @@
+import { z } from 'zod';
 import { oneLine } from '../command/output.ts';
 import { LatticeError } from '../errors/index.ts';
 import {
   type DecodeOptions,
   type DeviceUpdate,
   decodeMessage,
+  deviceMetaSchema,
   issuesWithRanges,
   MESH_ROOT,
   metricOf,
@@ -18,23 +20,46 @@ import { asObject, tryParse } from './decoder.ts';
 import { entitiesOf } from './decoders/homeassistant/config.ts';
 import { createInputRouter, type InputRouter } from './router.ts';
 
-export type DecodeFault = Pick<LatticeError, 'code' | 'message'>;
+const faultSchema = z.object({ code: z.string(), message: z.string() });
+export type DecodeFault = z.output<typeof faultSchema>;
 
-export interface ExplainedDevice extends Pick<DeviceUpdate, 'site' | 'device' | 'availability' | 'meta'> {
-  time?: string;
-  fields?: Record<string, number | string>;
-  units?: Record<string, string>;
-  issues?: { field: string; reason: string }[];
-  error?: DecodeFault | undefined;
-}
+const text = z.string();
+/** What a message says of its device: without the defaults, and before a gateway has applied the limits. */
+const metaSchema = deviceMetaSchema
+  .extend({
+    name: text,
+    manufacturer: text,
+    model: text,
+    software: text,
+    zigbeeModel: text,
+    area: text,
+    source: deviceMetaSchema.shape.source.unwrap(),
+    reportIntervalMs: z.number(),
+  })
+  .partial();
+const explainedDeviceSchema = z.object({
+  site: z.string(),
+  device: z.string(),
+  availability: z.enum(['online', 'offline']).optional(),
+  meta: metaSchema.optional(),
+  error: faultSchema.optional(),
+  time: z.string().optional(),
+  fields: z.record(z.string(), z.union([z.number(), z.string()])).optional(),
+  units: z.record(z.string(), z.string()).exactOptional(),
+  issues: z.array(z.object({ field: z.string(), reason: z.string() })).optional(),
+});
+export type ExplainedDevice = z.output<typeof explainedDeviceSchema>;
 
-export interface Explanation {
-  outcome: 'accepted' | 'ignored' | 'rejected';
-  input: string | undefined;
-  reason?: string;
-  error?: DecodeFault;
-  devices: ExplainedDevice[];
-}
+export const explanationSchema = z
+  .object({
+    outcome: z.enum(['accepted', 'ignored', 'rejected']),
+    input: z.string().optional().describe('The decoder or rule that reads the topic.'),
+    reason: z.string().optional(),
+    error: faultSchema.optional(),
+    devices: z.array(explainedDeviceSchema),
+  })
+  .meta({ id: 'Explanation' });
+export type Explanation = z.output<typeof explanationSchema>;
 
 /** The name of the decoder or rule that reads a topic. */
 export function inputNameOf(router: InputRouter, topic: string): string | undefined {

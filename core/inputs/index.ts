@@ -21,7 +21,14 @@ export type { Login, Switching, SwitchMessage, SwitchTimer } from './descriptor.
 export { CLOCK, DeviceClocks, WRONG_CLOCK_LAG_MS } from './device-clocks.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';
 export { type DraftContext, draftRule } from './draft-rule.ts';
-export { type DecodeFault, type ExplainedDevice, type Explanation, explainMessage, inputNameOf } from './explain.ts';
+export {
+  type DecodeFault,
+  type ExplainedDevice,
+  type Explanation,
+  explainMessage,
+  explanationSchema,
+  inputNameOf,
+} from './explain.ts';
 export {
   HTTP_KIND_NAMES,
   HTTP_KINDS,

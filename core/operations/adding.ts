@@ -1,10 +1,8 @@
 import { z } from 'zod';
 import { UPLOAD_MB_MAX } from '../data-files/form.ts';
 import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../data-files/options.ts';
-import type { MetricUnit } from '../data-files/units.ts';
-import { objectOf, operation } from '../gateway-client/index.ts';
-import type { NumberKind } from '../protocol/index.ts';
-import type { DeviceSnapshot } from './device-view.ts';
+import { operation } from '../gateway-client/index.ts';
+import { NUMBER_KINDS } from '../protocol/devices/number-kinds.ts';
 import { ofDevice } from './devices.ts';
 
 const text = z.string().max(256).optional();
@@ -24,23 +22,34 @@ export const POLLING = {
   preview: operation('POST /devices/:site/:device/polling/preview', 'Read a device once, without adding it.', {
     ...polled,
     audit: 'device.preview',
-    response: objectOf<Pick<DeviceSnapshot, 'metrics' | 'units'> & { problems: string[] }>(),
+    response: z.object({
+      metrics: z.record(z.string(), z.union([z.number(), z.boolean(), z.string()]).nullable()),
+      units: z.record(z.string(), z.string()).optional(),
+      problems: z.array(z.string()),
+    }),
   }),
   add: operation('POST /devices/:site/:device/polling', 'Add a polled device.', { ...polled, audit: 'device.add' }),
 };
 
-export interface ImportResult {
-  series: { device: string; metric: string; count: number; fromMs: number; toMs: number; min: number; max: number }[];
-  /** The kind of number, such as `total` or `measurement`, that the caller must set for each listed metric once the readings are stored. */
-  kinds: { site: string; device: string; metric: string; kind: NumberKind }[];
-  /** The units and kinds that the file shows, which the caller sets unless the site has its own. */
-  units?: MetricUnit[];
-  /** Everything that was assumed, skipped or rejected. */
-  notes: string[];
-  isPartial: boolean;
-  /** Set if the file cannot be imported yet: `text` says why, and `fields` names the import options that the user should set. */
-  question?: { text: string; fields: string[] };
-}
+const ofMetric = { device: z.string(), metric: z.string() };
+const kinded = z.object({ site: z.string(), ...ofMetric, kind: z.enum(NUMBER_KINDS) });
+const importResultSchema = z.object({
+  series: z.array(
+    z.object({ ...ofMetric, count: z.int(), fromMs: z.number(), toMs: z.number(), min: z.number(), max: z.number() }),
+  ),
+  kinds: z.array(kinded).describe('The kinds of number that the caller must set once the readings are stored.'),
+  units: z
+    .array(kinded.extend({ unit: z.string(), kind: kinded.shape.kind.exactOptional() }))
+    .exactOptional()
+    .describe('The units and kinds that the file shows, which the caller sets unless the site has its own.'),
+  notes: z.array(z.string()).describe('Everything that was assumed, skipped or rejected.'),
+  isPartial: z.boolean(),
+  question: z
+    .object({ text: z.string(), fields: z.array(z.string()) })
+    .exactOptional()
+    .describe('Why the file cannot be imported yet, and the options that the user should set.'),
+});
+export type ImportResult = z.output<typeof importResultSchema>;
 
 export const IMPORT = {
   file: operation('POST /data/import', `Import up to ${UPLOAD_MB_MAX} MB of CSV or line protocol as readings.`, {
@@ -77,6 +86,6 @@ export const IMPORT = {
         .default({})
         .describe('As for `lattice store import`.'),
     }),
-    response: objectOf<ImportResult>(),
+    response: importResultSchema,
   }),
 };

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
-import { deliveryGapSchema } from '../protocol/index.ts';
+import { anyJson, deliveryGapSchema } from '../protocol/index.ts';
 import { storeCountSchema, storeProbesSchema } from '../store-client/answers.ts';
 
 const PAGE_MAX = 1_000;
@@ -14,12 +14,14 @@ const letter = z.object({
   reason: z.string(),
   measurement: z.string(),
   tags: z.record(z.string(), z.string()),
-  record: z.unknown(),
+  record: anyJson.describe("A message's payload as text, or the record as the buffer holds it."),
   /** Only for a message that the gateway rejected. */
   code: z.string().optional(),
   topic: z.string().optional(),
   payloadBase64: z.string().optional(),
+  payloadBytes: z.int().optional().describe('The whole size, since `payloadBase64` may be cut.'),
 });
+export type DeadLetterView = z.output<typeof letter>;
 
 export const DELIVERY = {
   deadLetters: operation('GET /dead-letters', 'List invalid messages and records that stores rejected, oldest first.', {

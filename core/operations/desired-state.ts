@@ -42,12 +42,59 @@ export const SHADOWS = {
   }),
 };
 
+const rolledOutSchema = z.object({
+  id: z.string().exactOptional().describe('The id of a multi-site transaction.'),
+  devices: z.array(z.object({ site: z.string(), device: z.string(), version: z.int() })),
+  pendingSites: z
+    .array(z.string())
+    .describe('Sites that have not confirmed yet. They get the change once they are reachable.'),
+});
+export type RolledOut = z.output<typeof rolledOutSchema>;
+
+export const desiredSchema = z.object({
+  version: z.int().positive().describe('Starts at 1, and increments with each change.'),
+  settings: z.record(z.string(), z.json()),
+  changed: z
+    .record(z.string(), z.object({ version: z.int().positive(), atMs: z.number() }))
+    .default({})
+    .describe('By setting: the version and time of its last change.'),
+});
+
+/** A multi-site change that is prepared but not yet applied at some site. */
+const pendingSchema = z.object({
+  id: z.string(),
+  participants: z.array(z.string()),
+  heldAt: z.array(z.string()).describe('The sites at which it is prepared.'),
+  state: z
+    .enum(['committing', 'aborting', 'undecided', 'inDoubt'])
+    .describe(
+      'The first two are decided but not applied. `inDoubt`: a site that may know the decision is unreachable.',
+    ),
+});
+export type PendingChange = z.output<typeof pendingSchema>;
+const fleetStatusSchema = z.object({
+  decision: z.enum(['two-phase', 'paxos']),
+  sites: z.array(z.object({ site: z.string(), isReachable: z.boolean(), reason: z.string().exactOptional() })),
+  pending: z.array(pendingSchema),
+  recovery: z
+    .object({ committed: z.int(), aborted: z.int(), inDoubt: z.int(), forgotten: z.int() })
+    .exactOptional()
+    .describe('Counted since this gateway became leader. Absent on a follower.'),
+});
+export type FleetStatus = z.output<typeof fleetStatusSchema>;
+
 export const FLEET = {
   change: operation(
     'POST /v1/fleet/changes',
     'Change desired settings atomically across devices and sites. `null` deletes a setting.',
-    { audit: change.audit, isSelfAudited: true, body: z.strictObject({ changes }) },
+    { audit: change.audit, isSelfAudited: true, body: z.strictObject({ changes }), response: rolledOutSchema },
   ),
-  desired: operation('GET /v1/fleet/desired/:site/:device', 'Get committed desired settings.', ofDevice),
-  status: operation('GET /v1/fleet/status', 'Status of the sites and their transactions.', { console: true }),
+  desired: operation('GET /v1/fleet/desired/:site/:device', 'Get committed desired settings.', {
+    ...ofDevice,
+    response: desiredSchema,
+  }),
+  status: operation('GET /v1/fleet/status', 'Status of the sites and their transactions.', {
+    console: true,
+    response: fleetStatusSchema,
+  }),
 };

@@ -1,7 +1,13 @@
 import { z } from 'zod';
-import type { LogPage } from '../device/calls/log-line.ts';
+import { logPageSchema } from '../device/calls/log-page.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
-import { CONVENTIONS, type Convention, type Explanation, HTTP_KIND_NAMES, type HttpKindName } from '../inputs/index.ts';
+import {
+  CONVENTIONS,
+  type Convention,
+  explanationSchema,
+  HTTP_KIND_NAMES,
+  type HttpKindName,
+} from '../inputs/index.ts';
 import * as protocol from '../protocol/index.ts';
 import {
   type DeviceSnapshot,
@@ -123,6 +129,7 @@ export const DEVICES = {
   remove: operation('DELETE /devices/:site/:device', "Revoke a device's access and clear its live state.", {
     ...ofAccount,
     audit: 'device.remove',
+    response: z.object({ site: z.string(), device: z.string(), isRemoved: z.boolean() }),
   }),
   removeSimulated: operation('POST /simulated-devices/remove', 'Remove the devices that `lattice sim` left behind.', {
     ...ofAccount,
@@ -140,7 +147,7 @@ export const DEVICES = {
   call: operation('POST /devices/:site/:device/call', 'Call a method and return its result.', {
     ...change,
     audit: 'device.call',
-    response: z.object({ device: z.string(), id: z.string(), result: z.unknown().optional() }),
+    response: z.object({ device: z.string(), id: z.string(), result: protocol.anyJson.optional() }),
     body: z.strictObject({
       method,
       params,
@@ -159,7 +166,7 @@ export const DEVICES = {
         .optional()
         .describe('From the previous response.'),
     }),
-    response: objectOf<LogPage>(),
+    response: logPageSchema,
   }),
   label: operation(
     'POST /devices/:site/:device/label',
@@ -209,7 +216,7 @@ export const DEVICES = {
       topic: z.string().regex(/^[^+#]+$/, 'must be a topic without wildcards'),
       payloadBase64: z.base64(),
     }),
-    response: objectOf<Explanation>(),
+    response: explanationSchema,
   }),
   rejections: operation(
     'GET /devices/:site/:device/rejections',

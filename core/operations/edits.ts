@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
+import { erasureSchema } from '../history/erasure.ts';
 import { meshName, ofDevice } from './devices.ts';
 import { storedUnits, typedLimit } from './limits.ts';
 
@@ -67,6 +68,39 @@ const edit = z.object({
 });
 export type EditView = z.output<typeof edit>;
 
+const logged = {
+  id: z.string(),
+  atMs: z.number(),
+  summary: z.string(),
+  /**
+   * The edit's time and the clock's offset at each broker, for each era (period between clock steps). Readings have no receipts for an edit
+   * without it.
+   */
+  eras: z.record(z.string(), z.tuple([z.number(), z.number()])).exactOptional(),
+};
+export const deletionSchema = erasureSchema.extend({
+  ...logged,
+  kind: z.literal('delete'),
+  devices: z.array(z.string()),
+});
+export const moveSchema = z.object({
+  ...logged,
+  kind: z.enum(['rename', 'merge']),
+  from: z.string(),
+  to: z.string(),
+  /** Set if `from` is a replaced device, whose later readings stay under its name. */
+  untilMs: z.number().exactOptional(),
+  /** Only readings from this time on are moved. A hub sets it for a reinstalled site, so that readings from before the reinstall stay. */
+  fromMs: z.number().exactOptional(),
+  /** When the moved history starts. */
+  firstMs: z.number(),
+  /** The devices whose messages get another name from `atMs` on: each own name, with that name. */
+  names: z.array(z.tuple([z.string(), z.string()])),
+  /** The replaced sensor's login, which is revoked once the rules have moved. */
+  revokes: z.string().exactOptional(),
+  by: z.string(),
+});
+
 export const EDITS = {
   delete: operation('POST /data/delete', 'Delete readings or single values, with their rollups, from every store.', {
     ...change,
@@ -92,7 +126,7 @@ export const EDITS = {
     access: 'operator',
     response: z.array(
       z.object({
-        edit: z.unknown(),
+        edit: z.discriminatedUnion('kind', [deletionSchema, moveSchema]),
         isDone: z.boolean(),
         driver: z.string().optional(),
         isVacated: z.boolean().optional().describe('No device has the name that this move left.'),

@@ -13,11 +13,41 @@ import {
 export const QUICK_READ = { console: true, timeoutMs: 3_000 } as const;
 const weight = z.strictObject({ weight: z.number().min(0).max(SHARD_WEIGHT_MAX) });
 
+const [name, number] = [z.string().exactOptional(), z.number().optional()];
+const rowSchema = z.object({
+  site: name,
+  gateway: name,
+  metric: name,
+  device: name,
+  value: z.union([z.number(), z.boolean(), z.string()]),
+  count: number.describe('The number of readings, for a value from statistics.'),
+  from: number.describe("For `changes`: the device's value at the start of the span."),
+  to: number.describe('For `changes`: its value at the end.'),
+  seenMs: number.describe('For `last`: when the device was last seen.'),
+});
+export type QueryRow = z.output<typeof rowSchema>;
+const answerSchema = z.object({
+  relativeError: z.number().describe('0 means exact. For distinct counts, this is one standard deviation.'),
+  fromMs: number.describe('The start of the first window used, which may be earlier than requested.'),
+  atMs: z.number().describe('Mesh time of the query.'),
+  rows: z.array(rowSchema),
+  omitted: z.int().describe('The number of rows beyond the first 1,000.'),
+  sources: z
+    .array(z.object({ gateway: z.string(), writtenMs: z.number(), isAway: z.boolean() }))
+    .describe('The contributing gateways, each with the time of its last known write.'),
+});
+export type QueryAnswer = z.output<typeof answerSchema>;
+
 export const GATEWAY = {
   health: operation(
     'GET /health',
     'Liveness. `ok` is false while the broker or the store is unreachable. With `problems`, such as a full disk, the status code is also 503.',
-    { access: 'public' },
+    {
+      access: 'public',
+      response: gatewayStatusSchema
+        .pick({ id: true, brokerUp: true, storeUp: true, problems: true })
+        .extend({ ok: z.boolean() }),
+    },
   ),
   status: operation('GET /status', 'Delivery accounting, buffer, stores and cluster status.', {
     ...QUICK_READ,
@@ -38,6 +68,7 @@ export const GATEWAY = {
   query: operation('GET /query', 'Query fleet statistics, such as `p95(temperature) by site last 10m`.', {
     console: true,
     query: z.object({ q: z.string() }),
+    response: answerSchema,
   }),
   time: operation('GET /time', 'Clock synchronization status.', { ...QUICK_READ, response: clockStatusSchema }),
   setTime: operation('POST /time/set', 'Step mesh time. Time master only.', {

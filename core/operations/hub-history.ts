@@ -24,7 +24,6 @@ export const HUB_HISTORY = {
     'Look for readings that were written directly to the store, and send them to the hub, if there is one.',
     {
       access: 'admin',
-      response: z.object({}),
     },
   ),
   backfill: operation('POST /hub/uplink/history', 'Send the stored readings that the hub lacks, in the background.', {

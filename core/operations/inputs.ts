@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { objectOf, operation } from '../gateway-client/index.ts';
-import { addedRuleSchema, type Explanation, ruleSchema, unreadTopicSchema } from '../inputs/index.ts';
+import { operation } from '../gateway-client/index.ts';
+import { addedRuleSchema, explanationSchema, ruleSchema, unreadTopicSchema } from '../inputs/index.ts';
 
 const unreachable = z.array(z.string()).describe('Brokers that did not respond.');
 const inputsViewSchema = z.object({
@@ -25,7 +25,7 @@ const addResultSchema = z.object({
   rule: ruleSchema,
   isReplacement: z.boolean(),
   previews: z
-    .array(z.object({ topic: z.string(), sample: z.string().optional(), result: objectOf<Explanation>() }))
+    .array(z.object({ topic: z.string(), sample: z.string().optional(), result: explanationSchema }))
     .describe('As `POST /decode` gives them.'),
   unreachable,
 });

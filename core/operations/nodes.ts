@@ -1,29 +1,37 @@
 import { z } from 'zod';
-import { objectOf, operation } from '../gateway-client/index.ts';
+import { operation } from '../gateway-client/index.ts';
 import type { Revocable } from './tokens.ts';
 
-export interface NodeList {
-  nodes: { name: string; hostname: string; address: string; online: boolean; history?: string | undefined }[];
-  /** The node that responded. */
-  own: string;
-  /** Whether that node listens only on loopback, so that no other machine can join it. */
-  isLoopback: boolean;
-  hasFloatingAddress: boolean;
-}
+const texts = z.array(z.string());
+const nodeListSchema = z.object({
+  nodes: z.array(
+    z.object({
+      name: z.string(),
+      hostname: z.string(),
+      address: z.string(),
+      online: z.boolean(),
+      history: z.string().optional(),
+    }),
+  ),
+  own: z.string().describe('The node that responded.'),
+  isLoopback: z.boolean().describe('That node listens only on loopback, so no other machine can join it.'),
+  hasFloatingAddress: z.boolean(),
+});
+export type NodeList = z.output<typeof nodeListSchema>;
 
-export interface Invitation {
-  /** The command to run on the new machine. */
-  command: string;
-  expiresAt: string;
-  /** What the site may lose with the replaced node. */
-  risks: string[];
-}
+const invitationSchema = z.object({
+  command: z.string().describe('The command to run on the new machine.'),
+  expiresAt: z.string(),
+  risks: texts.describe('What the site may lose with the replaced node.'),
+});
+export type Invitation = z.output<typeof invitationSchema>;
 
-export type Removal = { names: string[] } & (
-  | { state: 'running' | 'removed' }
-  | { state: 'unconfirmed'; risks: string[] }
-  | { state: 'failed'; problem: string }
-);
+const removalSchema = z.discriminatedUnion('state', [
+  z.object({ names: texts, state: z.enum(['running', 'removed']) }),
+  z.object({ names: texts, state: z.literal('unconfirmed'), risks: texts }),
+  z.object({ names: texts, state: z.literal('failed'), problem: z.string() }),
+]);
+export type Removal = z.output<typeof removalSchema>;
 
 /** Adds and removes nodes, and audits it. `lattice serve` implements this, since each change restarts the gateway. */
 export interface NodeAdmin {
@@ -43,13 +51,13 @@ const confirmed = { access: 'admin', console: true, isSelfAudited: true } as con
 export const NODES = {
   list: operation('GET /nodes', 'The machines of a `lattice serve` site.', {
     console: true,
-    response: objectOf<NodeList>(),
+    response: nodeListSchema,
   }),
   invite: operation('POST /nodes/invitation', 'A command that joins one machine within an hour.', {
     ...confirmed,
     audit: 'token.create',
     body: z.strictObject({ password, replace: name.optional() }),
-    response: objectOf<Invitation>(),
+    response: invitationSchema,
   }),
   remove: operation('POST /nodes/removal', 'Start to remove offline nodes. This restarts the gateways.', {
     ...confirmed,
@@ -64,6 +72,6 @@ export const NODES = {
   removal: operation('GET /nodes/removal', 'The state of the last removal that this gateway started.', {
     access: 'admin',
     console: true,
-    response: objectOf<{ removal?: Removal }>(),
+    response: z.object({ removal: removalSchema.optional() }),
   }),
 };

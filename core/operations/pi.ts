@@ -1,19 +1,21 @@
 import type { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { SigningKey } from '../auth/index.ts';
-import { type ChangeTarget, type SetupReport, type SignedChange, signedChangeSchema } from '../device/setup/index.ts';
-import { objectOf, operation } from '../gateway-client/index.ts';
+import { type ChangeTarget, type SignedChange, signedChangeSchema } from '../device/setup/index.ts';
+import { changeTargetSchema, setupReportSchema } from '../device/setup/schemas.ts';
+import { operation } from '../gateway-client/index.ts';
 import { SHIPPED_MAPS } from '../modbus/shipped-maps.ts';
+import { anyJson } from '../protocol/index.ts';
 import { meshName, ofDevice } from './devices.ts';
 
-export interface InstallLine {
-  device: string;
-  /** The shell command to paste on the Pi. */
-  line: string;
-  expiresMs: number;
-  isNew: boolean;
-  isLoopback: boolean;
-}
+const installLineSchema = z.object({
+  device: z.string(),
+  line: z.string().describe('The shell command to paste on the Pi.'),
+  expiresMs: z.number(),
+  isNew: z.boolean(),
+  isLoopback: z.boolean(),
+});
+export type InstallLine = z.output<typeof installLineSchema>;
 
 export interface PiLogin {
   node: string;
@@ -31,7 +33,7 @@ const setupOptionsSchema = z.strictObject({
   command: texts,
   modbus: texts,
   map: z
-    .array(z.union([z.enum(Object.keys(SHIPPED_MAPS)), z.record(z.string(), z.unknown())]))
+    .array(z.union([z.enum(Object.keys(SHIPPED_MAPS)), z.record(z.string(), anyJson)]))
     .max(32)
     .exactOptional(),
   columns: z.array(z.string()).exactOptional(),
@@ -43,13 +45,16 @@ const setupOptionsSchema = z.strictObject({
 /** The options of `lattice device set` for a Pi. */
 export type SetupOptions = z.infer<typeof setupOptionsSchema>;
 
-export interface PiSetup extends SetupReport {
-  /** What a new change must be signed for. */
-  next: ChangeTarget;
-  /** The first version of the changes that were last queued together. `changes` also has those that are still queued. */
-  since: number;
-  isOnline: boolean;
-}
+const piSetupSchema = setupReportSchema.extend({
+  since: z
+    .number()
+    .describe(
+      'The first version of the changes that were last queued together. `changes` also has those that are still queued.',
+    ),
+  next: changeTargetSchema.describe('What a new change must be signed for.'),
+  isOnline: z.boolean(),
+});
+export type PiSetup = z.output<typeof piSetupSchema>;
 
 /** What a Pi downloads. firmware-shim implements it, and the caller that starts a gateway passes it in. */
 export interface PiInstaller {
@@ -92,12 +97,12 @@ export const PI = {
           .optional()
           .describe('Added to those that the Pi has; `none` removes those.'),
       }),
-      response: objectOf<InstallLine>(),
+      response: installLineSchema,
     },
   ),
   setup: operation('GET /devices/:site/:device/setup', "A Pi's sensors and inputs, and its latest changes.", {
     ...ofDevice,
-    response: objectOf<PiSetup | { unavailable: string }>(),
+    response: z.union([piSetupSchema, z.object({ unavailable: z.string() })]),
   }),
   change: operation('POST /devices/:site/:device/setup', "Sign and queue a change of a Pi's sensors and inputs.", {
     ...ofDevice,

@@ -1,21 +1,25 @@
 import { z } from 'zod';
-import { objectOf, operation } from '../gateway-client/index.ts';
-import type { Work } from './recovery.ts';
+import { operation } from '../gateway-client/index.ts';
+import { workSchema } from './recovery.ts';
 
 /** The result of `lattice restore --readings`. A reading counts if any of its values comes back. */
-export interface ReadingsBack {
-  dryRun: boolean;
-  readings: number;
-  otherPoints: number;
-  devices: { device: string; readings: number; firstMs: number; lastMs: number }[];
-  snapshots: number[];
-  /** The number of losses from damage, and of those that remain. Absent for selected readings. */
-  damage: { found: number; left: number } | undefined;
-  warnings: string[];
-}
+const readingsBackSchema = z.object({
+  dryRun: z.boolean(),
+  readings: z.number(),
+  otherPoints: z.number(),
+  devices: z.array(z.object({ device: z.string(), readings: z.number(), firstMs: z.number(), lastMs: z.number() })),
+  snapshots: z.array(z.number()),
+  damage: z
+    .object({ found: z.number(), left: z.number() })
+    .optional()
+    .describe('The number of losses from damage, and of those that remain. Absent for selected readings.'),
+  warnings: z.array(z.string()),
+});
+export type ReadingsBack = z.output<typeof readingsBackSchema>;
 
 /** A clock correction, which moved readings by `offsetMs` into this time range. */
-export type Retiming = { offsetMs: number; fromMs: number; toMs: number };
+const retimingSchema = z.object({ offsetMs: z.number(), fromMs: z.number(), toMs: z.number() });
+export type Retiming = z.output<typeof retimingSchema>;
 
 const line = z.string().regex(/^\P{Cc}{1,1024}$/u, 'must be one line');
 const selection = z.strictObject({
@@ -40,7 +44,12 @@ export const READINGS_BACK = {
   state: operation('GET /restore/readings', "That run's result, and the ids that this site's snapshots may have.", {
     access: 'admin',
     console: true,
-    response: objectOf<Work & { result?: ReadingsBack; siteIds: string[]; timeZone: string; retimings: Retiming[] }>(),
+    response: workSchema.extend({
+      result: readingsBackSchema.exactOptional(),
+      siteIds: z.array(z.string()),
+      timeZone: z.string(),
+      retimings: z.array(retimingSchema),
+    }),
   }),
   audit: operation(
     'POST /restore/readings/audit',

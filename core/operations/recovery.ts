@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { objectOf, operation } from '../gateway-client/index.ts';
-import type { BackupsView } from './backups.ts';
+import { operation } from '../gateway-client/index.ts';
+import { BACKUPS } from './backups.ts';
 
 const line = z
   .string()
@@ -32,46 +32,57 @@ const restoreSchema = confirmation.extend({
 });
 export type RestoreRequest = z.output<typeof restoreSchema>;
 
-/** The logins that work after a restore. It cannot know of revocations after `knownUntil`. */
-export interface RestoredLogins {
-  knownUntil: string;
-  users: string[];
-  devices: string[];
-  /** Board links and connected sites, in words. */
-  others: string[];
-}
+const texts = z.array(z.string());
 
-export interface Work {
-  /** Set while the work runs. */
-  progress?: BackupsView['progress'];
-  problem?: string | undefined;
-}
+const restoredLoginsSchema = z.object({
+  knownUntil: z.string().describe('The restore cannot know of revocations after this time.'),
+  users: texts,
+  devices: texts,
+  others: texts.describe('Board links and connected sites, in words.'),
+});
+/** The logins that work after a restore. */
+export type RestoredLogins = z.output<typeof restoredLoginsSchema>;
 
-export type FoundBackup = { source: string; atMs: number } & Partial<FoundSnapshot>;
-/** `siteId` distinguishes installations of the same name. `readings` is an estimate. */
-type FoundSnapshot = { snapshot: number; site: string; siteId: string; readings: number };
+export const workSchema = z.object({
+  progress: BACKUPS.get.response.shape.progress.describe('Set while the work runs.'),
+  problem: z.string().optional(),
+});
+export type Work = z.output<typeof workSchema>;
 
-export interface RestoreState extends Work {
-  isConfirmed?: boolean;
-  /** The backups in the source, newest first. */
-  found?: FoundBackup[];
-  /** The contents of the first backup in `found`. */
-  backup?: {
-    site: string;
-    createdAt: string;
-    hubSites?: string[];
-    hasHub?: true;
-    /** It was encrypted, and no key would encrypt the restored data folder. */
-    needsKeyFile?: boolean;
-    /** Its secrets need the recovery key. */
-    needsKey?: true;
-    logins?: RestoredLogins;
-    retentionDays?: number;
-    externalStore?: string;
-    missing?: string[];
-    newerFolders?: string[];
-  };
-}
+const foundBackupSchema = z.object({
+  source: z.string(),
+  atMs: z.number(),
+  snapshot: z.number().exactOptional().describe('A backup file has neither this nor the fields below.'),
+  site: z.string().exactOptional(),
+  siteId: z.string().exactOptional().describe('Distinguishes installations of the same name.'),
+  readings: z.number().exactOptional().describe('An estimate.'),
+});
+export type FoundBackup = z.output<typeof foundBackupSchema>;
+
+const contentsSchema = z.object({
+  site: z.string(),
+  createdAt: z.string(),
+  hubSites: texts.exactOptional(),
+  hasHub: z.literal(true).exactOptional(),
+  needsKeyFile: z
+    .boolean()
+    .exactOptional()
+    .describe('It was encrypted, and no key would encrypt the restored data folder.'),
+  needsKey: z.literal(true).exactOptional().describe('Its secrets need the recovery key.'),
+  logins: restoredLoginsSchema.exactOptional(),
+  retentionDays: z.number().exactOptional(),
+  externalStore: z.string().exactOptional(),
+  missing: texts.exactOptional(),
+  newerFolders: texts.exactOptional(),
+});
+const restoreStateSchema = workSchema
+  .extend({
+    isConfirmed: z.boolean().exactOptional(),
+    found: z.array(foundBackupSchema).exactOptional().describe('The backups in the source, newest first.'),
+    backup: contentsSchema.exactOptional().describe('The contents of the first backup in `found`.'),
+  })
+  .meta({ id: 'RestoreState' });
+export type RestoreState = z.output<typeof restoreStateSchema>;
 
 /** Replaces an empty site with a backup. `lattice serve` implements this, since it keeps running while a restore stops the gateway. */
 export interface Restorer {
@@ -105,7 +116,7 @@ export const RECOVERY = {
   }),
   downloadState: operation('GET /backups/download/state', "The last download's progress.", {
     ...admin,
-    response: objectOf<Work>(),
+    response: workSchema,
   }),
   beginUpload: operation('POST /restore/upload', 'A ticket to upload a backup file to an empty site.', {
     ...confirmed,
@@ -123,7 +134,7 @@ export const RECOVERY = {
     ...confirmed,
     audit: 'restore.start',
     body: restoreSchema,
-    response: objectOf<RestoreState>(),
+    response: restoreStateSchema,
   }),
-  restoreState: operation('GET /restore', "The restore's progress.", { ...admin, response: objectOf<RestoreState>() }),
+  restoreState: operation('GET /restore', "The restore's progress.", { ...admin, response: restoreStateSchema }),
 };

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { objectOf, operation } from '../gateway-client/index.ts';
+import { operation } from '../gateway-client/index.ts';
 import { amountOf } from '../protocol/amounts.ts';
-import type { Report } from '../report/index.ts';
+import { reportSchema } from '../report/types.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 
 const name = z.string().min(1).max(128);
@@ -38,7 +38,7 @@ export const REPORTS = {
     console: true,
     timeoutMs: change.timeoutMs,
     query,
-    response: objectOf<Report>(),
+    response: reportSchema,
   }),
   mails: operation('GET /data/report-mails', 'List the monthly e-mails.', { console: true, response: z.array(mail) }),
   addMail: operation('POST /data/report-mails', 'Add or change a monthly e-mail, and send the record that is due.', {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import * as artifacts from '../device/artifacts/manifest.ts';
 import { APP_PREFIX } from '../device/updates/tracks.ts';
-import { objectOf, operation } from '../gateway-client/index.ts';
+import { operation } from '../gateway-client/index.ts';
 import { whereSchema } from '../protocol/devices/device-labels.ts';
 
 const { artifactNameSchema: name, releaseSchema } = artifacts;
@@ -11,6 +11,15 @@ const ofChunk = { ...slow, params: z.object({ chunk: artifacts.hashSchema }) };
 const ofRelease = { ...slow, params: z.object({ name, version }) };
 /** Raises the body limit to fit the chunk hashes of the largest release. */
 const withHashes = { ...slow, bodyLimit: 256 * 1024 };
+
+const copiesSchema = z.object({
+  chunks: z.int(),
+  copiesMin: z.int().describe('The replica count of the least replicated chunk.'),
+  gateways: z.array(
+    z.object({ gateway: z.string(), whole: z.int().describe('Its intact chunks, or -1 if it is unreachable.') }),
+  ),
+});
+export type CopiesReport = z.output<typeof copiesSchema>;
 
 export const ARTIFACTS = {
   list: operation('GET /artifacts', 'List OTA releases.', {
@@ -55,7 +64,10 @@ export const ARTIFACTS = {
     audit: 'artifact.put',
     body: releaseSchema,
   }),
-  check: operation('POST /artifacts/releases/:name/:version/check', 'Verify every replica of a release.', ofRelease),
+  check: operation('POST /artifacts/releases/:name/:version/check', 'Verify every replica of a release.', {
+    ...ofRelease,
+    response: copiesSchema,
+  }),
   remove: operation('POST /artifacts/releases/:name/:version/remove', 'Delete a release that no rollout needs.', {
     ...ofRelease,
     isIdempotent: false,
@@ -72,30 +84,30 @@ const pattern = z
 const device = z.string().regex(/^[\w.-]{1,64}\/[\w.-]{1,64}$/, 'SITE/DEVICE');
 const wave = z.strictObject({ share: z.number().gt(0).max(1).exactOptional(), count: z.int().min(1).exactOptional() });
 
-export interface RolloutView {
-  id: string;
-  name: string;
-  /** The plain name, if the artifact is a program. */
-  program?: string;
-  version: number;
-  failingMax: number;
-  by: string;
-  startedAtMs: number;
-  phase: 'telling' | 'watching' | 'halting' | 'halted' | 'done';
-  reason?: string;
-  /** The number of the current wave (a batch of devices that are updated together), counted from 1. */
-  wave: number;
-  waves: Record<'devices' | 'updated' | 'failed' | 'away' | 'waiting', number>[];
-  failures: { device: string; reason: string }[];
-  /** What the first few devices that have neither updated nor failed are doing. */
-  pending: { device: string; state: string }[];
-}
+const response = z
+  .object({
+    id: z.string(),
+    name: z.string(),
+    program: z.string().exactOptional().describe('The plain name, if the artifact is a program.'),
+    version: z.int(),
+    failingMax: z.number(),
+    by: z.string(),
+    startedAtMs: z.number(),
+    phase: z.enum(['telling', 'watching', 'halting', 'halted', 'done']),
+    reason: z.string().exactOptional(),
+    wave: z.int().describe('The current wave (a batch of devices that are updated together), counted from 1.'),
+    waves: z.array(z.object({ devices: z.int(), updated: z.int(), failed: z.int(), away: z.int(), waiting: z.int() })),
+    failures: z.array(z.object({ device: z.string(), reason: z.string() })),
+    pending: z
+      .array(z.object({ device: z.string(), state: z.string() }))
+      .describe('What the first few devices that have neither updated nor failed are doing.'),
+  })
+  .meta({ id: 'Rollout' });
+export type RolloutView = z.output<typeof response>;
 
 export const isApp = (artifact: string): boolean => artifact.startsWith(APP_PREFIX);
 /** An artifact's name without the prefix of programs. */
 export const plainName = (artifact: string): string => (isApp(artifact) ? artifact.slice(APP_PREFIX.length) : artifact);
-
-const response = objectOf<RolloutView>();
 
 export const ROLLOUTS = {
   list: operation('GET /rollouts', 'List OTA rollouts.', { console: true, response: z.array(response) }),

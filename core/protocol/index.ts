@@ -18,6 +18,7 @@ export {
   alertSilenceRequestSchema,
 } from './alerts/alert-rules.ts';
 export { type Alert, alertSchema } from './alerts/anomaly.ts';
+export { anyJson } from './any-json.ts';
 export {
   DECLARED_METRICS_MAX,
   type DeviceMeta,
@@ -363,7 +364,7 @@ export { HealthRetention } from './status/health-retention.ts';
 export { type JobRecord, type JobsView, jobRecordSchema, jobsViewSchema } from './status/jobs.ts';
 export { type MembershipStatus, memberStateSchema } from './status/membership-status.ts';
 export type { StateStatus } from './status/state-status.ts';
-export { type TimeReferenceStatus, timeReferenceSchema } from './status/time-reference.ts';
+export type { TimeReferenceStatus } from './status/time-reference.ts';
 export { type TimeTarget, timeTargetSchema } from './status/time-target.ts';
 export { storedValues } from './stored-values.ts';
 export {

@@ -40,7 +40,7 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
     if (meshDir !== undefined) return meshDir;
     throw new LatticeError('USAGE', `This site has hand-written configurations; ${advice}.`);
   };
-  const changeKeys = async (change: (keys: mesh.MeshKeys) => mesh.MeshKeys): Promise<object> => {
+  const changeKeys = async (change: (keys: mesh.MeshKeys) => mesh.MeshKeys) => {
     const changed = await mesh.updateKeys(managedDir('docs/encryption.md says how to edit them'), change);
     return admin.summarizeKeys(changed, clock.wallMs());
   };

@@ -1,5 +1,5 @@
 import { sampleOf, sampleText } from '../../core/inputs/index.ts';
-import { DELIVERY } from '../../core/operations/delivery.ts';
+import { DELIVERY, type DeadLetterView } from '../../core/operations/delivery.ts';
 import { type DeliveryGap, MEASUREMENTS, sourceOfTopic } from '../../core/protocol/index.ts';
 import { recordPoint, recordText } from '../pipeline/buffer/index.ts';
 import type { Choice, ReplayResult, StoredDeadLetter } from '../pipeline/dead-letters/index.ts';
@@ -25,7 +25,7 @@ export function deliveryRoutes(route: Route, api: DeliveryApi): void {
   route(DELIVERY.acknowledgeGaps, async ({ body }) => ({ acknowledged: await api.acknowledgeGaps(body.ids) }));
 }
 
-function shown(letter: StoredDeadLetter): object {
+function shown(letter: StoredDeadLetter): DeadLetterView {
   const { id, atMs, reason } = letter;
   if ('message' in letter) {
     const { code, topic, payloadBase64, payloadBytes } = letter.message;

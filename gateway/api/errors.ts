@@ -110,9 +110,8 @@ export function sendErrorWith(invalid: ErrorCode, statusOf: (error: unknown) => 
   };
 }
 
-export function notFound(reply: FastifyReply, what: string): object {
-  reply.code(404);
-  return { code: 'NOT_FOUND', what };
+export function notFound(reply: FastifyReply, what: string): FastifyReply {
+  return reply.code(404).send({ code: 'NOT_FOUND', what });
 }
 
 /** Validates a client's input. Throws COORDINATION_REJECTED with every fault, unless `invalid` makes another error. */

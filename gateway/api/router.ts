@@ -1,3 +1,4 @@
+import type { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import type { Sees } from '../../core/auth/index.ts';
@@ -20,7 +21,21 @@ interface Checked<Op extends Operation> {
   /** Tests whether the caller may see a device or metric. Undefined for a caller who may see all devices. */
   sees: Sees | undefined;
 }
-type Handler<Op extends Operation> = (input: Checked<Op>, request: FastifyRequest, reply: FastifyReply) => unknown;
+/** A value whose JSON has the type `T`: its lists may be read-only, and an optional field may be undefined. */
+type Sent<T> = z.core.util.JSONType extends T
+  ? unknown
+  : T extends object
+    ? { readonly [Key in keyof T]: Sent<T[Key]> | (object extends Pick<T, Key> ? undefined : never) }
+    : T;
+/** Nothing is sent as `{}`. A handler may also send the response itself, or stream it. */
+// biome-ignore lint/suspicious/noConfusingVoidType: the result of a function without one
+type Body<T> = Sent<T> | (Record<never, never> extends T ? void : never) | FastifyReply | Readable;
+type Result<Op> = Op extends { responseType: string } ? unknown : Body<Output<Op, 'response', void>>;
+type Handler<Op extends Operation> = (
+  input: Checked<Op>,
+  request: FastifyRequest,
+  reply: FastifyReply,
+) => Result<Op> | Promise<Result<Op>>;
 export type Route = <Op extends Operation>(op: Op, handler: Handler<Op>, writeBack?: WriteBack) => void;
 
 interface RouterOptions {

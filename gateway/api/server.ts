@@ -11,9 +11,8 @@ import {
 } from '../../core/net/http/index.ts';
 import { COORDINATION_PATH } from '../../core/operations/coordination.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
-import { GATEWAY } from '../../core/operations/gateway.ts';
+import { GATEWAY, type QueryAnswer } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
-import type { Answer } from '../analytics/queries/answer.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import { auditOperations } from './audit-hooks.ts';
 import { type ClusterApi, clusterRoutes } from './cluster.ts';
@@ -40,7 +39,7 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   /** The replicated state, whose versions give clients session guarantees. */
   shared?: SessionState | undefined;
   /** Throws QUERY_INVALID. */
-  query?: ((text: string) => Answer) | undefined;
+  query?: ((text: string) => QueryAnswer) | undefined;
   fillMetrics?: (registry: Registry) => void;
   fleet: Fleet;
   shadows: ShadowsApi;

@@ -1,5 +1,7 @@
+import type { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
-import { ALL_TIME, type Erasure, matchesPattern } from '../../core/history/index.ts';
+import { ALL_TIME, matchesPattern } from '../../core/history/index.ts';
+import type { deletionSchema, moveSchema } from '../../core/operations/edits.ts';
 import type { Retiming } from '../../core/operations/readings-back.ts';
 import { serial } from '../../core/structures/serial.ts';
 import type { Place, SharedState, StateValue } from '../cluster/crdt/index.ts';
@@ -17,35 +19,8 @@ const RETIMINGS_KEPT = 400;
 const EDITS_MAX = 5_000;
 const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 
-interface Common {
-  id: string;
-  atMs: number;
-  summary: string;
-  /** The edit's time by each broker's clock, for each era (period between clock steps). Readings have no receipts for an edit without it. */
-  eras?: EraTimes;
-}
-
-export interface Deletion extends Common, Erasure {
-  kind: 'delete';
-  devices: string[];
-}
-
-export interface Move extends Common {
-  kind: 'rename' | 'merge';
-  from: string;
-  to: string;
-  /** Set if `from` is a replaced device, whose later readings stay under its name. */
-  untilMs?: number;
-  /** Only readings from this time on are moved. A hub sets it for a reinstalled site, so that readings from before the reinstall stay. */
-  fromMs?: number;
-  /** When the moved history starts. */
-  firstMs: number;
-  /** The devices, by their own names, whose messages get another name from `atMs` on. */
-  names: [own: string, name: string][];
-  /** The replaced sensor's login, which is revoked once the rules have moved. */
-  revokes?: string;
-  by: string;
-}
+export type Deletion = z.output<typeof deletionSchema>;
+export type Move = z.output<typeof moveSchema>;
 
 export interface FieldChanges {
   /** The old sensor's fields for which its successor has no value, except those marked optional. */

@@ -1,4 +1,5 @@
 import type { Registry } from 'prom-client';
+import type { QueryAnswer } from '../../core/operations/gateway.ts';
 import { parseQuery } from '../../core/protocol/fleet-query/parser.ts';
 import {
   type DeviceMeta,
@@ -9,7 +10,7 @@ import {
   shardOf,
 } from '../../core/protocol/index.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
-import { type Answer, answerQuery } from '../analytics/queries/answer.ts';
+import { answerQuery } from '../analytics/queries/answer.ts';
 import { countLeftOver, Gatherer, SERIES, Statistics, TOTALS } from '../analytics/statistics/index.ts';
 import { fillFieldMetrics, fillStatisticsMetrics } from '../api/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
@@ -175,7 +176,7 @@ export class FleetParts implements DeviceNotes {
   }
 
   /** Throws QUERY_INVALID. */
-  query(text: string): Answer {
+  query(text: string): QueryAnswer {
     const query = parseQuery(text);
     this.#gatherer?.refresh();
     const { shared, devices } = this.#state as FleetState;

@@ -16,7 +16,7 @@ import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ARTIFACTS, isApp } from '../../../core/operations/updates.ts';
-import { type CopiesReport, newestKey } from '../../../gateway/devices/artifacts/index.ts';
+import { newestKey } from '../../../gateway/devices/artifacts/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { openSite, printJson } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
@@ -93,7 +93,7 @@ export async function verifyArtifact(options: Options & { artifact: string; publ
   const release = await callSite(options, ARTIFACTS.release, ofRelease(options.artifact));
   const trusted = options.publicKey ?? (await siteKeysOf(data).publicKeys()).artifacts;
   const signature = signatureOf(() => checkedManifest(release, [trusted]));
-  const copies = (await callSite(options, ARTIFACTS.check, ofRelease(options.artifact))) as CopiesReport;
+  const copies = await callSite(options, ARTIFACTS.check, ofRelease(options.artifact));
   const isWhole = copies.copiesMin > 0;
   if (json) printJson({ ...signature, ...copies, isWhole });
   else {

@@ -6,7 +6,6 @@ import { callGateways, findAtGateways } from '../../../core/gateway-client/index
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { FLEET } from '../../../core/operations/desired-state.ts';
 import type { Settings } from '../../../gateway/devices/desired-config/index.ts';
-import type { FleetStatus, RolledOut } from '../../../gateway/devices/multi-site/index.ts';
 import { parsedValue } from '../../arguments/value.ts';
 import { warnOfRefusals } from '../shadow/refusals.ts';
 
@@ -24,7 +23,7 @@ export async function fleetSet({ data, json, site }: FleetOptions, pairs: string
   const changes = (site ?? [endpoints.site]).flatMap((name) =>
     [...devices].map(([device, settings]) => ({ site: name, device, settings })),
   );
-  const rolledOut = (await callGateways(endpoints, FLEET.change, { body: { changes } })) as RolledOut;
+  const rolledOut = await callGateways(endpoints, FLEET.change, { body: { changes } });
   const { pendingSites } = rolledOut;
   print(json, rolledOut, () => [
     ...rolledOut.devices.map((each) => `${each.site}/${each.device}: desired version ${each.version}.`),
@@ -52,7 +51,7 @@ export async function fleetGet({ data, json, site }: FleetOptions, device: strin
 
 /** Exit code 1 while a site is unreachable or a change is in doubt. */
 export async function fleetStatus({ data, json }: FleetOptions): Promise<number> {
-  const status = (await callGateways(loadEndpoints(resolve(data)), FLEET.status)) as FleetStatus;
+  const status = await callGateways(loadEndpoints(resolve(data)), FLEET.status);
   const { sites, pending, decision } = status;
   print(json, status, () => [
     table(

@@ -1,20 +1,4 @@
-export interface LogLine {
-  /** By the device's clock. Absent in a notice, and in a line that is not JSON. */
-  timeMs?: number;
-  level: string;
-  /** `notice` is Lattice's remark about the log, such as that lines are missing. */
-  source: 'shim' | 'program' | 'notice';
-  message: string;
-  fields: Record<string, unknown>;
-}
-
-export interface LogPage {
-  lines: LogLine[];
-  /** Pass it to the next request, to get only the lines after these. */
-  cursor: string;
-  /** How long to wait before the next request. */
-  pollMs: number;
-}
+import type { LogLine } from './log-page.ts';
 
 const LEVELS: Record<string, string> = { 10: 'trace', 20: 'debug', 30: 'info', 40: 'warn', 50: 'error', 60: 'fatal' };
 const TIME_MS_MAX = 8.64e15;

@@ -2,7 +2,8 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { newKeyPair, type Sealed, unseal } from '../../encryption/index.ts';
 import { codeOf, LatticeError } from '../../errors/index.ts';
-import { type LogPage, notice, parseLogLine } from './log-line.ts';
+import { notice, parseLogLine } from './log-line.ts';
+import type { LogPage } from './log-page.ts';
 import { LOG_LINES } from './logs-method.ts';
 
 const POLL_MS = 1_000;

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { isSignedBy, type SigningKey } from '../../auth/index.ts';
 import { seal } from '../../encryption/index.ts';
+import type { ChangeTarget } from './schemas.ts';
 
 /*
  * A change of a Pi's sensors and inputs, as it travels in the shadow. It is signed like a release, since it can run code, and
@@ -10,14 +11,6 @@ import { seal } from '../../encryption/index.ts';
 /** Domain separation: a signature over anything else is not valid for a change. */
 const CONTEXT = 'lattice setup\n';
 
-export interface ChangeTarget {
-  site: string;
-  /** The name in the device's login, which a rename does not change. */
-  device: string;
-  /** The Pi's public key. */
-  to: string;
-  version: number;
-}
 type Device = Pick<ChangeTarget, 'site' | 'device'>;
 
 /** A function, so that a shim that gets no change builds no schema. */

@@ -1,18 +1,3 @@
-export {
-  type ChangeTarget,
-  isSignedFor,
-  type SignedChange,
-  sealChange,
-  signedChangeSchema,
-  signedChangesIn,
-} from './envelope.ts';
-export {
-  CHANGES_MAX,
-  type ChangeOutcome,
-  isFailure,
-  outcomeText,
-  SETUP_REPORT,
-  SETUP_SETTING,
-  type SetupItem,
-  type SetupReport,
-} from './report.ts';
+export { isSignedFor, type SignedChange, sealChange, signedChangeSchema, signedChangesIn } from './envelope.ts';
+export { CHANGES_MAX, isFailure, outcomeText, SETUP_REPORT, SETUP_SETTING } from './report.ts';
+export type { ChangeOutcome, ChangeTarget, SetupItem, SetupReport } from './schemas.ts';

@@ -1,24 +1,11 @@
+import type { ChangeOutcome } from './schemas.ts';
+
 /** The shadow setting that holds the signed changes of a Pi's sensors and inputs, oldest first. */
 export const SETUP_SETTING = 'setup';
 /** The Pi reports a SetupReport here. */
 export const SETUP_REPORT = 'setupState';
 /** The most changes that may be queued, and whose outcomes a Pi reports. */
 export const CHANGES_MAX = 8;
-
-export type SetupItem = {
-  kind: 'sensor' | 'bus' | 'serial' | 'command' | 'modbus' | 'gpio input' | 'gpio output';
-  name: string;
-  /** Has no secrets, so a command appears without its arguments. */
-  detail: string;
-  /** An input's latest status. The gateway adds it. */
-  status?: string;
-};
-
-export type ChangeOutcome = {
-  version: number;
-  state: 'queued' | 'waiting' | 'testing' | 'applied' | 'refused' | 'rolled back';
-  reason?: string;
-};
 
 export const isFailure = ({ state }: ChangeOutcome): boolean => state === 'refused' || state === 'rolled back';
 
@@ -33,14 +20,3 @@ export function outcomeText({ version, state, reason = '' }: ChangeOutcome, isOn
   }[state];
   return `Change ${version} ${text} ${reason}`.trim();
 }
-
-export type SetupReport = {
-  /** The public key to which changes are encrypted. It identifies this installation. */
-  key: string;
-  items: SetupItem[];
-  /** The number of items for which the shadow has no room. */
-  omitted: number;
-  /** The latest changes, oldest first. */
-  changes: ChangeOutcome[];
-  needsReboot: boolean;
-};

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { timeReferenceSchema } from './time-reference.ts';
 
 /** A gateway's clock status: `GET /time`, and part of its status. Times are in ms. */
 export const clockMemberStatusSchema = z.object({
@@ -62,7 +63,7 @@ export const clockStatusSchema = z.object({
   members: z.array(clockMemberStatusSchema),
   /** Only on the master, and only if its last round averaged the clocks instead of following a reference. */
   lastAverage: clockAverageSchema.optional(),
-  /** The status of this gateway's external time reference, if any. */
-  reference: z.unknown().optional(),
+  /** The status of this gateway's external time reference, if any. An unreadable one becomes null, so that the rest is still shown. */
+  reference: timeReferenceSchema.nullable().catch(null).optional(),
 });
 export type ClockStatus = z.infer<typeof clockStatusSchema>;

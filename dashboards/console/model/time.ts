@@ -1,10 +1,4 @@
-import {
-  clockFaults,
-  clockRows,
-  masterOf,
-  type NamedClock,
-  timeReferenceSchema,
-} from '../../../core/protocol/index.ts';
+import { clockFaults, clockRows, masterOf, type NamedClock } from '../../../core/protocol/index.ts';
 import type { TimeOverview } from './types.ts';
 
 /** Clock sync status of the reachable gateways; null if none takes part. */
@@ -14,7 +8,7 @@ export function timeOf(clocks: readonly NamedClock[]): TimeOverview | null {
   const master = masterOf(clocks);
   return {
     master: master === undefined ? null : { id: master.id, term: master.time.term, round: master.time.round },
-    reference: timeReferenceSchema.safeParse(master?.time.reference).data ?? null,
+    reference: master?.time.reference ?? null,
     lastAverage: master?.time.lastAverage,
     rows: rows.map((row) => ({ ...row, systemOffsetMs: -clocks.find(({ id }) => id === row.id)!.time!.aheadOfWallMs })),
     faults: clockFaults(clocks),

@@ -1,3 +1,4 @@
+import type { QueryAnswer, QueryRow } from '../../../core/operations/gateway.ts';
 import type { Aggregate, Condition, Group, Query } from '../../../core/protocol/fleet-query/query.ts';
 import { isSameText, type MetricValue } from '../../../core/protocol/index.ts';
 import {
@@ -14,31 +15,6 @@ const ROWS_MAX = 1_000;
 /** A gateway that has not written for this long is reported as offline. */
 const OFFLINE_MS = 4 * FLUSH_INTERVAL_MS;
 
-export type Row = Partial<Record<Group, string>> & {
-  value: MetricValue;
-  /** The number of readings, for a value from statistics. */
-  count?: number;
-  /** For `changes`: the device's values at the start and the end of the span. */
-  from?: number;
-  to?: number;
-  /** For `last`: when the device was last seen. */
-  seenMs?: number | undefined;
-};
-
-export interface Answer {
-  rows: Row[];
-  /** The number of rows omitted because of ROWS_MAX. */
-  omitted: number;
-  /** Mesh time of the query. */
-  atMs: number;
-  /** Start of the first window used, which may be earlier than requested. */
-  fromMs?: number;
-  /** 0 means exact. For distinct counts, this is one standard deviation. */
-  relativeError: number;
-  /** The contributing gateways, each with the time of its last known write. */
-  sources: { gateway: string; writtenMs: number; isAway: boolean }[];
-}
-
 export interface Fleet {
   statistics: Pick<Statistics, 'numbers' | 'devices' | 'changes' | 'totals' | 'sources'>;
   devices: {
@@ -46,10 +22,10 @@ export interface Fleet {
   };
 }
 
-type Found = Pick<Answer, 'rows' | 'relativeError'> & Pick<Partial<Answer>, 'fromMs'>;
+type Found = Pick<QueryAnswer, 'rows' | 'relativeError'> & Pick<Partial<QueryAnswer>, 'fromMs'>;
 
 /** Answers from the local replica of the statistics, so it works during a partition. */
-export function answerQuery(query: Query, fleet: Fleet, nowMs: number): Answer {
+export function answerQuery(query: Query, fleet: Fleet, nowMs: number): QueryAnswer {
   const { rows, ...rest } = find(query, fleet, nowMs);
   const inOrder = query.top === undefined ? rows.sort(byLabels) : rows.sort(bySize).slice(0, query.top);
   const sources = fleet.statistics
@@ -137,7 +113,7 @@ function aggregated(numbers: Numbers, aggregate: Aggregate): number {
   return aggregate.kind === 'quantile' ? (numbers.quantile(aggregate.part) as number) : numbers[aggregate.kind];
 }
 
-function totalsOf(totals: readonly { site: string; value: number }[], by: readonly Group[]): Row[] {
+function totalsOf(totals: readonly { site: string; value: number }[], by: readonly Group[]): QueryRow[] {
   if (by.includes('site')) return totals.map(({ site, value }) => ({ site, value }));
   return [{ value: totals.reduce((sum, { value }) => sum + value, 0) }];
 }
@@ -150,18 +126,18 @@ function fits({ group, value, isEqual }: Condition, labels: Labels): boolean {
 
 const nameOf = ({ site, device }: { site: string; device: string }): string => `${site}/${device}`;
 
-function byLabels(one: Row, other: Row): number {
+function byLabels(one: QueryRow, other: QueryRow): number {
   return compare(labelsOf(one), labelsOf(other));
 }
 
-function bySize(one: Row, other: Row): number {
+function bySize(one: QueryRow, other: QueryRow): number {
   return sizeOf(other) - sizeOf(one) || byLabels(one, other);
 }
 
-const labelsOf = ({ site, gateway, metric, device }: Row): string => [site, gateway, metric, device].join('\n');
+const labelsOf = ({ site, gateway, metric, device }: QueryRow): string => [site, gateway, metric, device].join('\n');
 
 /** Non-numeric values sort last. */
-const sizeOf = ({ value, from }: Row): number =>
+const sizeOf = ({ value, from }: QueryRow): number =>
   typeof value !== 'number' ? Number.NEGATIVE_INFINITY : from === undefined ? value : Math.abs(value);
 
 const compare = (one: string, other: string): number => (one < other ? -1 : Number(one > other));

@@ -2,13 +2,14 @@ import { randomBytes } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import type { Logger } from 'pino';
 import { ERROR_CODES, type ErrorCode } from '../../../core/errors/index.ts';
+import type { TimeReferenceStatus } from '../../../core/protocol/index.ts';
 import type { Random } from '../../../core/random/index.ts';
 import type { BackoffBounds, Clock } from '../../../core/time/index.ts';
 import { Association } from '../ntp/index.ts';
 import type { NtpReferenceConfig } from './config.ts';
 import { NtpPoller, REOPEN_BACKOFF, type Resolve } from './ntp-poller.ts';
 import { SampleListeners } from './sample-listeners.ts';
-import type { ReferenceSample, ReferenceState, TimeReference, Unsubscribe } from './types.ts';
+import type { ReferenceSample, TimeReference, Unsubscribe } from './types.ts';
 import { type JudgedServer, serverStateOf, statusOf, type Verdict, verdictOf } from './verdict.ts';
 
 export interface NtpReferenceOptions {
@@ -63,7 +64,7 @@ export class NtpReference implements TimeReference {
     return this.#listeners.add(listener);
   }
 
-  state(): ReferenceState {
+  state(): TimeReferenceStatus {
     const verdict = this.#verdict(this.#options.clock.monotonicMs());
     const followed = [...verdict.estimates].filter(([server]) => statusOf(server, verdict) === 'selected');
     const rejected: Record<string, number> = {};

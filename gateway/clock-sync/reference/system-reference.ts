@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { ERROR_CODES } from '../../../core/errors/index.ts';
+import type { TimeReferenceStatus } from '../../../core/protocol/index.ts';
 import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import { askChrony } from './chrony.ts';
 import type { SystemReferenceConfig } from './config.ts';
@@ -7,7 +8,7 @@ import type { Discipline } from './discipline.ts';
 import { type RunCommand, runCommand } from './run-command.ts';
 import { SampleListeners } from './sample-listeners.ts';
 import { askTimesyncd } from './timesyncd.ts';
-import type { ReferenceFault, ReferenceSample, ReferenceState, TimeReference, Unsubscribe } from './types.ts';
+import type { ReferenceFault, ReferenceSample, TimeReference, Unsubscribe } from './types.ts';
 import { readWallClock } from './wall-clock.ts';
 
 export interface SystemReferenceOptions {
@@ -47,7 +48,7 @@ export class SystemReference implements TimeReference {
     return this.#listeners.add(listener);
   }
 
-  state(): ReferenceState {
+  state(): TimeReferenceStatus {
     return {
       kind: 'system',
       ...(this.#listeners.last !== undefined && { lastSample: this.#listeners.last }),

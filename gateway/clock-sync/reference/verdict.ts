@@ -1,6 +1,6 @@
 import type { Association, NtpEstimate } from '../ntp/index.ts';
 import { type Intersection, intersectionOf } from './intersection.ts';
-import type { ReferenceFault, ServerState, ServerStatus } from './types.ts';
+import type { ReferenceFault, ServerState } from './types.ts';
 
 export interface JudgedServer {
   /** host:port as configured; unique. */
@@ -30,7 +30,7 @@ export function verdictOf(servers: readonly JudgedServer[], serversMin: number, 
   return { estimates, agreement, isFollowed: fault === undefined, fault };
 }
 
-export function statusOf(server: JudgedServer, { estimates, agreement, isFollowed }: Verdict): ServerStatus {
+export function statusOf(server: JudgedServer, { estimates, agreement, isFollowed }: Verdict): ServerState['status'] {
   const { association, name } = server;
   if (!estimates.has(server)) {
     if (association.kissCode !== undefined) return 'kiss';

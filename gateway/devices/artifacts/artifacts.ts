@@ -3,6 +3,7 @@ import type { Registry } from 'prom-client';
 import { chunkHash, type Manifest, type Release } from '../../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
+import type { CopiesReport } from '../../../core/operations/updates.ts';
 import { rendezvousOrder } from '../../../core/protocol/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { PeerId } from '../../cluster/transport/index.ts';
@@ -24,14 +25,6 @@ export interface ArtifactsOptions
   /** Disk space to leave free. */
   keepBytes?: number;
   group: Pick<Coordinator, 'range' | 'transaction'>;
-}
-
-export interface CopiesReport {
-  chunks: number;
-  /** The replica count of the least replicated chunk. */
-  copiesMin: number;
-  /** `whole`: the number of intact chunks on the gateway's disk, or -1 if it is unreachable. */
-  gateways: { gateway: string; whole: number }[];
 }
 
 /** A site's artifacts at one gateway: the replicated catalogue, and this gateway's share of the chunks. */

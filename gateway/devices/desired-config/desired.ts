@@ -1,10 +1,11 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { desiredSchema } from '../../../core/operations/desired-state.ts';
 import { isMeshName, isSame, mergePatch } from '../../../core/protocol/index.ts';
 import type { KeyValue } from '../../cluster/coordination/index.ts';
 
-const settingsSchema = z.record(z.string(), z.json());
-export type Settings = z.infer<typeof settingsSchema>;
+export type Desired = z.infer<typeof desiredSchema>;
+export type Settings = Desired['settings'];
 
 /** `settings` is a merge patch: objects are merged, and null deletes. */
 export interface DeviceChange {
@@ -12,15 +13,6 @@ export interface DeviceChange {
   device: string;
   settings: Settings;
 }
-
-export const desiredSchema = z.object({
-  /** Starts at 1, and increments with each change. */
-  version: z.int().positive(),
-  settings: settingsSchema,
-  /** By setting: the version and time (epoch ms) of its last change. */
-  changed: z.record(z.string(), z.object({ version: z.int().positive(), atMs: z.number() })).default({}),
-});
-export type Desired = z.infer<typeof desiredSchema>;
 
 /** Audit event for a committed change of desired state. */
 export const SET_DESIRED = 'fleet.desired.set';

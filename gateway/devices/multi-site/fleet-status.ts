@@ -1,6 +1,7 @@
 import type { z } from 'zod';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { messageOf } from '../../../core/errors/index.ts';
+import type { FleetStatus, PendingChange } from '../../../core/operations/desired-state.ts';
 import {
   decisionKey,
   doneKey,
@@ -10,21 +11,6 @@ import {
   preparedSchema,
   type SiteGroup,
 } from '../../cluster/transactions/index.ts';
-
-/** A multi-site change that is prepared but not yet applied at some site. */
-interface PendingChange {
-  id: string;
-  participants: string[];
-  /** The sites at which it is prepared. */
-  heldAt: string[];
-  /** `committing` and `aborting` are decided but not applied. `inDoubt` means that a site that may know the decision is unreachable. */
-  state: 'committing' | 'aborting' | 'undecided' | 'inDoubt';
-}
-
-export interface SitesStatus {
-  sites: { site: string; isReachable: boolean; reason?: string }[];
-  pending: PendingChange[];
-}
 
 const PENDING_MAX = 100;
 
@@ -39,7 +25,7 @@ interface Waiting {
 export async function sitesStatus(
   sites: ReadonlyMap<string, SiteGroup>,
   options: { timeoutMs: number; signal: AbortSignal },
-): Promise<SitesStatus> {
+): Promise<Pick<FleetStatus, 'sites' | 'pending'>> {
   const told = await Promise.all(
     [...sites].map(async ([site, group]) => {
       try {

@@ -1,3 +1,2 @@
 export { openSites } from './open.ts';
-export type { RolledOut } from './roll-out.ts';
-export { type FleetStatus, type OtherSite, Sites } from './sites.ts';
+export { type OtherSite, Sites } from './sites.ts';

@@ -1,4 +1,5 @@
 import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/errors/index.ts';
+import type { RolledOut } from '../../../core/operations/desired-state.ts';
 import type { Random } from '../../../core/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../../core/time/index.ts';
 import { type AuditAuthor, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
@@ -20,14 +21,6 @@ import {
   unchanged,
 } from '../desired-config/index.ts';
 import { leaveNote } from './audit-notes.ts';
-
-export interface RolledOut {
-  /** The id of a multi-site transaction. */
-  id?: string;
-  devices: { site: string; device: string; version: number }[];
-  /** Sites that have not confirmed yet. They get the change once they are reachable. */
-  pendingSites: string[];
-}
 
 export interface RollOutOptions {
   ownSite: string;

@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/errors/index.ts';
+import type { FleetStatus, RolledOut } from '../../../core/operations/desired-state.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { Random } from '../../../core/random/index.ts';
@@ -17,9 +18,9 @@ import type { PeerId, Transport } from '../../cluster/transport/index.ts';
 import { Rpc } from '../../cluster/transport/rpc/index.ts';
 import { type Desired, type DeviceChange, desiredIn, desiredKey, Fleet } from '../desired-config/index.ts';
 import { AuditNotes } from './audit-notes.ts';
-import { type SitesStatus, sitesStatus } from './fleet-status.ts';
+import { sitesStatus } from './fleet-status.ts';
 import { RemoteSite } from './remote-site.ts';
-import { type RolledOut, rollOut } from './roll-out.ts';
+import { rollOut } from './roll-out.ts';
 import { serveSite } from './site-server.ts';
 
 export interface OtherSite {
@@ -42,12 +43,6 @@ export interface SitesOptions {
   random: Random;
   log: Logger;
   limits?: Partial<TransactorLimits> & { sweepEveryMs?: number; retainMs?: number };
-}
-
-export interface FleetStatus extends SitesStatus {
-  decision: 'two-phase' | 'paxos';
-  /** Recovery counters since this gateway became leader; absent on a follower. */
-  recovery?: Recovery['counters'];
 }
 
 const STATUS_TIMEOUT_MS = 2_000;

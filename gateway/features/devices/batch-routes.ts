@@ -152,7 +152,9 @@ export function batchRoutes(
         await untilIssue(clock, Math.max(0, ...added.map(({ change }) => change.issue ?? 0)));
       }
       const loginOf = added.length > 0 ? loginMaker() : undefined;
-      const logins = added.map(({ device, kind, change, label }) => loginOf?.(device, kind, change.issue ?? 0, label));
+      const logins = added.flatMap(
+        ({ device, kind, change, label }) => loginOf?.(device, kind, change.issue ?? 0, label) ?? [],
+      );
       return { outcomes, logins, issue };
     };
     if (rows.every(({ kind }) => kind === 'none')) return apply();

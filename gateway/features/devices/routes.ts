@@ -69,7 +69,7 @@ export function deviceRoutes(
     (request: FastifyRequest, more?: object): Audit =>
     (details, action) =>
       auditedRequest(api, request, { ...details, ...more }, action);
-  const credentials = (device: string, issue: number, kind: Convention | HttpKindName | undefined): object => {
+  const credentials = (device: string, issue: number, kind: Convention | HttpKindName | undefined) => {
     const password = issuedPassword(siteKey, device, issue);
     if (isHttpKind(kind)) {
       const upload = httpSettings(describe(), { device, password, kind });

@@ -79,7 +79,7 @@ function serve(route: Route, site: Site): void {
       return withContact(settings.view(await settings.read({ timeoutMs: READ_TIMEOUT_MS })));
     } catch (error) {
       if (settings.state === 'unloaded') throw error;
-      return { ...withContact(settings.view()), state: 'saved' };
+      return { ...withContact(settings.view()), state: 'saved' as const };
     }
   });
   route(

@@ -122,7 +122,7 @@ function serve(app: FastifyInstance, site: Site): void {
   );
   route(SSO.button, async () => ({ name: (await read())?.provider.name }));
   route(SSO.begin, async ({ body, user }) => ({
-    url: (await providerFor(user).catch(noteError)).begin(callback(), body.verifier, body.omitsGroupsScope),
+    url: (await providerFor(user).catch(noteError)).begin(callback(), body.verifier, body.omitsGroupsScope).href,
   }));
   route(SSO.finish, async ({ body: { search, verifier }, user }, request) => {
     const person = await providerFor(user)

@@ -39,7 +39,6 @@ function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Uplink>): void
   route(HUB_HISTORY.get, async () => (await historyOf(loaded)).progress);
   route(HUB_HISTORY.check, () => {
     loaded.current?.history?.noteChanged();
-    return {};
   });
   route(HUB_HISTORY.backfill, async ({ body: { from, accept = false } }, request) => {
     const { fromMs } = timeRangeOf({ from }, site.decoding.timeZone, site.clock.wallMs());

@@ -1,15 +1,15 @@
 import { afterEach, expect, it } from 'vitest';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
+import type { QueryAnswer } from '../../../core/operations/gateway.ts';
 import { parseQuery } from '../../../core/protocol/fleet-query/parser.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import type { Answer } from '../../../gateway/analytics/queries/answer.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { loneConsensus } from '../../support/lone-consensus.ts';
 
 let api: ReturnType<typeof createApi>;
 afterEach(() => api.close());
 
-const answer: Answer = { rows: [{ value: 3 }], omitted: 0, atMs: 1, relativeError: 0, sources: [] };
+const answer: QueryAnswer = { rows: [{ value: 3 }], omitted: 0, atMs: 1, relativeError: 0, sources: [] };
 
 it('answers reader queries, with its state version', async () => {
   const asked: unknown[] = [];

@@ -1,5 +1,6 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { type LogPage, logText } from '../../../../../core/device/calls/log-line.ts';
+import { logText } from '../../../../../core/device/calls/log-line.ts';
+import type { LogPage } from '../../../../../core/device/calls/log-page.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Card, CopyButton, ErrorMessage } from '../../components/index.ts';
