@@ -35,6 +35,12 @@ export const ARTIFACTS = {
       response: z.object({ version: z.int() }),
     },
   ),
+  nextVersion: operation('GET /artifacts/next-version/:name', 'Get the version number for the next release.', {
+    ...slow,
+    access: 'operator',
+    params: z.object({ name }),
+    response: z.object({ version: z.int() }),
+  }),
   release: operation(
     'GET /artifacts/releases/:name/:version',
     'Get a signed release, as an operator or one of its targets. `version` is a number or `newest`.',
@@ -123,6 +129,16 @@ export const ROLLOUTS = {
       waves: z.array(wave).max(20),
       failingMax: z.number().min(0).max(1),
       patienceMs: z.int().min(1_000).max(604_800_000),
+    }),
+  }),
+  programTargets: operation('POST /rollouts/program-targets', 'Find the platforms that a program would run on.', {
+    isIdempotent: true,
+    body: z.strictObject({ devices: z.array(pattern).min(1).max(1_000), where: whereSchema.min(1).optional() }),
+    response: z.object({
+      platforms: z
+        .record(z.string(), z.string())
+        .describe('Each platform, such as `linux arm64`, with one of its devices.'),
+      omitted: z.array(z.string()).describe('The Pis whose shim would refuse a program.'),
     }),
   }),
   halt: operation('POST /rollouts/:id/halt', 'Halt a rollout.', { console: true, audit: 'rollout.halt', response }),

@@ -32,7 +32,6 @@ const PENDING = new Set([
   'cli/clients/audit-log.ts',
   'cli/clients/floating-address.ts',
   'cli/clients/saved-passwords.ts',
-  'cli/commands/alert/alerts.ts',
   'cli/commands/artifact/artifacts.ts',
   'cli/commands/device/accounts.ts',
   'cli/commands/device/certificate.ts',
@@ -47,7 +46,6 @@ const PENDING = new Set([
   'cli/commands/node/nodes.ts',
   'cli/commands/node/only-copies.ts',
   'cli/commands/query/query.ts',
-  'cli/commands/rollout/deploy.ts',
   'cli/commands/user/users.ts',
 ]);
 

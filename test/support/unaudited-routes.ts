@@ -8,6 +8,7 @@ export const UNAUDITED: Record<string, string[]> = {
     'POST /decode',
     'POST /device-rows/read',
     'POST /devices/:site/:device/trace',
+    'POST /rollouts/program-targets',
     'POST /settings/preview',
     'POST /v1/join/offline',
     'POST /store/scan',

@@ -2,8 +2,6 @@ import { oneLine, printResult } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { type AlertRuleRequest, type AlertSilenceRequest, alertNameSchema } from '../../../core/protocol/index.ts';
-import { limitsIn } from '../../../core/units/limits.ts';
-import { settingsOf } from '../../../gateway/features/alerts/core/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { type DestinationOptions, destinationsOf } from './destinations.ts';
 import { historyText, listText, ruleText, silenceText, testText } from './text.ts';
@@ -65,7 +63,7 @@ export async function addRule(options: SettingOptions & { when: string; replace:
       'ALERT_RULE_INVALID',
       options.where?.length === 0 ? '--where needs a value.' : '--device and --location need a value.',
     );
-  const request: AlertRuleRequest = {
+  const body = {
     name,
     when,
     until: options.until,
@@ -74,15 +72,12 @@ export async function addRule(options: SettingOptions & { when: string; replace:
     exclude,
     locations,
     where: options.where,
-    hysteresis: typeof hysteresis === 'number' ? hysteresis : undefined,
+    hysteresis: hysteresis === 'default' ? undefined : hysteresis,
     replace,
     ...policyOf(options),
     repeatMs: options.repeat === 'default' ? undefined : options.repeat,
     destinations: destinationsOf(options),
   };
-  const body = { ...request, hysteresis: hysteresis === 'default' ? undefined : hysteresis };
-  // Validates the condition locally, so that a mistake is reported even while the site is down. Only the site can convert units.
-  if (![when, options.until].flatMap(limitsIn).some(({ symbol }) => symbol)) settingsOf(request);
   return printResult(options.json, await callSite(options, ALERTS.add, { body }), (rule) => ruleText('Added', rule));
 }
 

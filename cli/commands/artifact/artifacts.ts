@@ -16,9 +16,9 @@ import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ARTIFACTS, isApp } from '../../../core/operations/updates.ts';
-import { newestKey } from '../../../gateway/devices/artifacts/index.ts';
+import { ARTIFACTS } from '../../../core/operations/updates.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { openSite, printJson } from '../../clients/site.ts';
+import { printJson } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
 
 interface Options {
@@ -58,7 +58,7 @@ export async function publishArtifact(options: PutOptions): Promise<Published> {
   const contents = await openContents(file);
   try {
     const { chunks, sizeBytes } = await hashesOf(contents, file);
-    const version = named.version ?? (await nextVersion(options, endpoints, name));
+    const version = named.version ?? (await callSite(options, ARTIFACTS.nextVersion, { params: { name } })).version;
     const manifest = { name, version, sizeBytes, ...(label === undefined ? {} : { label }) };
     const release =
       key === undefined ? await siteKeysOf(data).signRelease({ manifest, chunks }) : signRelease(manifest, chunks, key);
@@ -151,14 +151,6 @@ async function chunkAt(contents: FileHandle, position: number): Promise<Uint8Arr
     length += bytesRead;
     if (bytesRead === 0 || length === CHUNK_BYTES) return chunk.subarray(0, length);
   }
-}
-
-/** Counts removed versions too, since their numbers cannot be reused. */
-async function nextVersion(options: Options, { site }: Endpoints, name: string): Promise<number> {
-  const newest = await openSite(options).coordinator.get(newestKey(site, name));
-  // After a restore, a Pi may have a version that the site has forgotten, and would take a new program of that number for its own.
-  const reported = isApp(name) ? (await callSite(options, ARTIFACTS.reported)).version : 0;
-  return 1 + Math.max(Number(newest?.value ?? 0), reported);
 }
 
 async function upload(

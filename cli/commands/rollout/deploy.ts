@@ -7,12 +7,9 @@ import { escapeField } from '../../../core/command/terminal.ts';
 import { packApp } from '../../../core/device/apps/index.ts';
 import { APP_PREFIX } from '../../../core/device/updates/index.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { matchesPattern } from '../../../core/history/index.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
 import { ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
-import { mayRunApps } from '../../../gateway/devices/rollouts/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { selectedAmong } from '../../clients/selection.ts';
 import { shutdownSignal } from '../../clients/site.ts';
@@ -78,32 +75,12 @@ function nameOf(file: string): string {
 
 /** The platforms of the selected Pis. Throws USAGE if a name or pattern selects none. */
 async function platformsOf(options: DeployOptions): Promise<Map<string, string>> {
-  const platforms = new Map<string, string>();
   const { where, device: patterns } = options;
-  const selected = where && new Set((await selectedAmong(options, where, patterns, options.site)).devices);
-  let hasAny = false;
-  for (const pattern of atSites(options, patterns ?? ['*'])) {
-    const listed = await callSite(options, DEVICES.list, {
-      query: pattern.includes('*') ? { all: true } : { only: pattern },
-    });
-    const matching = listed.filter(
-      ({ site, device }) => !pattern.includes('*') || matchesPattern(pattern, `${site}/${device}`),
-    );
-    const pis = matching.filter(({ device, meta }) => mayRunApps(meta) && selected?.has(device) !== false);
-    if (pis.length === 0 && !selected) {
-      const why =
-        matching.length === 0 ? 'no device that has connected' : 'no device with the shim, which runs programs';
-      throw new LatticeError('USAGE', `${pattern} matches ${why}. See \`lattice device list\`.`);
-    }
-    // A whole site's rollout omits the Pis that would refuse.
-    const omitted = pattern.endsWith('/*') ? pis.filter(({ meta }) => !meta?.runsApps) : [];
-    for (const { device } of omitted) say(`Omitted ${device}: its shim is too old, or has updates off.`);
-    hasAny ||= pis.length > omitted.length;
-    for (const { device, meta } of pis.filter((one) => !omitted.includes(one)))
-      if (/^\w+ \w+$/.test(meta?.model ?? '')) platforms.set(meta?.model as string, device);
-  }
-  if (selected && !hasAny) throw new LatticeError('USAGE', 'None of these devices has a shim that runs programs.');
-  return platforms;
+  if (where) await selectedAmong(options, where, patterns, options.site);
+  const body = { devices: atSites(options, patterns ?? ['*']), where };
+  const { platforms, omitted } = await callSite(options, ROLLOUTS.programTargets, { body });
+  for (const device of omitted) say(`Omitted ${device}: its shim is too old, or has updates off.`);
+  return new Map(Object.entries(platforms));
 }
 
 const hasEnded = ({ phase }: RolloutView): boolean => phase === 'done' || phase === 'halted';

@@ -109,6 +109,11 @@ export const USES: Use[] = [
   called(`POST ${DEVICE}/call {"method":"$tag","timeoutS":$timeout}`),
   called('device logs $name', { shows: `${TOPIC}/cmd .*logs` }),
   called(`GET ${DEVICE}/logs`, { shows: `${TOPIC}/cmd .*logs` }),
+  {
+    run: 'POST /rollouts/program-targets {"devices":["home/$name"]}',
+    shows: 'no device with the shim',
+    unknown: 'no device that has connected',
+  },
   { run: 'deploy --remove --device $name', shows: 'no device with the shim', unknown: 'no device that has connected' },
   called('device switch $name:$tag on'),
   called(`POST ${DEVICE}/switch {"state":"on","output":"$tag"}`),
