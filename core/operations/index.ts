@@ -35,7 +35,7 @@ import { ARTIFACTS, ROLLOUTS } from './updates.ts';
 import { USERS } from './users.ts';
 import { USES } from './uses.ts';
 
-// All operations. Commands import only their own area's file, so that they do not build every schema.
+// The areas that have operations for the console. Commands import only their own area's file, so that they do not build every schema.
 const AREAS = [
   GATEWAY,
   DEVICES,

@@ -15,7 +15,6 @@ import {
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { ARTIFACTS, isApp } from '../../../core/operations/updates.ts';
 import { ARTIFACTS } from '../../../core/operations/updates.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';

@@ -187,6 +187,8 @@ POST /boards/:id/links/:hash/opened reader console
 DELETE /boards/:id/links/:hash operator console board.revoke
 GET /artifacts reader console
 GET /artifacts/reported-programs reader
+GET /artifacts/next-version/:name operator
+POST /rollouts/program-targets operator
 GET /artifacts/releases/:name/:version device
 GET /artifacts/chunks/:chunk device
 POST /artifacts/lacking operator
@@ -268,6 +270,8 @@ it('gives each operation the expected role, console access and audit event', () 
   const lines = GATEWAY_OPERATIONS.map(({ name, method, path, access, audit }) =>
     [name, access, isForConsole(method, urlOf(path)) && 'console', audit].filter(Boolean).join(' '),
   );
+  // An area with an operation for the console must be listed in core/operations/index.ts.
+  expect(GATEWAY_OPERATIONS.filter((op) => op.console && !isForConsole(op.method, urlOf(op.path)))).toEqual([]);
   expect(lines.sort()).toEqual(RIGHTS.trim().split('\n').sort());
 });
 

@@ -1,9 +1,9 @@
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
 import { z } from 'zod';
 import { errorSchema, type Operation } from '../../../core/gateway-client/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
-import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { GATEWAY as STATE } from '../../../core/operations/gateway.ts';
-import { OPERATIONS } from '../../../core/operations/index.ts';
 import { ARTIFACTS } from '../../../core/operations/updates.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';
@@ -39,11 +39,21 @@ function routeOf(op: Operation): [string, Route] {
   return [op.name.replace(/:(\w+)/g, '{$1}'), route];
 }
 
-export const GATEWAY_OPERATIONS: readonly Operation[] = [
-  ...OPERATIONS,
-  ...Object.values(COORDINATION),
-  ...Object.values(ADMIN),
-];
+const FOLDER = join(import.meta.dirname, '../../../core/operations');
+const isOperation = (value: unknown): value is Operation =>
+  ['method', 'path', 'summary', 'isIdempotent'].every((key) => key in Object(value));
+const modules: object[] = await Promise.all(
+  globSync('**/*.ts', { cwd: FOLDER })
+    .filter((file) => file !== 'index.ts')
+    .sort()
+    .map((file) => import(join(FOLDER, file))),
+);
+
+/** The operations of every area that a file in core/operations exports, by path. */
+export const GATEWAY_OPERATIONS: readonly Operation[] = modules
+  .flatMap(Object.values)
+  .flatMap((area) => (area?.constructor === Object ? Object.values(area).filter(isOperation) : []))
+  .sort((one, other) => (one.path < other.path ? -1 : Number(one.path > other.path)));
 
 export const GATEWAY: Api = {
   port: 8181,
