@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { makePrivateDirectory, recordDamage } from '../../../core/files/index.ts';
+import { isAddress } from '../../../core/net/host-port.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { consensusCauseOf } from '../../../core/protocol/status/consensus-status.ts';
 import { delay, untilDone } from '../../../core/time/index.ts';
@@ -9,7 +10,7 @@ import { GroupNode, type MemberChange, type ReplicaStatus } from '../consensus/i
 import { GroupMachine } from '../coordination/drivers/log/index.ts';
 import { RaftCoordinator } from '../coordination/drivers/raft/index.ts';
 import type { Coordinator } from '../coordination/index.ts';
-import { isAddress, type TcpTransport, type Transport } from '../transport/index.ts';
+import type { TcpTransport, Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
 import { connectionsOf, connectionTo } from './connections.ts';
 import { Leadership } from './leadership.ts';

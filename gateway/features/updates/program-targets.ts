@@ -10,7 +10,7 @@ type Targets = typeof ROLLOUTS.programTargets;
 
 /** The platforms that a program must be built for. Throws USAGE if a pattern, or the selector, finds no device that runs programs. */
 export async function programTargets(
-  directory: Pick<DeviceDirectory, 'byLastReading' | 'entryIn' | 'matching'>,
+  directory: Pick<DeviceDirectory, 'roster' | 'entryIn' | 'matching'>,
   { devices: patterns, where }: Output<Targets, 'body'>,
 ): Promise<Output<Targets, 'response'>> {
   const selected = where && new Set(await directory.matching(where));
@@ -19,7 +19,9 @@ export async function programTargets(
   for (const pattern of patterns) {
     const [site = '', device = ''] = pattern.split('/');
     const names = pattern.includes('*')
-      ? [...directory.byLastReading()].filter((one) => one && matchesPattern(pattern, `${one.site}/${one.device}`))
+      ? [...directory.roster(site.includes('*') ? undefined : site)].filter(
+          (one) => one && matchesPattern(pattern, `${one.site}/${one.device}`),
+        )
       : [{ site, device }];
     const matching: DeviceEntry[] = names.flatMap((one) =>
       one && selected?.has(one.device) !== false ? (directory.entryIn(one.site, one.device) ?? []) : [],
