@@ -2,12 +2,13 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { callGateways, findAtGateways } from '../../../core/gateway-client/index.ts';
+import { callGateways, findAtGateways, type Input } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { FLEET } from '../../../core/operations/desired-state.ts';
-import type { Settings } from '../../../gateway/devices/desired-config/index.ts';
 import { parsedValue } from '../../arguments/value.ts';
 import { warnOfRefusals } from '../shadow/refusals.ts';
+
+type Settings = Input<typeof FLEET.change, 'body'>['changes'][number]['settings'];
 
 export interface FleetOptions {
   data: string;
