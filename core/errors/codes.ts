@@ -712,6 +712,10 @@ export const ERROR_CODES = {
     what: 'The lease expired or was revoked; its keys were deleted.',
     remedy: 'Acquire a new lease, and check the fencing token of any work done under the old one.',
   },
+  RECORD_CHANGED: {
+    what: 'Someone else has changed or removed the record since it was read.',
+    remedy: 'Read it again, and repeat your change.',
+  },
   REVISION_COMPACTED: {
     what: 'The requested revision has been compacted.',
     remedy: 'Read the current state, then watch from its revision.',

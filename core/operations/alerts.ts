@@ -3,6 +3,7 @@ import { operation } from '../gateway-client/index.ts';
 import * as rules from '../protocol/alerts/alert-rules.ts';
 import { contactAddressSchema, servicesChangeSchema, servicesViewSchema } from '../protocol/alerts/contact-services.ts';
 import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/alerts/heartbeat.ts';
+import { revisionQuery } from '../protocol/records.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 import { ruleLimits } from './limits.ts';
 import { pageQuery } from './totals.ts';
@@ -78,6 +79,7 @@ export const ALERTS = {
   }),
   add: operation('POST /alerts/rules', 'Add or replace an alert rule.', {
     ...change,
+    query: revisionQuery,
     audit: 'alert.add',
     body: rules.alertRuleRequestSchema.extend({ ...ruleLimits, silences, recurringSilences: silences }),
   }),
@@ -88,11 +90,13 @@ export const ALERTS = {
   }),
   edit: operation('POST /alerts/rules/:name', "Change some of an alert rule's settings.", {
     ...ofRule,
+    query: revisionQuery,
     audit: 'alert.edit',
     body: rules.alertRuleChangeSchema.extend({ ...ruleLimits, hysteresis: ruleLimits.hysteresis.nullable() }),
   }),
   remove: operation('DELETE /alerts/rules/:name', 'Remove an alert rule.', {
     ...ofRule,
+    query: revisionQuery,
     audit: 'alert.remove',
     response: z.object({}),
   }),
@@ -124,6 +128,7 @@ export const ALERTS = {
   ),
   addContact: operation('POST /alerts/contacts', 'Add or replace a contact.', {
     ...change,
+    query: revisionQuery,
     audit: 'alert.contact.add',
     body: rules.alertContactRequestSchema,
     response: rules.alertContactSchema,
@@ -149,12 +154,14 @@ export const ALERTS = {
   }),
   setServices: operation('POST /alerts/services', "Change the site's services, for all contacts that use them.", {
     ...change,
+    query: revisionQuery,
     audit: 'alert.contact.services',
     body: servicesChangeSchema,
     response: servicesViewSchema,
   }),
   removeContact: operation('DELETE /alerts/contacts/:name', 'Remove a contact that no rule names.', {
     ...ofRule,
+    query: revisionQuery,
     audit: 'alert.contact.remove',
     response: z.object({}),
   }),
@@ -171,12 +178,14 @@ export const ALERTS = {
   }),
   setHeartbeat: operation('POST /alerts/heartbeat', 'Set the heartbeat URL.', {
     ...change,
+    query: revisionQuery,
     audit: 'alert.heartbeat.set',
     body: heartbeatRequestSchema,
     response: heartbeat,
   }),
   removeHeartbeat: operation('DELETE /alerts/heartbeat', 'Remove the heartbeat URL.', {
     ...change,
+    query: revisionQuery,
     audit: 'alert.heartbeat.remove',
     response: z.object({}),
   }),

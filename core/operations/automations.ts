@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { alertNameSchema } from '../protocol/alerts/alert-rules.ts';
 import * as schemas from '../protocol/automations/automations.ts';
+import { revisionQuery } from '../protocol/records.ts';
 import { ofDevice } from './devices.ts';
 import { ruleLimits } from './limits.ts';
 
@@ -22,14 +23,20 @@ export const AUTOMATIONS = {
     }),
     response: z.array(schemas.automationEventSchema),
   }),
-  add: operation('POST /automations', 'Add or replace an automation.', {
-    ...change,
-    access: 'admin',
-    audit: 'automation.add',
-    body: schemas.automationRequestSchema.extend(ruleLimits),
-  }),
+  add: operation(
+    'POST /automations',
+    'Add or replace an automation. With a `revision` and no `replace`, its actions stay.',
+    {
+      ...change,
+      access: 'admin',
+      query: revisionQuery,
+      audit: 'automation.add',
+      body: schemas.automationRequestSchema.extend(ruleLimits),
+    },
+  ),
   preview: operation('POST /automations/preview', 'What an automation would have done over the last 24 hours.', {
     console: true,
+    query: revisionQuery,
     body: schemas.automationRequestSchema.extend(ruleLimits),
     response: schemas.automationPreviewSchema,
   }),
@@ -39,6 +46,7 @@ export const AUTOMATIONS = {
   }),
   remove: operation('DELETE /automations/:name', 'Remove an automation, and put its switch in the safe state.', {
     ...ofRule,
+    query: revisionQuery,
     audit: 'automation.remove',
   }),
   pause: operation('POST /automations/:name/pause', 'Pause an automation, and put its switch in the safe state.', {

@@ -7,8 +7,10 @@ import {
   boardItemSchema as item,
   boardNameSchema as name,
 } from '../protocol/boards.ts';
+import { revisionQuery } from '../protocol/records.ts';
 
 const change = { console: true, isSelfAudited: true } as const;
+const edit = { ...change, query: revisionQuery } as const;
 
 export const BOARDS = {
   list: operation('GET /boards', 'List boards, with their pins and links.', {
@@ -18,7 +20,7 @@ export const BOARDS = {
     response: boardListSchema,
   }),
   add: operation('POST /boards', 'Add or replace a board.', {
-    ...change,
+    ...edit,
     audit: 'board.add',
     body: z.strictObject({
       name,
@@ -36,28 +38,28 @@ export const BOARDS = {
     response: z.object({ id: z.string() }),
   }),
   rename: operation('POST /boards/:id', 'Rename a board.', {
-    ...change,
+    ...edit,
     audit: 'board.rename',
     body: z.strictObject({ name }),
   }),
   units: operation('POST /boards/:id/units', "Choose a board's units; null restores the default.", {
-    ...change,
+    ...edit,
     audit: 'board.units',
     body: z.strictObject({ units: boardSchema.shape.units.unwrap().nullable() }),
   }),
-  remove: operation('DELETE /boards/:id', 'Delete a board and its links.', { ...change, audit: 'board.remove' }),
+  remove: operation('DELETE /boards/:id', 'Delete a board and its links.', { ...edit, audit: 'board.remove' }),
   pin: operation('POST /boards/:id/pin', 'Pin a tile, a chart or daily bars.', {
-    ...change,
+    ...edit,
     audit: 'board.pin',
     body: z.strictObject({ item }),
   }),
   unpin: operation('POST /boards/:id/unpin', 'Remove a pin.', {
-    ...change,
+    ...edit,
     audit: 'board.unpin',
     body: z.strictObject({ item }),
   }),
   move: operation('POST /boards/:id/move', 'Move a pin to a position, counted from 0.', {
-    ...change,
+    ...edit,
     audit: 'board.move',
     body: z.strictObject({ item, position: z.int().min(0) }),
   }),

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { QUANTITIES } from '../history/costs/prices.ts';
 import { ROLES } from '../history/meters.ts';
+import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { meshName } from './devices.ts';
 
 const key = z.object({ device: meshName, metric: z.string().min(1, 'name a meter as DEVICE:METRIC').max(256) });
@@ -15,9 +16,9 @@ export const meterSchema = key.extend({
   retired: date.describe('The day of its last reading, if it was taken out.'),
 });
 
-const response = z.object({ meters: z.array(meterSchema) });
+const response = z.object({ meters: z.array(recordSchema('Meter', meterSchema.shape)) });
 const read = { console: true, scope: 'filter' } as const;
-const change = { access: 'admin', console: true, isSelfAudited: true, response } as const;
+const change = { access: 'admin', console: true, isSelfAudited: true, query: revisionQuery, response } as const;
 
 const amount = z.number().nullable();
 const line = key.partial().extend({

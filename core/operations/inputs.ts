@@ -1,11 +1,15 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { addedRuleSchema, explanationSchema, ruleSchema, unreadTopicSchema } from '../inputs/index.ts';
+import { recordSchema, revisionQuery } from '../protocol/records.ts';
 
+const { rule, ...added } = addedRuleSchema.shape;
 const unreachable = z.array(z.string()).describe('Brokers that did not respond.');
 const inputsViewSchema = z.object({
   configured: z.array(ruleSchema).describe('The rules of the settings, which come first.'),
-  rules: z.array(addedRuleSchema).describe('By precedence. A `codec` or `proto` is given as `sha256:DIGEST`.'),
+  rules: z
+    .array(recordSchema('AddedInputRule', { rule }, added))
+    .describe('By precedence. A `codec` or `proto` is given as `sha256:DIGEST`.'),
   unread: z.array(unreadTopicSchema).describe('The latest first.'),
   omitted: z.int().describe('Messages on further unread topics, beyond the limits of the list.'),
   unreachable,
@@ -31,7 +35,7 @@ const addResultSchema = z.object({
 });
 export type AddResult = z.output<typeof addResultSchema>;
 
-const change = { console: true, isSelfAudited: true } as const;
+const change = { console: true, isSelfAudited: true, query: revisionQuery } as const;
 
 export const INPUTS = {
   list: operation('GET /inputs', 'List the input rules, and the topics of devices that nothing reads.', {

@@ -1,34 +1,39 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { metricSettingSchema } from '../protocol/index.ts';
+import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { meshName, ofDevice } from './devices.ts';
 import { storedUnits, typedLimit } from './limits.ts';
 
 const value = z.union([z.number(), z.boolean(), z.string()]).nullable();
-const metricViewSchema = z.object({
-  device: z.string(),
-  metric: z.string(),
-  value: value.describe('The latest value; null if it is unavailable.'),
-  raw: value.describe('The latest value before calibration and the range check.'),
-  unit: z.string().optional(),
-  markedUnit: z
-    .string()
-    .optional()
-    .describe('`Δ°C` for a difference of temperatures, `?°C` if it may be one, and `?` for an unknown unit.'),
-  isUnitAssumed: z
-    .boolean()
-    .optional()
-    .describe("Only the metric's name implies its unit. Without `unit`, that guess is too doubtful to use."),
-  settings: metricSettingSchema,
-  sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
-  outOfRange: z.int().describe('Values that were outside the valid range, error values, or flagged as invalid.'),
-  imported: z.boolean().optional().describe('The device has only stored history, and so no latest value.'),
-  problem: z.string().optional().describe('Why a formula gives no value.'),
-});
+const metricViewSchema = recordSchema(
+  'Metric',
+  { device: z.string(), metric: z.string(), settings: metricSettingSchema },
+  {
+    value: value.describe('The latest value; null if it is unavailable.'),
+    raw: value.describe('The latest value before calibration and the range check.'),
+    unit: z.string().optional(),
+    markedUnit: z
+      .string()
+      .optional()
+      .describe('`Δ°C` for a difference of temperatures, `?°C` if it may be one, and `?` for an unknown unit.'),
+    isUnitAssumed: z
+      .boolean()
+      .optional()
+      .describe("Only the metric's name implies its unit. Without `unit`, that guess is too doubtful to use."),
+    sinceMs: z.number().optional().describe('The receive time from which the settings apply.'),
+    outOfRange: z.int().describe('Values that were outside the valid range, error values, or flagged as invalid.'),
+    imported: z.boolean().optional().describe('The device has only stored history, and so no latest value.'),
+    problem: z.string().optional().describe('Why a formula gives no value.'),
+  },
+);
 export type MetricView = z.output<typeof metricViewSchema>;
 
 export const metricChangedSchema = metricViewSchema.extend({
-  warnings: z.array(z.string()).describe('Why some readings may not get the new settings yet.'),
+  warnings: z
+    .array(z.string())
+    .describe('Why some readings may not get the new settings yet.')
+    .meta({ readOnly: true }),
 });
 export type MetricChanged = z.output<typeof metricChangedSchema>;
 
@@ -77,7 +82,7 @@ const unknownUnitSchema = z.object({
 export type UnknownUnit = z.output<typeof unknownUnitSchema>;
 
 const limit = typedLimit.nullish();
-const change = { ...ofDevice, isSelfAudited: true, response: metricChangedSchema } as const;
+const change = { ...ofDevice, isSelfAudited: true, query: revisionQuery, response: metricChangedSchema } as const;
 
 export const METRIC_SETTINGS = {
   list: operation('GET /device-metrics', "List the metrics of one or all of the site's devices, with their settings.", {

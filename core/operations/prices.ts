@@ -3,6 +3,7 @@ import { operation } from '../gateway-client/index.ts';
 import { QUANTITIES, SPOT_MINUTES, STANDING_PERIODS } from '../history/costs/prices.ts';
 import { faultOf, RATES_MAX } from '../history/costs/rates.ts';
 import { WEEKDAYS } from '../protocol/alerts/alert-selection.ts';
+import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { meshName } from './devices.ts';
 
 const amount = z.number().min(-1e9).max(1e9);
@@ -83,8 +84,8 @@ const setSchema = priceSchema
   .strict();
 export type PriceRequest = z.output<typeof setSchema>;
 
-const response = z.object({ prices: z.array(priceSchema) });
-const change = { access: 'admin', console: true, isSelfAudited: true, response } as const;
+const response = z.object({ prices: z.array(recordSchema('Price', priceSchema.shape)) });
+const change = { access: 'admin', console: true, isSelfAudited: true, query: revisionQuery, response } as const;
 
 export const PRICES = {
   list: operation('GET /prices', 'List the prices of counters and quantities.', {

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { amountOf } from '../protocol/amounts.ts';
+import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { reportSchema } from '../report/types.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 
@@ -19,18 +20,20 @@ const subject = z.strictObject({
 const query = subject.extend({ month: month.optional().describe('Default: last month.') });
 export type ReportRequest = z.output<typeof query>;
 
-const mail = z.object({
-  id: z.string(),
-  contact: name.describe('An alert contact with e-mail addresses.'),
-  subject,
-  firstMonth: month,
-  nextMonth: month.describe('The first month that has not been sent.'),
-  sendingSinceMs: z.number().optional(),
-  error: z.string().optional().describe('Why the last attempt failed.'),
-});
+const mail = recordSchema(
+  'ReportMail',
+  { contact: name.describe('An alert contact with e-mail addresses.'), subject },
+  {
+    id: z.string(),
+    firstMonth: month,
+    nextMonth: month.describe('The first month that has not been sent.'),
+    sendingSinceMs: z.number().optional(),
+    error: z.string().optional().describe('Why the last attempt failed.'),
+  },
+);
 export type ReportMail = z.output<typeof mail>;
 
-const change = { console: true, isSelfAudited: true, timeoutMs: 300_000 } as const;
+const change = { console: true, isSelfAudited: true, timeoutMs: 300_000, query: revisionQuery } as const;
 
 export const REPORTS = {
   get: operation('GET /data/report', "A device's [record](../records.md) of one month.", {

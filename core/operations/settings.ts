@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { alertNameSchema } from '../protocol/alerts/alert-rules.ts';
 import { isTimeZone } from '../protocol/index.ts';
+import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
 
 /**
@@ -77,12 +78,15 @@ export const overrideSchema = z.object({
 });
 export type Override = z.output<typeof overrideSchema>;
 
-const viewSchema = z.object({
-  state: z.enum(['unloaded', 'saved', 'current']).describe('`unloaded`: only defaults. `saved`: possibly outdated.'),
-  settings: settingsSchema,
-  saved: savedSettingsSchema,
-  overrides: z.array(overrideSchema),
-});
+const viewSchema = recordSchema(
+  'SiteSettings',
+  { saved: savedSettingsSchema },
+  {
+    state: z.enum(['unloaded', 'saved', 'current']).describe('`unloaded`: only defaults. `saved`: possibly outdated.'),
+    settings: settingsSchema,
+    overrides: z.array(overrideSchema),
+  },
+);
 export type SettingsView = z.output<typeof viewSchema>;
 
 const changeSchema = z.strictObject({
@@ -150,6 +154,7 @@ export const SETTINGS = {
   set: operation('POST /settings', 'Change the named settings; null restores a default.', {
     access: 'admin',
     console: true,
+    query: revisionQuery,
     audit: 'site.set',
     isSelfAudited: true,
     body: changeSchema,

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { scopeSchema } from '../auth/index.ts';
 import { operation } from '../gateway-client/index.ts';
+import { recordSchema, revisionQuery } from '../protocol/records.ts';
 
 const text = z.string().min(1).max(512);
 /** From the most permissions to the fewest. */
@@ -26,10 +27,14 @@ export const ssoSettingsSchema = z.object({
 });
 export type SsoSettings = z.infer<typeof ssoSettingsSchema>;
 
-const view = ssoSettingsSchema.extend({
-  provider: provider.omit({ clientSecret: true }).extend({ hasClientSecret: z.boolean().optional() }).optional(),
-  redirectUri: z.string().optional(),
-});
+const view = recordSchema(
+  'SignOn',
+  {
+    ...ssoSettingsSchema.shape,
+    provider: provider.omit({ clientSecret: true }).extend({ hasClientSecret: z.boolean().optional() }).optional(),
+  },
+  { redirectUri: z.string().optional() },
+);
 export type SsoView = z.infer<typeof view>;
 
 const login = z.object({
@@ -41,7 +46,7 @@ const login = z.object({
 });
 export type SsoLogin = z.infer<typeof login>;
 
-const change = { access: 'admin', isSelfAudited: true, response: view } as const;
+const change = { access: 'admin', isSelfAudited: true, query: revisionQuery, response: view } as const;
 const step = { access: 'reader', console: true, scope: 'refuse' } as const;
 const attempt = z.strictObject({ verifier: text.describe("The PKCE verifier, from the browser's cookie.") });
 

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { deviceLabelSchema, isFieldName, isMeshName } from './index.ts';
+import { recordSchema } from './records.ts';
 
 export const BOARD_LIMITS = { boards: 50, pins: 48, links: 10 };
 
@@ -20,31 +21,38 @@ export const boardItemSchema = z.discriminatedUnion('kind', [
 ]);
 export type BoardItem = z.infer<typeof boardItemSchema>;
 
-export const boardSchema = z.object({
-  id: z.string(),
-  name: z.string(),
-  units: z.enum(['metric', 'us']).optional().describe("Default: the viewer's, or by a link the site's."),
-  pins: z.array(
-    z.object({
-      item: boardItemSchema,
-      isRemoved: z.boolean().describe('The pinned device was removed, even if another now has its name.'),
-    }),
-  ),
-  links: z.array(
-    z.object({
-      hash: z.string().describe('SHA-256 of the secret, in hex.'),
-      name: z.string(),
-      by: z.string(),
-      createdAtMs: z.number(),
-      byMs: z
-        .number()
-        .optional()
-        .describe("Until the link is first opened: when its issuer's account had last changed."),
-      loginId: z.string().optional().describe("Until then, too: a digest of its issuer's login."),
-      keyId: z.string().optional().describe('The site key that the link ends with.'),
-    }),
-  ),
-});
+export const boardSchema = recordSchema(
+  'Board',
+  {
+    name: z.string(),
+    units: z.enum(['metric', 'us']).optional().describe("Default: the viewer's, or by a link the site's."),
+    pins: z.array(
+      z.object({
+        item: boardItemSchema,
+        isRemoved: z
+          .boolean()
+          .meta({ readOnly: true, description: 'The pinned device was removed, even if another now has its name.' }),
+      }),
+    ),
+  },
+  {
+    id: z.string(),
+    links: z.array(
+      z.object({
+        hash: z.string().describe('SHA-256 of the secret, in hex.'),
+        name: z.string(),
+        by: z.string(),
+        createdAtMs: z.number(),
+        byMs: z
+          .number()
+          .optional()
+          .describe("Until the link is first opened: when its issuer's account had last changed."),
+        loginId: z.string().optional().describe("Until then, too: a digest of its issuer's login."),
+        keyId: z.string().optional().describe('The site key that the link ends with.'),
+      }),
+    ),
+  },
+);
 export type Board = z.infer<typeof boardSchema>;
 
 export const boardListSchema = z.object({ revision: z.int(), boards: z.array(boardSchema) });
@@ -66,6 +74,6 @@ export function visibleBoards(
         !isRemoved &&
         (item.site ? seesSite(item.site) : sees(item.device, item.kind === 'tile' ? undefined : item.metric)),
     );
-    return pins.length === 0 ? [] : { ...board, pins, links: [] };
+    return pins.length === 0 ? [] : { ...board, pins, links: [], revision: undefined };
   });
 }

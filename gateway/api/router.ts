@@ -72,6 +72,8 @@ export function router(app: FastifyInstance, options: RouterOptions = {}): Route
       },
       async handler(request, reply) {
         const [params, query] = [parse(op.params, request.params), parse(op.query, request.query)];
+        if (op.method !== 'GET' && 'revision' in Object(request.query) && !(op.query && 'revision' in Object(query)))
+          throw new LatticeError('USAGE', 'This operation cannot check a revision.');
         const { identity, sees } = request;
         const { body, unchanged } = writeBack ? await writtenBack(writeBack, request, parse) : { body: request.body };
         if (unchanged) return unchanged;

@@ -1,10 +1,18 @@
 import { type Act, auditedTransaction } from '../cluster/audit-log/index.ts';
 import type { Compare, KeyValue, Operation, ReadOptions } from '../cluster/coordination/index.ts';
-import { type CollectionDeps, type Declaration, recordIn, storedValue } from './declaration.ts';
+import {
+  assertRevision,
+  type CollectionDeps,
+  type Declaration,
+  recordIn,
+  revisionOf,
+  storedValue,
+} from './declaration.ts';
 
 /** One attempt at a change. It commits only if nothing that it has read or set has changed meanwhile. */
 export interface Draft<T> {
-  get(id: string): Promise<T | undefined>;
+  /** Throws RECORD_CHANGED if the record no longer has the `revision` that the user read. */
+  get(id: string, revision?: string): Promise<T | undefined>;
   /** Reads all records. Concurrent changes are detected through `Declaration.head`, a KV key that every change to the collection writes. */
   all(): Promise<Map<string, T>>;
   /** Undefined deletes the record. */
@@ -15,15 +23,18 @@ export interface Draft<T> {
   act?: Act | undefined;
 }
 
+/** A record to change, and its revision as the user read it. */
+export type Target = { id: string; revision?: string | undefined };
+
 type EntryOf = (key: string) => Promise<KeyValue | undefined>;
 
 /**
- * Computes a record's new value from its stored value, `known`, which is undefined if the record is missing or damaged. `draft.revision` is
+ * Computes a record's new value from its stored value, `known`, which is undefined if the record is missing or damaged. `draft.modRevision` is
  * the record's KV revision, and is 0 only if the record is missing.
  */
 type Next<T, After> = (
   known: T | undefined,
-  draft: Draft<T> & { revision: number; entryOf: EntryOf },
+  draft: Draft<T> & { modRevision: number; entryOf: EntryOf },
 ) => After | Promise<After>;
 
 export const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
@@ -57,10 +68,11 @@ export class Collection<T = unknown> {
   }
 
   /** Replaces a record with what `next` returns for its latest version. If `next` returns undefined, the record is deleted. */
-  change<After extends T | undefined>(id: string, act: Act | undefined, next: Next<T, After>): Promise<After> {
+  change<After extends T | undefined>(target: string | Target, act: Act | undefined, next: Next<T, After>) {
+    const { id, revision } = typeof target === 'string' ? { id: target } : target;
     return this.transact(async (draft, entryOf) => {
-      const revision = (await entryOf(this.declaration.prefix + id))?.modRevision ?? 0;
-      const after = await next(await draft.get(id), Object.assign(draft, { act, revision, entryOf }));
+      const modRevision = (await entryOf(this.declaration.prefix + id))?.modRevision ?? 0;
+      const after = await next(await draft.get(id, revision), Object.assign(draft, { act, modRevision, entryOf }));
       draft.set(id, after);
       return after;
     });
@@ -77,7 +89,11 @@ export class Collection<T = unknown> {
       const [seen, changed] = [new Map<string, KeyValue | undefined>(), new Map<string, T | undefined>()];
       const entryOf = async (key: string) => (seen.has(key) ? seen : seen.set(key, await group.get(key))).get(key);
       const draft: Draft<T> = {
-        get: async (id) => this.#recordIn(await entryOf(prefix + id)),
+        get: async (id, revision) => {
+          const record = this.#recordIn(await entryOf(prefix + id));
+          if (revision !== undefined) assertRevision(revision, revisionOf(record, this.declaration));
+          return record;
+        },
         all: async () => {
           if (head) await entryOf(head);
           return (await this.read()).records;

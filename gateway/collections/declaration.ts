@@ -1,5 +1,7 @@
+import { hash } from 'node:crypto';
 import type { z } from 'zod';
 import type { SiteKeyRing } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import type { Act, AuditAuthor } from '../cluster/audit-log/index.ts';
 import type { Coordinator } from '../cluster/coordination/index.ts';
@@ -52,6 +54,8 @@ export interface Declaration<T = unknown> {
   head?: string;
   /** A record that fails this schema counts as damaged. A change drops the fields that the schema omits. */
   schema: z.ZodType<T>;
+  /** The part of a record that users declare, from which its revision follows. Default: all of it. */
+  configurationOf?(record: T): object;
   /** Converts a record to its KV value; `decode` does the reverse. Default: JSON. */
   encode?(record: T, keys?: SiteKeyRing): string;
   decode?(value: string, keys?: SiteKeyRing): unknown;
@@ -98,6 +102,28 @@ export function recordIn<T>({ schema, decode }: Declaration<T>, value = '', keys
   } catch {
     return undefined;
   }
+}
+
+const inKeyOrder = (_key: string, value: unknown): unknown =>
+  value?.constructor === Object
+    ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+    : value;
+
+/** A digest of a record's configuration, so that every gateway derives the same one, and a change of state keeps it. */
+export function revisionOf<T>(record: T | undefined, declaration?: Pick<Declaration<T>, 'configurationOf'>): string {
+  const configuration = record && (declaration?.configurationOf?.(record) ?? record);
+  return hash('sha256', JSON.stringify(configuration ?? null, inKeyOrder)).slice(0, 16);
+}
+
+/** For a record that has no state. */
+export const withRevision = <T extends object>(record: T) => ({ ...record, revision: revisionOf(record) });
+
+/** Throws RECORD_CHANGED if a write names a `revision` other than the record's `present` one. */
+export function assertRevision(revision: string | undefined, present: string): void {
+  if (revision === undefined || revision === present) return;
+  const detail =
+    'Someone else has changed or removed this meanwhile, so nothing was saved. Open it again to see the change.';
+  throw new LatticeError('RECORD_CHANGED', detail);
 }
 
 export const storedValue = <T>({ encode }: Declaration<T>, record: T, keys?: SiteKeyRing): string =>

@@ -1,7 +1,7 @@
-export { Collection } from './collection.ts';
+export { Collection, type Target } from './collection.ts';
 export { Collections } from './collections.ts';
 export type { CollectionDeps, Declaration, NameChange, Ref } from './declaration.ts';
-export { recordIn } from './declaration.ts';
+export { assertRevision, recordIn, revisionOf, withRevision } from './declaration.ts';
 export { followName, movedScope, scopeRefs } from './names.ts';
 export { engineOptions, restoredEntry } from './restore.ts';
 export { type RestorePolicy, withFields } from './restore-policy.ts';

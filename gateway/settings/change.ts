@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
 import { overrideText } from '../../core/operations/settings.text.ts';
 import { SETTINGS, type SettingName, type SettingsChange, type SettingsView } from '../../core/operations/settings.ts';
-import { Collection, type CollectionDeps, type Declaration } from '../collections/index.ts';
+import { assertRevision, Collection, type CollectionDeps, type Declaration, revisionOf } from '../collections/index.ts';
 import type { LiveSettings } from './live-settings.ts';
 import { KEYS } from './record.ts';
 
@@ -37,11 +37,13 @@ export async function changeSettings(
   options: CollectionDeps & { settings: LiveSettings },
   { confirm, ...change }: SettingsChange,
   actor: Record<string, string>,
+  revision?: string,
 ): Promise<SettingsView> {
   const { settings, clock } = options;
   await new Collection(SITE_SETTINGS, options).transact(async (draft, guard) => {
     await guard(KEYS.head);
     const record = await settings.read();
+    assertRevision(revision, revisionOf(record.saved));
     if (checkChange(settings.view(record), change) !== undefined && !confirm)
       throw new LatticeError('REFUSED_FOR_SAFETY', 'A shorter retention deletes readings, and must be confirmed.');
     const old = (name: string) => record.saved[name as SettingName] ?? null;

@@ -3,6 +3,7 @@ import type { Logger } from 'pino';
 import { type SettingsView, type SiteSettings, savedSettingsSchema } from '../../core/operations/settings.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import { type Coordinator, follow, type KeyValue, type ReadOptions } from '../cluster/coordination/index.ts';
+import { revisionOf } from '../collections/index.ts';
 import { inForce, KEYS, overridesOf, PREFIX, recordOf, type SettingsConfig, type SettingsRecord } from './record.ts';
 
 const COPY_WAIT_MS = 1_000;
@@ -94,7 +95,8 @@ export class LiveSettings {
   view(read?: SettingsRecord): SettingsView {
     const record = read ?? this.record;
     const settings = inForce(record, this.#options.config, this.#options.defaultZone);
-    return { state: read ? 'current' : this.state, settings, saved: record.saved, overrides: record.overrides };
+    const { saved, overrides } = record;
+    return { state: read ? 'current' : this.state, settings, saved, overrides, revision: revisionOf(saved) };
   }
 
   /**

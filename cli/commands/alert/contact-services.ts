@@ -23,7 +23,9 @@ export async function services(options: ServiceOptions): Promise<number> {
     allowsStaff: staff ? staff === 'on' : undefined,
   };
   const isChange = Object.values(body).some((each) => each !== undefined);
-  const view = isChange ? await callSite(options, ALERTS.setServices, { body }) : known;
+  const view = isChange
+    ? await callSite(options, ALERTS.setServices, { query: { revision: known.revision }, body })
+    : known;
   const state = (isSet: boolean): string => (isSet ? 'set up' : 'not set up');
   const text = `ntfy:      ${view.ntfy}
 E-mail:    ${view.mail ? `${view.mail.host}:${view.mail.port}` : state(view.hasMail)}

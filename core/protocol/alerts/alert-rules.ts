@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { DAY_MS } from '../../time/units.ts';
 import { serviceOf, WEBHOOK_FORMATS } from '../../webhooks/index.ts';
 import { deviceLabelSchema, whereQuerySchema, whereSchema } from '../devices/device-labels.ts';
+import { recordSchema } from '../records.ts';
 import { ALERT_SEVERITIES, WEEKDAYS } from './alert-selection.ts';
 import { certificatesSchema, contactAddressSchema } from './contact-services.ts';
 import { heartbeatSchema } from './heartbeat.ts';
@@ -82,17 +83,25 @@ export const alertContactRequestSchema = z.strictObject({
 export type AlertContactRequest = z.input<typeof alertContactRequestSchema>;
 
 /** A contact without its secrets, with the rules that notify it. */
-export const alertContactSchema = z.object({
-  name: z.string(),
-  label: z.string(),
-  rules: z.array(z.string()),
-  service: z.enum(['ntfy', 'email', 'pushover']).optional(),
-  isMine: z.boolean().optional(),
-  isDefault: z.boolean().optional().describe("The site's contact, which gets the alarms of rules without recipients."),
-  staff: z.string().optional().describe('The user whose scope limits the contact.'),
-  hasLeft: z.boolean().optional().describe('That user was removed, so the contact gets nothing.'),
-  removedUser: z.string().optional().describe('The removed operator whose own contact this was.'),
-});
+export const alertContactSchema = recordSchema(
+  'Contact',
+  {
+    name: z.string(),
+    label: z.string(),
+    service: z.enum(['ntfy', 'email', 'pushover']).optional(),
+    staff: z.string().optional().describe('The user whose scope limits the contact.'),
+  },
+  {
+    rules: z.array(z.string()),
+    isMine: z.boolean().optional(),
+    isDefault: z
+      .boolean()
+      .optional()
+      .describe("The site's contact, which gets the alarms of rules without recipients."),
+    hasLeft: z.boolean().optional().describe('That user was removed, so the contact gets nothing.'),
+    removedUser: z.string().optional().describe('The removed operator whose own contact this was.'),
+  },
+);
 export type AlertContact = z.infer<typeof alertContactSchema>;
 
 const waitMsSchema = z
@@ -255,43 +264,48 @@ export type AlertSilence = z.infer<typeof alertSilenceSchema>;
 
 const recurringSilenceSchema = alertSilenceSchema
   .omit({ sinceMs: true, untilMs: true })
-  .extend({ between: z.string(), days: daysSchema });
+  .extend({ between: z.string(), days: daysSchema, by: z.string().meta({ readOnly: true }) });
 export type RecurringSilence = z.infer<typeof recurringSilenceSchema>;
 
 /** A rule without its secrets. */
-export const alertRuleSchema = z.object({
-  name: z.string(),
-  when: z.string(),
-  until: z.string().optional(),
-  forMs: z.number(),
-  /** The rule's one pattern, or else the lists below as one text. */
-  device: z.string(),
-  devices: z.array(z.string()),
-  exclude: z.array(z.string()),
-  locations: z.array(z.string()),
-  where: z.array(z.string()).optional(),
-  /** 0 if the comparisons have different defaults. */
-  hysteresis: z.number(),
-  hasDefaultHysteresis: z.boolean().optional(),
-  shown: shownLimitsSchema,
-  /** `label` has no secret: a webhook's format and host, or the recipients of an e-mail. */
-  destinations: z.array(z.object({ channel: z.enum(['webhook', 'email']), label: z.string() })),
-  silences: z.array(alertSilenceSchema),
-  recurringSilences: z.array(recurringSilenceSchema).optional(),
-  /** The site's time zone, if the rule has recurring silences. */
-  timeZone: z.string().optional(),
-  ...policy,
-  ackForMs: z.number(),
-  siteContact: z.string().optional().describe("The site's contact, if it gets the alarms for want of a recipient."),
-  createdBy: z.string(),
-  createdAtMs: z.number(),
-  /** Why the rule cannot fire at present, such as a metric that no device reports. */
-  warnings: z.array(z.string()),
-  /** No device has sent a live reading that the rule reads. */
-  isUnmatched: z.boolean().optional(),
-  /** The gateway has no quorum, so its copy of the rule may be outdated. */
-  isUnconfirmed: z.boolean().optional(),
-});
+export const alertRuleSchema = recordSchema(
+  'AlertRule',
+  {
+    name: z.string(),
+    when: z.string(),
+    until: z.string().optional(),
+    forMs: z.number(),
+    devices: z.array(z.string()),
+    exclude: z.array(z.string()),
+    locations: z.array(z.string()),
+    where: z.array(z.string()).optional(),
+    /** 0 if the comparisons have different defaults. */
+    hysteresis: z.number(),
+    hasDefaultHysteresis: z.boolean().optional(),
+    /** `label` has no secret: a webhook's format and host, or the recipients of an e-mail. */
+    destinations: z.array(z.object({ channel: z.enum(['webhook', 'email']), label: z.string() })),
+    recurringSilences: z.array(recurringSilenceSchema).optional(),
+    ...policy,
+    ackForMs: z.number(),
+  },
+  {
+    /** The rule's one pattern, or else its lists as one text. */
+    device: z.string(),
+    shown: shownLimitsSchema,
+    silences: z.array(alertSilenceSchema),
+    /** The site's time zone, if the rule has recurring silences. */
+    timeZone: z.string().optional(),
+    siteContact: z.string().optional().describe("The site's contact, if it gets the alarms for want of a recipient."),
+    createdBy: z.string(),
+    createdAtMs: z.number(),
+    /** Why the rule cannot fire at present, such as a metric that no device reports. */
+    warnings: z.array(z.string()),
+    /** No device has sent a live reading that the rule reads. */
+    isUnmatched: z.boolean().optional(),
+    /** The gateway has no quorum, so its copy of the rule may be outdated. */
+    isUnconfirmed: z.boolean().optional(),
+  },
+);
 export type AlertRule = z.infer<typeof alertRuleSchema>;
 
 const aboutMetric = {

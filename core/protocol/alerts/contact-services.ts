@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { NTFY_TOPIC } from '../../webhooks/index.ts';
+import { recordSchema } from '../records.ts';
 import { MAIL_PORT, mailSecurityOf } from './alert-selection.ts';
 
 const server = z.url({ protocol: /^https?$/, error: 'must be an address such as https://ntfy.example.com' }).max(500);
@@ -51,7 +52,7 @@ export const servicesChangeSchema = z.strictObject({
 export type ServicesChange = z.input<typeof servicesChangeSchema>;
 export type ContactServices = z.output<typeof servicesChangeSchema>;
 
-export const servicesViewSchema = z.object({
+export const servicesViewSchema = recordSchema('ContactServices', {
   ntfy: z.string(),
   hasNtfyLogin: z.boolean().optional().describe('`ntfy` omits a login or token. Only for operators.'),
   mail: z.object(mail).optional().describe('Only for operators.'),

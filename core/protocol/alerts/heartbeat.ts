@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { recordSchema } from '../records.ts';
 import { HEARTBEAT_MS } from './alert-selection.ts';
 
 const spanSchema = z
@@ -28,9 +29,13 @@ export const heartbeatCallsSchema = z.object({
 });
 export type HeartbeatCalls = z.infer<typeof heartbeatCallsSchema>;
 
-export const heartbeatSchema = heartbeatCallsSchema.extend({
-  host: z.string().describe("The URL's domain; the rest is secret."),
-  intervalMs: z.number(),
-  idleMs: z.number(),
-});
+export const heartbeatSchema = recordSchema(
+  'Heartbeat',
+  {
+    host: z.string().describe("The URL's domain; the rest is secret."),
+    intervalMs: z.number(),
+    idleMs: z.number(),
+  },
+  heartbeatCallsSchema.shape,
+);
 export type HeartbeatView = z.infer<typeof heartbeatSchema>;

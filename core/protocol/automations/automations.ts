@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { DAY_MS } from '../../time/units.ts';
 import { alertNameSchema, shownLimitsSchema } from '../alerts/alert-rules.ts';
+import { recordSchema } from '../records.ts';
 import { automationFactSchema, faultsSchema, reasonSchema } from './automation-facts.ts';
 import { RUNS_MAX, SAFE_DEFAULT } from './automation-runs.ts';
 
@@ -64,11 +65,6 @@ export const automationRequestSchema = z.strictObject({
   onLeave: actions,
   isPaused: z.boolean().optional().describe('Default: as it was. Only `resume` ends a pause.'),
   replace: z.boolean().default(false),
-  revision: z
-    .string()
-    .max(64)
-    .optional()
-    .describe('Edits the automation, if still at this revision. Its actions stay.'),
   requireSensors: z.boolean().optional().describe('Refuses a sensor or metric that has never reported.'),
 });
 export type AutomationRequest = z.input<typeof automationRequestSchema>;
@@ -87,31 +83,36 @@ const switchStateSchema = z.object({
 });
 
 /** An automation's settings without their secrets, and its state. */
-export const automationSchema = z.object({
-  ...automationRequestSchema.omit({ replace: true, requireSensors: true }).shape,
-  ...switchStateSchema.shape,
-  /**
-   * Unlike in a request, this list has no length limit. While a location is being renamed, the list has both the old and the new name,
-   * which could exceed a request's limit.
-   */
-  locations: z.array(z.string()).default([]),
-  isPaused: z.boolean(),
-  createdBy: z.string(),
-  shown: shownLimitsSchema,
-  /** With `hasDefaultStale`, the longest of its sensors' at present. */
-  staleMs: z.number(),
-  hasDefaultStale: z.boolean().optional(),
-  /** The gateway could not check its saved copy of the rule against the KV store. */
-  isUnconfirmed: z.boolean().optional(),
-  /** The switch goes off at most this long after Lattice fails, by `deviceTimerMs` or its default. Absent without a timer. */
-  offAfterMs: z.number().optional(),
-  /** Whether the automation may set `deviceTimerMs`: its switch must have a built-in auto-off timer, and `safe` must be `off`. */
-  canUseDeviceTimer: z.boolean().optional(),
-  /** The switch's auto-off timer is not known to work, so the switch may stay on if Lattice fails, even with `deviceTimerMs` set. */
-  isTimerUncertain: z.boolean().optional(),
-  warnings: z.array(z.string()),
-  warningFacts: faultsSchema,
-});
+export const automationSchema = recordSchema(
+  'Automation',
+  {
+    ...automationRequestSchema.omit({ replace: true, requireSensors: true }).shape,
+    /**
+     * Unlike in a request, this list has no length limit. While a location is being renamed, the list has both the old and the new name,
+     * which could exceed a request's limit.
+     */
+    locations: z.array(z.string()).default([]),
+    isPaused: z.boolean(),
+    /** With `hasDefaultStale`, the longest of its sensors' at present. */
+    staleMs: z.number(),
+    hasDefaultStale: z.boolean().optional(),
+  },
+  {
+    ...switchStateSchema.shape,
+    createdBy: z.string(),
+    shown: shownLimitsSchema,
+    /** The gateway could not check its saved copy of the rule against the KV store. */
+    isUnconfirmed: z.boolean().optional(),
+    /** The switch goes off at most this long after Lattice fails, by `deviceTimerMs` or its default. Absent without a timer. */
+    offAfterMs: z.number().optional(),
+    /** Whether the automation may set `deviceTimerMs`: its switch must have a built-in auto-off timer, and `safe` must be `off`. */
+    canUseDeviceTimer: z.boolean().optional(),
+    /** The switch's auto-off timer is not known to work, so the switch may stay on if Lattice fails, even with `deviceTimerMs` set. */
+    isTimerUncertain: z.boolean().optional(),
+    warnings: z.array(z.string()),
+    warningFacts: faultsSchema,
+  },
+);
 export type Automation = z.infer<typeof automationSchema>;
 
 export const switchViewSchema = switchStateSchema.extend({

@@ -8,6 +8,7 @@ import {
   movedLocations,
   movedSelector,
   movedWhen,
+  type Rule,
   type RuleRecord,
   ruleOf,
   selectedRefs,
@@ -25,6 +26,19 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
     const { silences, selector } = ruleOf(record as RuleRecord);
     return [silences, selector.devices, selector.exclude, selector.locations].every(Array.isArray);
   }),
+  // A gateway passes its parsed copy, which has further fields.
+  configurationOf(rule: Rule) {
+    const { id, isEdit, selection, silences, staffSilences, createdBy, createdAtMs, ...rest } = rule;
+    const { condition, flapWindowMs, timeZone, factsOf, ...declared } = rest;
+    const hysteresis = rule.hasDefaultHysteresis ? undefined : rule.hysteresis;
+    // Each save encrypts the destinations again, even an empty list.
+    return {
+      ...declared,
+      hysteresis,
+      selector: selectorOf(rule.selector),
+      secret: rule.destinations[0] && rule.secret,
+    };
+  },
   auditsUnchanged: true,
   refs(record) {
     const { condition, selector } = ruleOf(record);

@@ -35,14 +35,15 @@ export function alertRoutes(
   route(ALERTS.ofMetric, ({ query, sees }) => service.ofMetric(query, sees));
   route(
     ALERTS.add,
-    async ({ body: { silences, recurringSilences, ...typed }, user }) => {
+    async ({ body: { silences, recurringSilences, ...typed }, query, user }) => {
       const patterns = [typed.device ?? [], typed.devices ?? []].flat();
       const limits = await TypedLimits.of(site, { ...typed, devices: patterns, user });
       const known = await recordOf(typed.name);
       const body = limits.rule(typed, known);
       limits.checkRule({ until: null, ...body }, known);
       const lists = { silences: silences?.map((each) => timed(each, clock.wallMs())), recurringSilences };
-      return warned(await withSilences(service, await service.add(body, user), lists, user), user);
+      const added = await service.add(body, user, query.revision);
+      return warned(await withSilences(service, added, lists, user), user);
     },
     back.rule,
   );
@@ -55,13 +56,13 @@ export function alertRoutes(
       for (const reader of readers) reader.close();
     }
   });
-  route(ALERTS.edit, async ({ params, body, user }) => {
+  route(ALERTS.edit, async ({ params, body, query, user }) => {
     const known = await recordOf(params.name);
     const limits = await TypedLimits.of(site, { ...known?.selector, ...body, user });
     limits.checkRule(body, known);
-    return warned(await service.edit(params.name, limits.rule(body, known), user), user);
+    return warned(await service.edit(params.name, limits.rule(body, known), user, query.revision), user);
   });
-  route(ALERTS.remove, ({ params, user }) => service.remove(params.name, user));
+  route(ALERTS.remove, ({ params, query, user }) => service.remove(params.name, user, query.revision));
   route(
     ALERTS.silence,
     ({ params, body, user, sees }, { identity }) =>
@@ -72,8 +73,12 @@ export function alertRoutes(
   route(ALERTS.ack, ({ params, body, user, sees }) => service.acknowledge(params.name, body, user, sees));
   route(ALERTS.away, ({ params, body, user }) => service.setAway(inPath(params), body.isAway, user));
   route(ALERTS.heartbeat, () => service.heartbeat());
-  route(ALERTS.setHeartbeat, ({ body, user }) => service.setHeartbeat(body, user), back.heartbeat);
-  route(ALERTS.removeHeartbeat, ({ user }) => service.removeHeartbeat(user));
+  route(
+    ALERTS.setHeartbeat,
+    ({ body, query, user }) => service.setHeartbeat(body, user, query.revision),
+    back.heartbeat,
+  );
+  route(ALERTS.removeHeartbeat, ({ query, user }) => service.removeHeartbeat(user, query.revision));
   route(ALERTS.testHeartbeat, ({ user }) => service.testHeartbeat(user));
   route(ALERTS.test, ({ params, user }) => service.test(params.name, user));
 }

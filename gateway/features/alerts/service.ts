@@ -268,12 +268,14 @@ export class AlertService {
     return { ...past, rules: past.rules.filter(isSeen), events, gaps: minus([[0, sinceMs]], older?.complete ?? []) };
   }
 
-  async add(request: RuleRequest, by: string): Promise<AlertRule> {
+  async add(request: RuleRequest, by: string, revision?: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(request));
     const until = request.until && this.#clarified(request.until);
     const forMs =
       request.forMs ?? this.#silentForMs(request.when, [request.device ?? [], request.devices ?? []].flat());
-    return this.#started(await this.#book.add({ ...request, when: this.#clarified(request.when), until, forMs }, by));
+    return this.#started(
+      await this.#book.add({ ...request, when: this.#clarified(request.when), until, forMs }, by, revision),
+    );
   }
 
   async preview(request: AlertPreviewRequest, store: Pick<PreviewOptions, 'source' | 'isCancelled'>) {
@@ -285,7 +287,7 @@ export class AlertService {
     return preview({ ...request, when, until }, { ...store, directory: { names, entry }, facts, toMs });
   }
 
-  async edit(name: string, change: RuleChange, by: string): Promise<AlertRule> {
+  async edit(name: string, change: RuleChange, by: string, revision?: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(change));
     const clarified = { ...change };
     for (const key of ['when', 'until'] as const) {
@@ -295,7 +297,7 @@ export class AlertService {
     const known = this.engine.mirror.rules.get(name);
     if (change.forMs === null && known)
       clarified.forMs = this.#silentForMs(change.when ?? known.when, change.devices ?? known.selector.devices) ?? null;
-    return this.#started(await this.#book.edit(name, clarified, by));
+    return this.#started(await this.#book.edit(name, clarified, by, revision));
   }
 
   /** Throws DEVICE_UNKNOWN. */
@@ -308,8 +310,8 @@ export class AlertService {
     return { device, isAway };
   }
 
-  remove(name: string, by: string): Promise<void> {
-    return this.#book.remove(name, by);
+  remove(name: string, by: string, revision?: string): Promise<void> {
+    return this.#book.remove(name, by, revision);
   }
 
   /**
@@ -382,7 +384,7 @@ export class AlertService {
     // HEAD is the KV record on which each of the leader's writes does a compare-and-swap. Doing the same here keeps an acknowledgement and
     // a concurrent escalation from overwriting each other.
     const act = { act: ALERTS.ack.audit, details: plain({ name, ...request, by }) };
-    await this.collections.of(HEAD).change('', act, async (_, { writes, revision }) => {
+    await this.collections.of(HEAD).change('', act, async (_, { writes, modRevision: revision }) => {
       await mirror.reach(revision);
       if (this.engine.isAlone || mirror.revision < revision)
         throw new LatticeError('COORDINATION_UNAVAILABLE', 'The acknowledgement cannot be saved yet.');
@@ -427,18 +429,19 @@ export class AlertService {
     return { heartbeat: this.engine.heartbeat.view() };
   }
 
-  async setHeartbeat(request: HeartbeatRequest, by: string): ReturnType<AlertService['heartbeat']> {
+  async setHeartbeat(request: HeartbeatRequest, by: string, revision?: string): ReturnType<AlertService['heartbeat']> {
     const setting = this.engine.heartbeat.settingOf(request);
     const { secret: _secret, ...shown } = setting;
     const act = { act: ALERTS.setHeartbeat.audit, details: { ...shown, by } };
-    await this.collections.of(HEARTBEAT).change('', act, () => setting);
+    await this.collections.of(HEARTBEAT).change({ id: '', revision }, act, () => setting);
     return this.heartbeat();
   }
 
   /** Throws ALERT_RULE_UNKNOWN if there is no heartbeat, as does `testHeartbeat`. */
-  async removeHeartbeat(by: string): Promise<void> {
+  async removeHeartbeat(by: string, revision?: string): Promise<void> {
     const details = { host: await this.#heartbeatHost(), by };
-    await this.collections.of(HEARTBEAT).change('', { act: ALERTS.removeHeartbeat.audit, details }, () => undefined);
+    const act = { act: ALERTS.removeHeartbeat.audit, details };
+    await this.collections.of(HEARTBEAT).change({ id: '', revision }, act, () => undefined);
   }
 
   async testHeartbeat(by: string): Promise<AlertTestResult> {
@@ -457,9 +460,9 @@ export class AlertService {
   }
 
   /** Writes the head even if no alert is firing, so that the leader cannot still commit an alarm to the rule's former recipients. */
-  async #handOver(name: string, next: RuleRecord | undefined, { writes, entryOf, revision }: Draft): Promise<void> {
+  async #handOver(name: string, next: RuleRecord | undefined, { writes, entryOf, modRevision }: Draft): Promise<void> {
     const [{ mirror, rounds }, entry] = [this.engine, await entryOf(HEAD_KEY)];
-    await mirror.reach(Math.max(revision, entry?.modRevision ?? 0));
+    await mirror.reach(Math.max(modRevision, entry?.modRevision ?? 0));
     const [rule, head] = [mirror.rules.get(name), { ...mirror.head, ...JSON.parse(entry?.value ?? '{}') }];
     if (rule !== undefined) writes.push(...rounds.evaluator.handOver(rule, next, head), put(HEAD_KEY, head));
   }

@@ -7,6 +7,7 @@ import { heartbeatSchema } from '../../../core/protocol/alerts/heartbeat.ts';
 import type { AlertSilenceRequest } from '../../../core/protocol/index.ts';
 import { DAY_MS } from '../../../core/time/index.ts';
 import { placeOf, refuseMasked, writeBack } from '../../api/write-back.ts';
+import { revisionOf } from '../../collections/index.ts';
 import type { Site } from '../../wiring/index.ts';
 import { decryptDestinations } from '../notifications/index.ts';
 import { ALERT_RULES, HEARTBEAT } from './collection.ts';
@@ -114,7 +115,9 @@ export function alertWriteBacks(alerts: AlertService, { config, clock }: Pick<Si
     },
     async stored() {
       const known = await alerts.collections.of(HEARTBEAT).get();
-      return known && { host: known.host, intervalMs: known.intervalMs, idleMs: known.idleMs };
+      return (
+        known && { host: known.host, intervalMs: known.intervalMs, idleMs: known.idleMs, revision: revisionOf(known) }
+      );
     },
   });
   return { rule, silence, heartbeat };

@@ -4,7 +4,7 @@ import type { Declaration, NameChange, RestorePolicy } from '../../collections/i
 import { movedLocations, movedSelector, movedWhen, selectedRefs } from '../alerts/core/index.ts';
 import { conflictOf } from './checks.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
-import type { Rule, Target } from './core/rule.ts';
+import { type Rule, switchName, type Target } from './core/rule.ts';
 
 const FORMER_NAMES_MAX = 50;
 /**
@@ -25,6 +25,10 @@ export const AUTOMATION_RULES: Declaration<Rule> = {
   prefix: 'lattice/automations/v1/rules/',
   head: HEAD_KEY,
   schema: z.custom<Rule>((rule) => Array.isArray((rule as Rule).onEnter)),
+  configurationOf: ({ id, resumeId, moved, formerNames, holdsStates, createdBy, target, ...declared }) => ({
+    ...declared,
+    switch: target && switchName(target),
+  }),
   refs(rule) {
     const threshold = thresholdOf(rule);
     const commanded = [rule.target, ...rule.onEnter, ...rule.onLeave].filter((part) => part && 'device' in part);

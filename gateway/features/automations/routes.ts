@@ -35,22 +35,21 @@ export function automationRoutes(
   route(AUTOMATIONS.history, ({ query }) => service().history(query));
   route(
     AUTOMATIONS.add,
-    async ({ body, user }) => TypedLimits.shown(parts, await service().add(await stored(body, user), user), user),
+    async ({ body, query, user }) =>
+      TypedLimits.shown(parts, await service().add(await stored(body, user), user, query.revision), user),
     automationWriteBack(service),
   );
   route(AUTOMATIONS.switches, () => service().switches());
-  route(AUTOMATIONS.preview, async ({ body, user }, _request, reply) => {
+  route(AUTOMATIONS.preview, async ({ body, query, user }, _request, reply) => {
     const { source, readers } = openSource({ ...config, clock });
     try {
-      return await service().preview(await stored(body, user), user, {
-        source,
-        isCancelled: () => reply.raw.destroyed,
-      });
+      const store = { source, isCancelled: () => reply.raw.destroyed };
+      return await service().preview(await stored(body, user), user, store, query.revision);
     } finally {
       for (const reader of readers) reader.close();
     }
   });
-  route(AUTOMATIONS.remove, ({ params, user }) => service().remove(params.name, user));
+  route(AUTOMATIONS.remove, ({ params, query, user }) => service().remove(params.name, user, query.revision));
   route(AUTOMATIONS.pause, ({ params, user }) => service().setPaused(params.name, true, user));
   route(AUTOMATIONS.resume, ({ params, user }) => service().setPaused(params.name, false, user));
   route(AUTOMATIONS.test, async ({ params, body }) => {

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { repeat, type Timer } from '../../../core/time/index.ts';
 import type { Act, AuditLogOptions } from '../../cluster/audit-log/index.ts';
 import { type Coordinator, follow } from '../../cluster/coordination/index.ts';
-import { Collection } from '../../collections/index.ts';
+import { Collection, type Target } from '../../collections/index.ts';
 import { refuse } from './actions.ts';
 import { AUTOMATION_RULES, HEAD_KEY, movedRule, type Switches } from './collection.ts';
 import type { Rule } from './core/rule.ts';
@@ -52,9 +52,14 @@ export class RuleBook {
   }
 
   /** `next` gets all rules, and returns the new value of the named one; undefined removes it. */
-  async change(name: string, { act, details }: Act, next: (rules: Rule[]) => Rule | undefined): Promise<void> {
+  async change(
+    { id: name, revision }: Target,
+    { act, details }: Act,
+    next: (rules: Rule[]) => Rule | undefined,
+  ): Promise<void> {
     await this.collection.transact(async (draft, guard) => {
       await guard(HEAD_KEY);
+      await draft.get(name, revision);
       draft.act = { act, details: { name, ...details } };
       draft.set(name, next(await this.rules()));
     });

@@ -28,7 +28,7 @@ import { type ReplayOptions, replay } from './replay.ts';
 import type { RuleBook } from './rule-book.ts';
 import { declaredOutputs, outputsOf, switchOf } from './switches.ts';
 import { AGE_MS_MAX, type Tap } from './tap.ts';
-import { faultsOf, problemFields, revisionOf, ruleView, subjectOf, switchView } from './views.ts';
+import { faultsOf, problemFields, ruleView, subjectOf, switchView } from './views.ts';
 
 /** How long a manual command without a duration is repeated. */
 const ONCE_MS = 10_000;
@@ -123,10 +123,14 @@ export class AutomationService {
     return [untimed, faults, unconfirmed, unsaved, unregistered].flat();
   }
 
-  /** Builds and checks the rule that a request describes. */
-  async #ruleOf({ replace, revision, requireSensors, switch: name, ...request }: Request, by: string): Promise<Rule> {
+  /** Builds and checks the rule that a request describes. With a `revision` and no `replace`, it edits the rule, whose actions stay. */
+  async #ruleOf(
+    { replace, requireSensors, switch: name, ...request }: Request,
+    by: string,
+    revision?: string,
+  ): Promise<Rule> {
     const { book, keys, timeZone, directory } = this.#options;
-    const old = revision === undefined ? undefined : existing(await book.rules(), request.name);
+    const old = revision === undefined || replace ? undefined : existing(await book.rules(), request.name);
     if (old && request.onEnter.length + request.onLeave.length > 0) refuse('An edit cannot change the actions.');
     const [device, ...output] = name?.split(':') ?? [];
     const [onEnter = [], onLeave = []] = [request.onEnter, request.onLeave].map((texts) =>
@@ -174,28 +178,26 @@ export class AutomationService {
     );
   }
 
-  async preview(request: Request, by: string, store: Pick<ReplayOptions, 'source' | 'isCancelled'>) {
+  async preview(request: Request, by: string, store: Pick<ReplayOptions, 'source' | 'isCancelled'>, revision?: string) {
     const toMs = Math.floor(this.#options.clock.wallMs());
-    return replay(await this.#ruleOf(request, by), { ...this.#options, ...store, toMs });
+    return replay(await this.#ruleOf(request, by, revision), { ...this.#options, ...store, toMs });
   }
 
-  async add(request: Request, by: string): Promise<api.Automation> {
+  async add(request: Request, by: string, revision?: string): Promise<api.Automation> {
     const { book, directory, engine } = this.#options;
-    const rule = await this.#ruleOf(request, by);
+    const rule = await this.#ruleOf(request, by, revision);
     const { state, sinceMs, reason, reasonFact, reported, problem, problemFacts, ...rest } = ruleView(engine, rule, []);
-    const { warnings, warningFacts, createdBy, isUnconfirmed, offAfterMs, ...settings } = rest;
+    const { warnings, warningFacts, createdBy, isUnconfirmed, offAfterMs, revision: _, ...settings } = rest;
     await book.change(
-      rule.name,
+      { id: rule.name, revision },
       { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...withoutPayloads(settings), by })) },
       (rules) => {
         const others = rules.filter((each) => each.name !== rule.name);
         const old = rules.find((each) => each.name === rule.name);
-        if (request.revision !== undefined && request.revision !== (old && revisionOf(old)))
-          refuse('This automation was changed meanwhile. Open it again to see the change.');
         const kept =
           old?.cron && rule.cron && old.cron !== rule.cron ? ` To keep its times too: ${timeFlags(old, rule)}` : '';
         const conflict =
-          old && !request.replace && request.revision === undefined
+          old && !request.replace && revision === undefined
             ? [`The automation ${rule.name} exists.`, { advice: ` Add --replace to change it.${kept}` }]
             : conflictOf(rule, others, directory);
         if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);
@@ -230,10 +232,11 @@ export class AutomationService {
     return warnings.slice(0, 3).map((text) => `${text} Raise the stale time.`);
   }
 
-  async remove(name: string, by: string): Promise<api.Automation> {
+  async remove(name: string, by: string, revision?: string): Promise<api.Automation> {
     const { book, engine } = this.#options;
     const rule = existing(await book.rules(), name);
-    await book.change(name, { act: AUTOMATIONS.remove.audit, details: { by } }, (rules) => void existing(rules, name));
+    const act = { act: AUTOMATIONS.remove.audit, details: { by } };
+    await book.change({ id: name, revision }, act, (rules) => void existing(rules, name));
     await this.#until(() => engine.table.outputs.get(keyOf(rule))?.mode !== 'rule');
     await this.#confirmed(rule);
     return ruleView(engine, rule, this.#offlineWarnings());
@@ -243,7 +246,7 @@ export class AutomationService {
     const { book } = this.#options;
     const act = { act: (isPaused ? AUTOMATIONS.pause : AUTOMATIONS.resume).audit, details: { by } };
     const id = randomUUID();
-    await book.change(name, act, (rules) => ({
+    await book.change({ id: name }, act, (rules) => ({
       ...existing(rules, name),
       id,
       isPaused,

@@ -5,9 +5,10 @@ import type {
 } from '../../../core/protocol/automations/automation-facts.ts';
 import { finalState } from '../../../core/protocol/automations/automation-runs.ts';
 import type { Automation, SwitchView } from '../../../core/protocol/automations/automations.ts';
-import { fnv1a } from '../../../core/protocol/index.ts';
 import { factText, faultsText, warningText } from '../../../core/protocol/wording/automation-text.ts';
+import { revisionOf } from '../../collections/index.ts';
 import { actionText } from './actions.ts';
+import { AUTOMATION_RULES } from './collection.ts';
 import { fewInputs } from './core/condition.ts';
 import { overrideEndMs } from './core/controller.ts';
 import { keyOf, onOff, type Rule, switchKey, switchName, type Target } from './core/rule.ts';
@@ -107,12 +108,6 @@ export function switchView(engine: Engine, target: Target): SwitchView {
   };
 }
 
-/**
- * Detects conflicting edits. It also changes with a rename, which keeps the rule's id, so that a stale edit cannot restore the old name.
- */
-export const revisionOf = ({ id, formerNames = [], locations }: Rule): string =>
-  `${id}.${formerNames.length}${locations.length > 0 ? `.${fnv1a(locations.join())}` : ''}`;
-
 export function ruleView(engine: Engine, rule: Rule, warnings: AutomationFault[]): Automation {
   const { id, resumeId, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;
   const { inputs } = engine.table;
@@ -120,7 +115,7 @@ export function ruleView(engine: Engine, rule: Rule, warnings: AutomationFault[]
   return {
     ...settings,
     staleMs: inputs.longestStaleMs(rule),
-    revision: revisionOf(rule),
+    revision: revisionOf(rule, AUTOMATION_RULES),
     switch: target && switchName(target),
     onEnter: onEnter.map(actionText),
     onLeave: onLeave.map(actionText),

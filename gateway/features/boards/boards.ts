@@ -17,7 +17,14 @@ import {
 import { tieLinksToKey } from '../../../migrations/tokens.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
-import { Collection, type CollectionDeps, type Declaration, type NameChange } from '../../collections/index.ts';
+import {
+  Collection,
+  type CollectionDeps,
+  type Declaration,
+  type NameChange,
+  revisionOf,
+  type Target,
+} from '../../collections/index.ts';
 
 const READ_TIMEOUT_MS = 2_000;
 
@@ -30,7 +37,7 @@ const pinSchema = z.object({
   isSimulated: z.boolean(),
 });
 type Pin = z.output<typeof pinSchema>;
-type Stored = Omit<Board, 'pins'> & { pins: Pin[] };
+type Stored = Omit<Board, 'pins' | 'revision'> & { pins: Pin[] };
 type Link = Board['links'][number];
 type Actor = Record<string, string>;
 
@@ -38,7 +45,8 @@ export const BOARD_RECORDS: Declaration<Stored> = {
   name: 'board',
   prefix: 'lattice/boards/v1/boards/',
   head: 'lattice/boards/v1/head',
-  schema: boardSchema.extend({ pins: pinSchema.array() }),
+  schema: boardSchema.omit({ revision: true }).extend({ pins: pinSchema.array() }),
+  configurationOf: ({ name, units, pins }) => ({ name, units, items: pins.map(({ item }) => item) }),
   refs: ({ pins }) => pins.map(({ item }) => item),
   moveAct: BOARDS.pin.audit,
   moveDetails: (board, id) => ({ id, board: board?.name ?? '' }),
@@ -78,16 +86,19 @@ export class Boards {
     const consistency = isLocal ? 'serializable' : 'linearizable';
     const { records, revision } = await this.records.read({ consistency, timeoutMs: READ_TIMEOUT_MS });
     const viewOf = (pin: Pin) => ({ item: pin.item, isRemoved: !this.#isCurrent(pin) });
-    const boards = [...records.values()].sort((a, b) => a.name.localeCompare(b.name));
-    return {
-      revision,
-      boards: boards.map((board) => ({ ...board, pins: board.pins.map(viewOf), links: this.#linksOf(board) })),
-    };
+    const boards = [...records.values()].map((board) => ({
+      ...board,
+      pins: board.pins.map(viewOf),
+      links: this.#linksOf(board),
+      revision: revisionOf(board, BOARD_RECORDS),
+    }));
+    return { revision, boards: boards.sort((a, b) => a.name.localeCompare(b.name)) };
   }
 
   async add(
     { name, item, pins = [], units, replace }: Output<typeof BOARDS.add, 'body'>,
     actor: Actor,
+    revision?: string,
   ): Promise<{ id: string }> {
     const known = replace
       ? [...(await this.records.read()).records.values()].find((each) => each.name === name)
@@ -104,33 +115,37 @@ export class Boards {
       ...(units && { units }),
       ...actor,
     };
-    await this.#change(board.id, BOARDS.add.audit, details, (old) => ({ ...old, units, pins: board.pins }), board);
+    const next = (old: Stored): Stored => ({ ...old, units, pins: board.pins });
+    await this.#change({ id: board.id, revision }, BOARDS.add.audit, details, next, board);
     return { id: board.id };
   }
 
-  rename(id: string, name: string, actor: Actor): Promise<void> {
-    return this.#change(id, BOARDS.rename.audit, { name, ...actor }, (board) => ({ ...board, name }));
+  rename(target: Target, name: string, actor: Actor): Promise<void> {
+    return this.#change(target, BOARDS.rename.audit, { name, ...actor }, (board) => ({ ...board, name }));
   }
 
-  setUnits(id: string, units: Board['units'], actor: Actor): Promise<void> {
-    return this.#change(id, BOARDS.units.audit, { units: units ?? null, ...actor }, (board) => ({ ...board, units }));
+  setUnits(target: Target, units: Board['units'], actor: Actor): Promise<void> {
+    return this.#change(target, BOARDS.units.audit, { units: units ?? null, ...actor }, (board) => ({
+      ...board,
+      units,
+    }));
   }
 
-  remove(id: string, actor: Actor): Promise<void> {
-    return this.#change(id, BOARDS.remove.audit, actor, () => undefined);
+  remove(target: Target, actor: Actor): Promise<void> {
+    return this.#change(target, BOARDS.remove.audit, actor, () => undefined);
   }
 
-  async pin(id: string, item: BoardItem, actor: Actor): Promise<void> {
+  async pin(target: Target, item: BoardItem, actor: Actor): Promise<void> {
     const pin = await this.#newPin(item);
-    return this.#changePins(id, BOARDS.pin.audit, { ...item, ...actor }, (pins) => withPin(pins, pin));
+    return this.#changePins(target, BOARDS.pin.audit, { ...item, ...actor }, (pins) => withPin(pins, pin));
   }
 
-  unpin(id: string, item: BoardItem, actor: Actor): Promise<void> {
-    return this.#changePins(id, BOARDS.unpin.audit, { ...item, ...actor }, (pins) => without(pins, item));
+  unpin(target: Target, item: BoardItem, actor: Actor): Promise<void> {
+    return this.#changePins(target, BOARDS.unpin.audit, { ...item, ...actor }, (pins) => without(pins, item));
   }
 
-  move(id: string, item: BoardItem, position: number, actor: Actor): Promise<void> {
-    return this.#changePins(id, BOARDS.move.audit, { ...item, position, ...actor }, (pins) => {
+  move(target: Target, item: BoardItem, position: number, actor: Actor): Promise<void> {
+    return this.#changePins(target, BOARDS.move.audit, { ...item, position, ...actor }, (pins) => {
       const pin = pins[indexOf(pins, item)];
       if (pin === undefined) throw new LatticeError('BOARD_UNKNOWN', 'This item is no longer on the board.');
       return without(pins, item).toSpliced(position, 0, pin);
@@ -145,7 +160,7 @@ export class Boards {
     const createdAtMs = Math.max(Math.round(this.#options.clock.wallMs()), issuer.byMs);
     const link = { hash, name, ...issuer, createdAtMs };
     const next = (board: Stored): Stored => ({ ...board, links: [...this.#linksOf(board), link] });
-    await this.#change(id, BOARDS.link.audit, { name, hash, ...actor }, next);
+    await this.#change({ id }, BOARDS.link.audit, { name, hash, ...actor }, next);
     return { secret };
   }
 
@@ -174,7 +189,7 @@ export class Boards {
   }
 
   revoke(id: string, hash: string, actor: Actor): Promise<void> {
-    return this.#change(id, BOARDS.revoke.audit, { hash, ...actor }, (board) => {
+    return this.#change({ id }, BOARDS.revoke.audit, { hash, ...actor }, (board) => {
       const links = board.links.filter((link) => link.hash !== hash);
       if (links.length < board.links.length) return { ...board, links };
       throw new LatticeError('BOARD_UNKNOWN', 'The board has no such link.');
@@ -230,21 +245,21 @@ export class Boards {
     throw new LatticeError('BOARD_INVALID', `There is no device named ${item.device}.`);
   }
 
-  #changePins(id: string, act: string, details: Act['details'], next: (pins: Pin[]) => Pin[]): Promise<void> {
-    return this.#change(id, act, details, (board) => ({ ...board, pins: next(board.pins) }));
+  #changePins(target: Target, act: string, details: Act['details'], next: (pins: Pin[]) => Pin[]): Promise<void> {
+    return this.#change(target, act, details, (board) => ({ ...board, pins: next(board.pins) }));
   }
 
   /** Applies `next` to the latest board, so that two operators' changes both take effect. Undefined deletes the board. */
   async #change(
-    id: string,
+    target: Target,
     act: string,
     details: Act['details'],
     next: (board: Stored) => Stored | undefined,
     created?: Stored,
   ): Promise<void> {
-    await this.records.change(id, undefined, async (before = created, draft) => {
+    await this.records.change(target, undefined, async (before = created, draft) => {
       if (before === undefined) throw new LatticeError('BOARD_UNKNOWN', 'This board does not exist.');
-      draft.act = { act, details: { id, board: before.name, ...details } };
+      draft.act = { act, details: { id: target.id, board: before.name, ...details } };
       const after = next(before);
       if (after !== undefined) assertValid(after, [...(await draft.all()).values()]);
       return after;

@@ -60,15 +60,23 @@ function serve(route: Route, all: Boards, gateway: Site): void {
         ? body
         : refuseMasked('links', 'Leave them out, and create new links here.'),
   });
-  route(BOARDS.add, ({ body }, request) => all.add(body, actorOf(request)), board);
-  route(BOARDS.rename, ({ params, body }, request) => all.rename(params.id, body.name, actorOf(request)));
-  route(BOARDS.units, ({ params, body }, request) =>
-    all.setUnits(params.id, body.units ?? undefined, actorOf(request)),
+  route(BOARDS.add, ({ body, query }, request) => all.add(body, actorOf(request), query.revision), board);
+  route(BOARDS.rename, ({ params, query, body }, request) =>
+    all.rename({ ...params, ...query }, body.name, actorOf(request)),
   );
-  route(BOARDS.remove, ({ params }, request) => all.remove(params.id, actorOf(request)));
-  route(BOARDS.pin, ({ params, body }, request) => all.pin(params.id, body.item, actorOf(request)));
-  route(BOARDS.unpin, ({ params, body }, request) => all.unpin(params.id, body.item, actorOf(request)));
-  route(BOARDS.move, ({ params, body }, request) => all.move(params.id, body.item, body.position, actorOf(request)));
+  route(BOARDS.units, ({ params, query, body }, request) =>
+    all.setUnits({ ...params, ...query }, body.units ?? undefined, actorOf(request)),
+  );
+  route(BOARDS.remove, ({ params, query }, request) => all.remove({ ...params, ...query }, actorOf(request)));
+  route(BOARDS.pin, ({ params, query, body }, request) =>
+    all.pin({ ...params, ...query }, body.item, actorOf(request)),
+  );
+  route(BOARDS.unpin, ({ params, query, body }, request) =>
+    all.unpin({ ...params, ...query }, body.item, actorOf(request)),
+  );
+  route(BOARDS.move, ({ params, query, body }, request) =>
+    all.move({ ...params, ...query }, body.item, body.position, actorOf(request)),
+  );
   route(BOARDS.link, ({ params, body }, request) => all.link(params.id, body.name, actorOf(request)));
   route(BOARDS.open, async ({ params }, request) => {
     assertConsole(request);

@@ -12,8 +12,10 @@ import {
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { METERS } from '../../../core/operations/energy.ts';
 import { storedName } from '../../../core/protocol/index.ts';
+import { revisionQuery } from '../../../core/protocol/records.ts';
 import type { Quota } from '../../../core/structures/index.ts';
-import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
+import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
+import { assertRevision, revisionOf, withRevision } from '../../collections/index.ts';
 import { factsOf, openSource, storedMetric } from '../../history/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { openStored, readOnce } from '../consumption/index.ts';
@@ -39,35 +41,39 @@ export const energy: Feature = {
 
 function serve(route: Route, site: Site, running: Quota): void {
   const change = async (act: string, details: Record<string, string>, edit: (all: Meter[]) => Meter[]) => ({
-    meters: await site.collections.of(METER_LIST).change('', { act, details }, (all = []) => edit(all)),
+    meters: shown(await site.collections.of(METER_LIST).change('', { act, details }, (all = []) => edit(all))),
   });
-  route(METERS.list, async ({ sees }) => ({ meters: await readMeters(site, sees) }));
-  route(METERS.set, async ({ body: { unit, ...body } }, request) => {
-    const access = { ...site.config, clock: site.clock };
-    for (const key of body.parent ? [body, body.parent] : [body])
-      key.metric = await storedMetric(access, key.device, key.metric, site.devices.entry(key.device)?.metrics);
-    await checkMeter(site, body, unit);
-    const details = {
-      meter: meterId(body),
-      as: body.role,
-      ...(body.parent && { parent: meterId(body.parent) }),
-      ...(body.retired && { retired: body.retired }),
-    };
-    const save = () =>
-      change(METERS.set.audit, { ...details, ...(unit && { unit }), ...actorOf(request) }, (all) =>
-        withMeter(all, body),
-      );
-    if (unit === undefined) return save();
-    // The role is saved after the unit is checked and before it is set, so that a refusal of either changes nothing.
-    await site.features
-      .get(metrics)
-      ?.metrics.set(body.device, { metric: body.metric, unit }, (set) => save().then(set));
-    return { meters: await readMeters(site) };
-  });
-  route(METERS.remove, ({ body }, request) =>
+  route(METERS.list, async ({ sees }) => ({ meters: shown(await readMeters(site, sees), sees) }));
+  route(
+    METERS.set,
+    async ({ body: { unit, ...body }, query }, request) => {
+      const access = { ...site.config, clock: site.clock };
+      for (const key of body.parent ? [body, body.parent] : [body])
+        key.metric = await storedMetric(access, key.device, key.metric, site.devices.entry(key.device)?.metrics);
+      await checkMeter(site, body, unit);
+      const details = {
+        meter: meterId(body),
+        as: body.role,
+        ...(body.parent && { parent: meterId(body.parent) }),
+        ...(body.retired && { retired: body.retired }),
+      };
+      const save = () =>
+        change(METERS.set.audit, { ...details, ...(unit && { unit }), ...actorOf(request) }, (all) =>
+          withMeter(unchanged(all, meterId(body), query.revision), body),
+        );
+      if (unit === undefined) return save();
+      // The role is saved after the unit is checked and before it is set, so that a refusal of either changes nothing.
+      await site.features
+        .get(metrics)
+        ?.metrics.set(body.device, { metric: body.metric, unit }, (set) => save().then(set));
+      return { meters: shown(await readMeters(site)) };
+    },
+    writeBack({ view: revisionQuery }),
+  );
+  route(METERS.remove, ({ body, query }, request) =>
     change(METERS.remove.audit, { meter: meterId(body), ...actorOf(request) }, (all) => {
       const id = storedName(meterId(body), all.map(meterId));
-      const left = treeOf(all, (meter) => meterId(meter) !== id);
+      const left = treeOf(unchanged(all, id, query.revision), (meter) => meterId(meter) !== id);
       if (left.length < all.length) return left;
       throw new LatticeError('USAGE', `${meterId(body)} has no role.`);
     }),
@@ -106,12 +112,20 @@ function serve(route: Route, site: Site, running: Quota): void {
       ]);
       const warnings = readers.flatMap(({ warnings = [] }) => [...warnings]);
       if (prices === undefined) warnings.push('The prices cannot be read, so costs are unknown.');
-      return { meters, timeZone, toMs: now.toMs, current, previous, warnings };
+      return { meters: shown(meters, sees), timeZone, toMs: now.toMs, current, previous, warnings };
     } finally {
       close();
       for (const reader of readers) reader.close();
     }
   });
+}
+
+const shown = (meters: Meter[], sees?: Sees): Meter[] => (sees ? meters : meters.map(withRevision));
+
+/** Returns the list, or throws RECORD_CHANGED if the meter `id` no longer has this revision. */
+function unchanged(all: Meter[], id: string, revision: string | undefined): Meter[] {
+  assertRevision(revision, revisionOf(all.find((meter) => meterId(meter) === id)));
+  return all;
 }
 
 /** Reads the meters that the user may see, with their roles. Without a quorum, it falls back to this gateway's cached copy. */

@@ -99,14 +99,16 @@ function serve(route: Route, site: Site): void {
   });
   route(
     INPUTS.add,
-    ({ body }, request) => {
+    ({ body, query }, request) => {
       // Stores the device's login name, which a rename does not change, so that the rule still applies after later renames.
       if (typeof body.rule['device'] === 'string') body.rule['device'] = site.devices.ownName(body.rule['device']);
-      return inputs.add(userOf(request), body, auditOf(request));
+      return inputs.add(userOf(request), body, auditOf(request), query.revision);
     },
     added,
   );
-  route(INPUTS.remove, ({ body }, request) => inputs.remove(userOf(request), body.topic, auditOf(request)));
+  route(INPUTS.remove, ({ body, query }, request) =>
+    inputs.remove(userOf(request), body.topic, auditOf(request), query.revision),
+  );
   route(DEVICES.storedName, ({ query: q }) => ({ device: site.devices.nameOf(trialName(site, q.device, q.account)) }));
   route(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
     const inputsConfig = withRules(config, site.readings.intake.addedRules);

@@ -20,11 +20,12 @@ import {
   unreadTopicSchema,
   withRules,
 } from '../../../core/inputs/index.ts';
-import { jsonBytes, sourceOf, withoutSource } from '../../../core/inputs/sources.ts';
+import { hasDigest, jsonBytes, sourceOf, withoutSource } from '../../../core/inputs/sources.ts';
 import type { AddRequest, AddResult, InputsView } from '../../../core/operations/inputs.ts';
 import { filterMatches, type InputMessage, type InputsQuery } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { refuseMasked } from '../../api/write-back.ts';
+import { assertRevision, revisionOf } from '../../collections/index.ts';
 import type { FeedClient } from '../../pipeline/feed/index.ts';
 
 export interface SiteInputsOptions {
@@ -66,11 +67,12 @@ export class SiteInputs {
     const unread = seen.flatMap((each) =>
       isUnread(each.topic) ? { ...each, ...(each.sampleBase64 && { sample: sampleText(each) }) } : [],
     );
-    return { configured: withSources ? config.rules : config.rules.map(withoutSource), ...view, unread };
+    const rules = view.rules.map((each) => ({ ...each, revision: ruleRevision(each.rule) }));
+    return { configured: withSources ? config.rules : config.rules.map(withoutSource), ...view, rules, unread };
   }
 
   /** Throws USAGE, UNREACHABLE. */
-  async add(user: User, request: AddRequest, audited: Audited): Promise<AddResult> {
+  async add(user: User, request: AddRequest, audited: Audited, revision?: string): Promise<AddResult> {
     const { config, clock, fieldsOf, explain } = this.#options;
     const filter = filterOf(request.rule.topic);
     const sampled = filter.replace(/[^/]*\+[^/]*/g, '+');
@@ -79,6 +81,7 @@ export class SiteInputs {
     const isWhole = (each: UnreadTopic): boolean => bytesOf(each).length < UNREAD_LIMITS.sampleBytesMax;
     const others = rulesOf(site).filter(({ topic }) => filterOf(topic) !== filter);
     const former = rulesOf(site).find(({ topic }) => filterOf(topic) === filter);
+    assertRevision(revision, ruleRevision(former));
     for (const key of ['codec', 'proto'] as const)
       if (String(request.rule[key]).startsWith('sha256:'))
         request.rule[key] =
@@ -128,9 +131,10 @@ export class SiteInputs {
   }
 
   /** Throws USAGE, UNREACHABLE. */
-  async remove(user: User, topic: string, audited: Audited): Promise<{ rule: InputRule; unreachable: string[] }> {
+  async remove(user: User, topic: string, audited: Audited, revision?: string) {
     const filter = filterOf(topic);
     const rule = rulesOf(await this.#gather({ user })).find((each) => filterOf(each.topic) === filter);
+    assertRevision(revision, ruleRevision(rule));
     if (rule === undefined)
       throw new LatticeError('USAGE', `No rule was added for ${topic}; see \`lattice input list\`.`);
     const { unreachable } = await audited(rule, () => this.#ask({ user, change: { filter } }));
@@ -173,6 +177,8 @@ export class SiteInputs {
     return { answers, unreachable };
   }
 }
+
+const ruleRevision = (rule?: InputRule): string => revisionOf(rule && (hasDigest(rule) ? rule : withoutSource(rule)));
 
 function rulesOf({ rules }: { rules: AddedRule[] }): InputRule[] {
   return rules.map(({ rule }) => rule);

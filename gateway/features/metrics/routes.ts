@@ -59,8 +59,10 @@ export function metricRoutes(
   });
   route(
     METRIC_SETTINGS.set,
-    async ({ params, user, body: { formula, maxAgeMs, storedUnits, all, offset, min, max, ...rest } }, request) => {
+    async ({ params, query, user, body: given }, request) => {
+      const { formula, maxAgeMs, storedUnits, all, offset, min, max, ...rest } = given;
       const body: SetRequest = rest;
+      metrics.assertRevision(deviceOf(params), body.metric, query.revision);
       const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits, body.unit);
       for (const [key, typed] of Object.entries({ offset, min, max }) as ['offset', typeof offset][]) {
         // Together with a scale, an offset is part of a conversion to the stored unit.
@@ -98,7 +100,8 @@ export function metricRoutes(
   );
   route(
     METRIC_SETTINGS.add,
-    ({ params, user, body: { storedUnits, ...body } }, request) => {
+    ({ params, query, user, body: { storedUnits, ...body } }, request) => {
+      metrics.assertRevision(deviceOf(params), body.metric, query.revision);
       const { limits, known } = limitsOf(deviceOf(params), body.metric, user, storedUnits);
       body.formula = limits.condition(body.formula, known.formula);
       return formulas.add(deviceOf(params), body, (change) =>
@@ -107,9 +110,10 @@ export function metricRoutes(
     },
     metric,
   );
-  route(METRIC_SETTINGS.remove, ({ params, body }, request) =>
-    formulas.remove(deviceOf(params), body.metric, (change) =>
+  route(METRIC_SETTINGS.remove, ({ params, query, body }, request) => {
+    metrics.assertRevision(deviceOf(params), body.metric, query.revision);
+    return formulas.remove(deviceOf(params), body.metric, (change) =>
       auditedRequest(parts, request, { ...params, ...body }, change),
-    ),
-  );
+    );
+  });
 }

@@ -17,6 +17,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { sentIn } from '../../../core/units/assumed.ts';
 import { markedUnits } from '../../../core/units/index.ts';
+import { assertRevision, revisionOf } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';
 
@@ -79,6 +80,11 @@ export class SiteMetrics {
   nameOf(device: string, typed: string): string {
     const { metrics, settings } = this.#entryOrBlank(device);
     return storedName(typed, { ...metrics, ...settings });
+  }
+
+  /** Throws RECORD_CHANGED if this gateway's copy of the metric's settings no longer has this revision. */
+  assertRevision(device: string, metric: string, revision: string | undefined): void {
+    assertRevision(revision, revisionOf(this.#entryOrBlank(device).settings?.[this.nameOf(device, metric)] ?? {}));
   }
 
   /** Like `nameOf`, but also finds a metric that has only imported history. */
@@ -193,6 +199,7 @@ export class SiteMetrics {
       sinceMs,
       ...(!this.#options.device(entry.device) && { imported: true, unit: settings.unit ?? metricOf(metric)?.symbol }),
       outOfRange: own(entry.outOfRange)?.count ?? 0,
+      revision: revisionOf(settings),
     };
   }
 }

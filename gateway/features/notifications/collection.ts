@@ -7,6 +7,8 @@ export const CONTACTS: Declaration<ContactRecord> = {
   prefix: contactKey(''),
   // Loose, since it checks only the fields that every contact has.
   schema: z.looseObject({ name: z.string(), label: z.string(), secret: z.string() }),
+  // With an address, the destination follows from the site's services.
+  configurationOf: ({ name, user, isLimited, address, secret }) => ({ name, user, isLimited, to: address ?? secret }),
 };
 
 export const CONTACT_SERVICES: Declaration<{ secret: string }> = {

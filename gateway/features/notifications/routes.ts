@@ -32,12 +32,16 @@ export function contactRoutes(app: FastifyInstance, service: Notifications): voi
       return { ...body, ntfy: isKept ? undefined : ntfy };
     },
   });
-  route(ALERTS.addContact, ({ body }, { identity }) => service.setup.add(body, identity!), contact);
+  route(
+    ALERTS.addContact,
+    ({ body, query }, { identity }) => service.setup.add(body, identity!, query.revision),
+    contact,
+  );
   route(ALERTS.setOwnContact, ({ body }, { identity }) => service.setup.setOwn(body.address, identity!));
   route(ALERTS.testContact, ({ body }, { identity }) => service.setup.test(body, identity!));
   route(ALERTS.services, (_, { identity }) => service.setup.services(identity!));
-  route(ALERTS.setServices, ({ body, user }) => service.setup.setServices(body, user), services);
-  route(ALERTS.removeContact, ({ params, user }) => service.contacts.remove(params.name, user));
+  route(ALERTS.setServices, ({ body, query, user }) => service.setup.setServices(body, user, query.revision), services);
+  route(ALERTS.removeContact, ({ params, query, user }) => service.contacts.remove(params.name, user, query.revision));
 }
 
 export function invalid(error: z.ZodError): LatticeError {

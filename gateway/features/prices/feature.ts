@@ -3,7 +3,9 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { namesIn, type Price, priceId, priceText } from '../../../core/history/index.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
 import { storedName } from '../../../core/protocol/index.ts';
-import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
+import { revisionQuery } from '../../../core/protocol/records.ts';
+import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
+import { assertRevision, revisionOf, withRevision } from '../../collections/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { checkedPrice, withKeptTerms } from './check.ts';
 import { changePrices, PRICE_LIST, readRecord } from './prices.ts';
@@ -15,37 +17,47 @@ export const prices: Feature = {
 };
 
 function serve(route: Route, site: Site): void {
-  route(PRICES.list, async ({ sees = () => true }) => {
+  route(PRICES.list, async ({ sees }) => {
     const all = (await readRecord(site.settings))?.prices;
-    if (all !== undefined) return { prices: all.flatMap((price) => shown(price, sees)) };
+    if (all !== undefined) return { prices: all.flatMap((price) => (sees ? shown(price, sees) : withRevision(price))) };
     if (site.settings.state === 'unloaded') throw new LatticeError('UNREACHABLE', 'The prices are not loaded yet.');
     throw new LatticeError('CONFIG_INVALID', 'The saved prices are damaged. Set them again; the audit log lists them.');
   });
-  route(PRICES.set, async ({ body }, request) => {
-    const record = await readRecord(site.settings);
-    const today = Temporal.Instant.fromEpochMilliseconds(Math.floor(site.clock.wallMs())).toZonedDateTimeISO(
-      site.settings.current.timeZone,
-    );
-    const { from = today.toPlainDate().with({ day: 1 }).toString() } = body;
-    const price = await checkedPrice(site, withKeptTerms({ ...body, from }, record?.prices ?? []), record?.meters);
-    const act = {
-      act: PRICES.set.audit,
-      details: { for: priceId(price), price: priceText(price), ...actorOf(request) },
-    };
-    return changePrices(site.collections.of(PRICE_LIST), act, (all) => [...all, price]);
-  });
-  route(PRICES.remove, ({ body }, request) =>
+  route(
+    PRICES.set,
+    async ({ body, query }, request) => {
+      const record = await readRecord(site.settings);
+      const today = Temporal.Instant.fromEpochMilliseconds(Math.floor(site.clock.wallMs())).toZonedDateTimeISO(
+        site.settings.current.timeZone,
+      );
+      const { from = today.toPlainDate().with({ day: 1 }).toString() } = body;
+      const price = await checkedPrice(site, withKeptTerms({ ...body, from }, record?.prices ?? []), record?.meters);
+      const act = {
+        act: PRICES.set.audit,
+        details: { for: priceId(price), price: priceText(price), ...actorOf(request) },
+      };
+      const edit = (all: Price[]): Price[] => [...without(all, priceId(price), query.revision), price];
+      return changePrices(site.collections.of(PRICE_LIST), act, edit);
+    },
+    writeBack({ view: revisionQuery }),
+  );
+  route(PRICES.remove, ({ body, query }, request) =>
     changePrices(
       site.collections.of(PRICE_LIST),
       { act: PRICES.remove.audit, details: { for: priceId(body), ...actorOf(request) } },
       (all) => {
-        const id = storedName(priceId(body), all.map(priceId));
-        const left = all.filter((price) => priceId(price) !== id);
+        const left = without(all, storedName(priceId(body), all.map(priceId)), query.revision);
         if (left.length < all.length) return left;
         throw new LatticeError('USAGE', `There is no price for ${priceId(body)}.`);
       },
     ),
   );
+}
+
+function without(all: Price[], id: string, revision: string | undefined): Price[] {
+  const known = all.find((price) => priceId(price) === id);
+  assertRevision(revision, revisionOf(known));
+  return all.filter((price) => price !== known);
 }
 
 /** Omits the price of a hidden counter, and the names of hidden metrics in other prices. */

@@ -2,7 +2,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { namesIn, type Price, priceId, withDevices, withRoles } from '../../../core/history/index.ts';
 import { PRICES, priceSchema } from '../../../core/operations/prices.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
-import type { Collection, Declaration } from '../../collections/index.ts';
+import { type Collection, type Declaration, withRevision } from '../../collections/index.ts';
 import type { LiveSettings } from '../../settings/live-settings.ts';
 import { KEYS, type SettingsRecord } from '../../settings/record.ts';
 
@@ -48,7 +48,7 @@ export async function changePrices(list: Collection<Price[]>, act: Act, edit: (a
     if (after.length > PRICES_MAX) throw new LatticeError('USAGE', `A site can have ${PRICES_MAX} prices.`);
     return after;
   });
-  return { prices };
+  return { prices: prices.map(withRevision) };
 }
 
 /** Of two prices with the same id, the later in the list wins. */

@@ -63,7 +63,9 @@ function start(site: Site): Running {
     routes(app) {
       const route = router(app);
       route(REPORTS.mails, () => mails.list());
-      route(REPORTS.removeMail, ({ params }, request) => mails.remove(params.id, actorOf(request)));
+      route(REPORTS.removeMail, ({ params, query }, request) =>
+        mails.remove(params.id, actorOf(request), query.revision),
+      );
       const mail = writeBack({
         view: REPORTS.mails.response.element,
         under: 'subject',
@@ -71,13 +73,14 @@ function start(site: Site): Running {
       });
       route(
         REPORTS.addMail,
-        async ({ body: { contact, ...subject } }, request) => {
+        async ({ body: { contact, ...subject }, query }, request) => {
           if (subject.site === config.site) delete subject.site;
           // Refuses an e-mail that could never be sent.
           await reportOf(site, subject);
           addressOf(site, contact);
           // Saves the units too, so that the given limits keep their meaning when the site's units change.
-          await mails.add(contact, { units: site.settings.current.units ?? 'metric', ...subject }, actorOf(request));
+          const saved = { units: site.settings.current.units ?? 'metric', ...subject };
+          await mails.add(contact, saved, actorOf(request), query.revision);
         },
         mail,
       );

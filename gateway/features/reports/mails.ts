@@ -5,7 +5,14 @@ import type { Random } from '../../../core/random/index.ts';
 import { addMonths, monthAt } from '../../../core/report/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { retrying } from '../../cluster/coordination/index.ts';
-import { Collection, type CollectionDeps, type Declaration, recordIn } from '../../collections/index.ts';
+import {
+  assertRevision,
+  Collection,
+  type CollectionDeps,
+  type Declaration,
+  recordIn,
+  revisionOf,
+} from '../../collections/index.ts';
 
 export const MAILS_KEY = 'lattice/reports/v1/mails';
 const MAILS_MAX = 50;
@@ -33,6 +40,9 @@ export const MAIL_LIST: Declaration<ReportMail[]> = {
 
 export const mailsIn = (value = '[]'): ReportMail[] => recordIn(MAIL_LIST, value) ?? damaged();
 
+const mailRevision = (mail?: ReportMail): string =>
+  revisionOf(mail && { contact: mail.contact, subject: mail.subject });
+
 function damaged(): never {
   throw new LatticeError('CONFIG_INVALID', 'The saved monthly e-mails are damaged.');
 }
@@ -51,14 +61,15 @@ export class ReportMails {
   }
 
   async list(): Promise<ReportMail[]> {
-    return mailsIn((await this.#options.group.get(MAILS_KEY))?.value);
+    const mails = mailsIn((await this.#options.group.get(MAILS_KEY))?.value);
+    return mails.map((mail) => ({ ...mail, revision: mailRevision(mail) }));
   }
 
   /**
    * Adds or updates a monthly e-mail. A new one starts with last month's report, which is already due, so that a mail server problem shows
    * without waiting a month. Throws USAGE.
    */
-  async add(contact: string, subject: ReportMail['subject'], actor: Act['details']): Promise<void> {
+  async add(contact: string, subject: ReportMail['subject'], actor: Act['details'], revision?: string): Promise<void> {
     const month = addMonths(this.#openMonth(subject.site), -1);
     const isSame = (mail: ReportMail): boolean =>
       mail.contact === contact &&
@@ -67,6 +78,7 @@ export class ReportMails {
     // Saving an existing e-mail again resends the last report if that reached only some recipients.
     const again = ({ error, nextMonth }: ReportMail): string => (error && nextMonth > month ? month : nextMonth);
     const saved = await this.#update((mails) => {
+      assertRevision(revision, mailRevision(mails.find(isSame)));
       if (mails.some(isSame))
         return mails.map((mail) => (isSame(mail) ? { ...mail, subject, nextMonth: again(mail) } : mail));
       if (mails.length >= MAILS_MAX)
@@ -76,11 +88,12 @@ export class ReportMails {
     await this.#sendIfDue(saved.find(isSame)!.id);
   }
 
-  async remove(id: string, actor: Act['details']): Promise<void> {
-    await this.#update((mails) => mails.filter((mail) => mail.id !== id), {
-      act: REPORTS.removeMail.audit,
-      details: { id, ...actor },
-    });
+  async remove(id: string, actor: Act['details'], revision?: string): Promise<void> {
+    const act = { act: REPORTS.removeMail.audit, details: { id, ...actor } };
+    await this.#update((mails) => {
+      assertRevision(revision, mailRevision(mails.find((mail) => mail.id === id)));
+      return mails.filter((mail) => mail.id !== id);
+    }, act);
   }
 
   /** Sends each e-mail's oldest month that is due. A failure is saved with the e-mail, and the next call tries again. */
@@ -121,6 +134,6 @@ export class ReportMails {
   }
 
   #update(next: (mails: ReportMail[]) => ReportMail[], act?: Act): Promise<ReportMail[]> {
-    return this.records.change('', act, (mails, { revision }) => next(mails ?? (revision > 0 ? damaged() : [])));
+    return this.records.change('', act, (mails, { modRevision }) => next(mails ?? (modRevision > 0 ? damaged() : [])));
   }
 }

@@ -84,10 +84,10 @@ function serve(route: Route, site: Site): void {
   });
   route(
     SETTINGS.set,
-    async ({ body }, request) => {
+    async ({ body, query }, request) => {
       await assertApplies(body);
       const log = auditLogOf(site.admin);
-      const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request));
+      const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request), query.revision);
       if (body.timeZone !== undefined) await site.cluster.leaderTasks.backups?.setTimeZone(view.settings.timeZone);
       return withContact(view);
     },

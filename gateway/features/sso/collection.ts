@@ -6,6 +6,8 @@ import { type Declaration, movedScope, scopeRefs } from '../../collections/index
 export const SIGN_ON: Declaration<SsoSettings> = {
   name: 'sign-on group',
   prefix: 'lattice/sso/v1/settings',
+  // A digest of the secret would let a caller test guesses.
+  configurationOf: (all) => ({ ...all, provider: { ...all.provider, clientSecret: undefined } }),
   schema: ssoSettingsSchema,
   encode: (settings, keys) => encryptSecret('sso', settings, keys as SiteKeyRing),
   decode: (value, keys) => decryptSecret('sso', value, keys as SiteKeyRing),

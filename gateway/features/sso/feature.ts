@@ -6,6 +6,7 @@ import { serial } from '../../../core/structures/index.ts';
 import { editDevices } from '../../admin/index.ts';
 import { actorOf, adminAccess, auditedRequest, refuseMasked, router, writeBack } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
+import { revisionOf, type Target } from '../../collections/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { SIGN_ON } from './collection.ts';
 import { admit, discover, readmit, reconcile } from './index.ts';
@@ -39,7 +40,8 @@ function serve(app: FastifyInstance, site: Site): void {
   const view = async (): Promise<SsoView> => {
     const saved = await read();
     const provider = saved && { ...saved.provider, hasClientSecret: saved.provider.clientSecret ? true : undefined };
-    return SSO.show.response.parse({ groups: [], ...saved, provider, redirectUri: redirectUri() });
+    const revision = revisionOf(saved, SIGN_ON);
+    return SSO.show.response.parse({ groups: [], ...saved, provider, redirectUri: redirectUri(), revision });
   };
   const shown = writeBack({
     view: SSO.show.response.extend(SSO.show.response.shape.provider.unwrap().shape),
@@ -65,7 +67,11 @@ function serve(app: FastifyInstance, site: Site): void {
     // and its retry may be refused because the change is already saved.
     await site.collections
       .of(SIGN_ON)
-      .change('', { act, details: { ...details, ...actorOf(request) } }, next)
+      .change(
+        { id: '', revision: (request.query as Target).revision },
+        { act, details: { ...details, ...actorOf(request) } },
+        next,
+      )
       .finally(applySettings);
     return view();
   }

@@ -48,7 +48,28 @@ describeWithPeers('locations in the console', ['chromium'], () => {
     await page.locator('tr', { hasText: 'warm' }).getByRole('button', { name: 'Edit' }).click();
     await node.cli('location rename Barn Loft');
     await click('Save rule');
-    await page.getByRole('dialog').waitFor({ state: 'hidden' });
+    await shows('Someone else has changed');
     expect(await node.cli('location list')).toMatch(/Loft +2 +alert rule warm/);
+    await click('Cancel');
+
+    // Nor does it undo another person's edit, and it keeps what the user has entered. A silence is no edit.
+    const limit = page.getByRole('dialog').getByLabel('Limit');
+    const typeLimit = async (text: string) => {
+      await page.reload();
+      await page.locator('tr', { hasText: 'warm' }).getByRole('button', { name: 'Edit' }).click();
+      await limit.fill(text);
+    };
+    const saved = async () => (await node.json('alert list')).rules.find(({ name }) => name === 'warm');
+    await typeLimit('60');
+    await node.cli('alert edit warm --for 10m');
+    await click('Save rule');
+    await shows('Someone else has changed');
+    expect(await limit.inputValue()).toBe('60');
+    expect(await saved()).toMatchObject({ when: 'temperature > 50', forMs: 600_000 });
+    await typeLimit('70');
+    await node.cli('alert silence warm --for 1h');
+    await click('Save rule');
+    await page.getByRole('dialog').waitFor({ state: 'hidden' });
+    expect(await saved()).toMatchObject({ when: 'temperature > 70', forMs: 600_000 });
   });
 });

@@ -1,5 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { z } from 'zod';
+import '../../../core/operations/index.ts';
 import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 import { CLIENT, startProvider } from '../../dashboards/support/oidc-provider.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -264,6 +266,30 @@ const EXEMPT = {
   'connected site': 'a credential',
 };
 
+/** The schema of each kind of record. The others have no revision, since a write adds a record or names only what it changes. */
+const SCHEMAS = {
+  'alert rule': 'AlertRule',
+  automation: 'Automation',
+  board: 'Board',
+  contact: 'Contact',
+  heartbeat: 'Heartbeat',
+  'input rule': 'AddedInputRule',
+  'meter role': 'Meter',
+  metric: 'Metric',
+  'monthly e-mail': 'ReportMail',
+  price: 'Price',
+  'services for contacts': 'ContactServices',
+  'sign-on group': 'SignOn',
+  'site setting': 'SiteSettings',
+};
+const UNREVISED = ['label', 'alert rule: a silence', 'note', 'invitation', 'user'];
+const { schemas } = z.toJSONSchema(z.globalRegistry, { unrepresentable: 'any' });
+
+function configurationOf(title: string, record: object): object {
+  const { properties } = schemas[SCHEMAS[title.replace(/:.*/, '')]];
+  return Object.fromEntries(Object.entries(record).filter(([key]) => !properties[key].readOnly));
+}
+
 async function call(site: TestNode, path: string, body?: object) {
   const { gateways, username, password } = site.endpoints;
   const response = await fetch(gateways[0].http + path, {
@@ -315,6 +341,35 @@ it.each(ROWS)('writes back what it reads: $title', async (row) => {
   if (secret) await expect(call(production, write, record)).rejects.toThrow(new RegExp(`^400 .*${secret[0]}: `));
   await call(production, write, { ...record, ...secret?.[1] });
   expect(settingsOf(await read(production))).toEqual(settingsOf(record));
+  if (UNREVISED.includes(row.title)) return;
+
+  const [here, there] = await Promise.all([staging, production].map(read)).then((all) =>
+    all.map((each) => each.heartbeat ?? each),
+  );
+  const { revision } = record.heartbeat ?? record;
+  expect(here.revision).toBe(revision);
+  expect(configurationOf(row.title, there)).toEqual(configurationOf(row.title, here));
+  const again = {
+    ...(typeof body === 'function' ? body() : body),
+    ...(/^(alert rule|automation|board|contact)/.test(row.title) && { replace: true }),
+  };
+  await expect(call(staging, `${write}?revision=0`, again)).rejects.toThrow(/^412 .*RECORD_CHANGED/);
+  await call(staging, `${write}?revision=${revision}`, again);
+});
+
+it('lets only one of several writes that name the same revision through', async () => {
+  const { revision } = await call(staging, '/alerts/rules', { name: 'race', when: 'temperature > 90' });
+  const edits = [1, 2, 3].map((at) => call(staging, `/alerts/rules/race?revision=${revision}`, { forMs: at * 1_000 }));
+  expect((await Promise.allSettled(edits)).filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
+  await expect(call(staging, `/alerts/rules/race/test?revision=${revision}`, {})).rejects.toThrow(/^400 .*revision/);
+  await staging.cli('alert remove race');
+});
+
+it("keeps a contact's revision when the site's services change", async () => {
+  const revisionOf = async () => named('ann', 'contacts')(await call(staging, '/alerts')).revision;
+  const before = await revisionOf();
+  await call(staging, '/alerts/services', { allowsStaff: false });
+  expect(await revisionOf()).toBe(before);
 });
 
 it("keeps each of a rule's webhooks through an edit", async () => {

@@ -1,12 +1,13 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, type MockInstance, vi } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { LABELS } from '../../../gateway/admin/index.ts';
 import type { ReadOptions } from '../../../gateway/cluster/coordination/index.ts';
-import type { Declaration } from '../../../gateway/collections/index.ts';
+import { type Declaration, revisionOf } from '../../../gateway/collections/index.ts';
 import { refsOf } from '../../../gateway/collections/names.ts';
 import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 import { notesOf } from '../../../gateway/features/notes/feature.ts';
@@ -72,6 +73,24 @@ each('$name declares the names in its records', (declaration) => {
   const records = about(declaration, 'probe');
   const namesIn = (value: unknown) => new Set(JSON.stringify(value).match(/probe|temperature|Cellar|office/g));
   expect(namesIn(refsIn(declaration, records))).toEqual(namesIn([...records]));
+});
+
+each('$name refuses a change or a removal once it is no longer as it was read', async (declaration) => {
+  const [[id, record]] = about(declaration, 'probe');
+  const change = (revision: string, next: unknown) =>
+    collectionOf(declaration).change({ id, revision }, undefined, () => next);
+  const [absent, present] = [revisionOf(undefined), revisionOf(record, declaration)];
+  await write(declaration, new Map());
+  await expect(change(present, record)).rejects.toMatchObject({ code: 'RECORD_CHANGED' });
+  await change(absent, record);
+  await expect(change(absent, undefined)).rejects.toMatchObject({ code: 'RECORD_CHANGED' });
+  await change(present, undefined);
+  expect((await read(declaration)).has(id)).toBe(false);
+});
+
+each('$name has another revision if it names something else', (declaration) => {
+  const [one, other] = ['probe', 'spare'].map((device) => [...about(declaration, device).values()][0]);
+  expect(revisionOf(one, declaration) === revisionOf(other, declaration)).toBe(isDeepStrictEqual(one, other));
 });
 
 describe.each([

@@ -13,7 +13,10 @@ import { checkThreshold, withUntil } from './until.ts';
 
 /** A rule in the KV store. */
 export interface RuleRecord
-  extends Omit<AlertRule, 'warnings' | 'siteContact' | 'isUnconfirmed' | 'timeZone' | 'device' | keyof Selector> {
+  extends Omit<
+    AlertRule,
+    'warnings' | 'siteContact' | 'isUnconfirmed' | 'timeZone' | 'device' | 'revision' | keyof Selector
+  > {
   selector: Selector;
   /** A new id is assigned when the condition or device pattern changes. */
   id: string;

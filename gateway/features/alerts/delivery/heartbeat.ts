@@ -5,6 +5,7 @@ import type { HeartbeatCalls, HeartbeatRequest, HeartbeatView } from '../../../.
 import type { Finding } from '../../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import type { Clock } from '../../../../core/time/index.ts';
+import { revisionOf } from '../../../collections/index.ts';
 import {
   callUrl,
   DeliveryError,
@@ -74,6 +75,7 @@ export class Heartbeat {
       failure: failing?.failure,
       httpStatus: failing?.httpStatus,
       paused: active.length > 0 ? undefined : this.own.paused,
+      revision: revisionOf(this.#setting()),
     };
   }
 

@@ -21,7 +21,7 @@ import {
 import { fnv1a } from '../../../../core/protocol/index.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import type { Act } from '../../../cluster/audit-log/index.ts';
-import type { Collection } from '../../../collections/index.ts';
+import type { Collection, Target } from '../../../collections/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from '../../notifications/index.ts';
 import {
   isAboutDevices,
@@ -67,13 +67,13 @@ export class RuleBook {
   }
 
   /** Throws ALERT_RULE_INVALID, ALERT_RULE_EXISTS. */
-  add(request: RuleRequest, by: string): Promise<RuleRecord> {
+  add(request: RuleRequest, by: string, revision?: string): Promise<RuleRecord> {
     const { mirror } = this.#options;
     const { name } = request;
     const { hasDefaultHysteresis: _, selector, ...settings } = settingsOf(request);
     const destinations = describeDestinations(request.destinations);
     return this.#change(
-      name,
+      { id: name, revision },
       {
         act: ALERTS.add.audit,
         details: plain({ ...settings, ...selector, ...policyOf(request), destinations, by }),
@@ -93,9 +93,10 @@ export class RuleBook {
     name: string,
     { destinations: added, removeDestinations, ...change }: RuleChange,
     by: string,
+    revision?: string,
   ): Promise<RuleRecord> {
     const details = { ...change, destinations: describeDestinations(added), removeDestinations, by };
-    return this.#change(name, { act: ALERTS.edit.audit, details: plain(details) }, (known, draft) => {
+    return this.#change({ id: name, revision }, { act: ALERTS.edit.audit, details: plain(details) }, (known, draft) => {
       const old = ruleOf(existing(name, known));
       const labels = old.destinations.map(({ label }) => label);
       const unknown = removeDestinations.find((label) => !labels.includes(label));
@@ -157,11 +158,11 @@ export class RuleBook {
   }
 
   /** Throws ALERT_RULE_UNKNOWN, as do the methods below. */
-  async remove(name: string, by: string): Promise<void> {
+  async remove(name: string, by: string, revision?: string): Promise<void> {
     const act = { act: ALERTS.remove.audit, details: { by } };
-    // Checks for existence by the revision, so that a damaged rule can be removed too.
-    await this.#change(name, act, (_, draft) => {
-      existing(name, draft.revision || undefined);
+    // Checks for existence by the KV revision, so that a damaged rule can be removed too.
+    await this.#change({ id: name, revision }, act, (_, draft) => {
+      existing(name, draft.modRevision || undefined);
       return this.#replace(name, undefined, draft);
     });
   }
@@ -188,7 +189,7 @@ export class RuleBook {
     const once = { ...note, sinceMs: nowMs, untilMs: request.untilMs ?? nowMs + (forMs ?? 0) };
     const recurring = between && { ...note, between, ...(days && { days }) };
     const details = plain({ ...(recurring || once), devices });
-    return this.#change(name, { act: ALERTS.silence.audit, details }, async (known, draft) => {
+    return this.#change({ id: name }, { act: ALERTS.silence.audit, details }, async (known, draft) => {
       const rule = await alongside(existing(name, known), draft);
       const targets = devices ? ownTargets(devices) : this.#targetsOf(rule, target);
       const added = <T extends Silence>(silence: T, list: T[] = []): T[] => {
@@ -216,7 +217,7 @@ export class RuleBook {
         ? undefined
         : silenceTarget(which.device, which.location, which.where);
     const details = plain({ ...which, ...target, devices, locations, by });
-    return this.#change(name, { act: ALERTS.unsilence.audit, details }, (known) => {
+    return this.#change({ id: name }, { act: ALERTS.unsilence.audit, details }, (known) => {
       const rule = existing(name, known);
       const targets = devices ? ownTargets(devices, locations) : target && this.#targetsOf(rule, target);
       const isKept = (silence: Silence): boolean =>
@@ -245,7 +246,7 @@ export class RuleBook {
   }
 
   noteTest(name: string, by: string): Promise<RuleRecord> {
-    return this.#change(name, { act: ALERTS.test.audit, details: { by } }, (known) => existing(name, known));
+    return this.#change({ id: name }, { act: ALERTS.test.audit, details: { by } }, (known) => existing(name, known));
   }
 
   #record(request: Omit<RuleRequest, 'replace'>, known: RuleRecord | undefined, by: string): RuleRecord {
@@ -273,7 +274,7 @@ export class RuleBook {
   }
 
   async #replace<T extends RuleRecord | undefined>(name: string, next: T, draft: Draft): Promise<T> {
-    if (draft.revision > 0) await this.#options.onReplace(name, next, draft);
+    if (draft.modRevision > 0) await this.#options.onReplace(name, next, draft);
     return next;
   }
 
@@ -286,11 +287,11 @@ export class RuleBook {
   }
 
   #change<T extends RuleRecord | undefined>(
-    name: string,
+    target: Target,
     { act, details }: Act,
     next: (known: RuleRecord | undefined, draft: Draft) => T | Promise<T>,
   ): Promise<T> {
-    return this.#options.rules.change(name, { act, details: { name, ...details } }, next);
+    return this.#options.rules.change(target, { act, details: { name: target.id, ...details } }, next);
   }
 }
 

@@ -86,7 +86,7 @@ export class Scoped {
             .map((device) => ({ ...silence, device, location: undefined, where: undefined }));
     const silences = { silences: view.silences.flatMap(own), recurringSilences: view.recurringSilences?.flatMap(own) };
     const hidden = { exclude: [], locations: [], where: undefined, warnings: [], destinations: [] };
-    return [{ ...view, ...silences, ...hidden, device: devices.join(), devices }];
+    return [{ ...view, ...silences, ...hidden, device: devices.join(), devices, revision: undefined }];
   }
 
   /** Limits an event to the devices that the user may see, and rewrites its summary. Returns no event if the user sees none. */

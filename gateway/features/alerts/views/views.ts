@@ -1,7 +1,9 @@
 import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../../../core/protocol/index.ts';
 import { matchesPattern } from '../../../../core/protocol/index.ts';
 import type { UnitSystem } from '../../../../core/units/index.ts';
+import { revisionOf } from '../../../collections/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
+import { ALERT_RULES } from '../collection.ts';
 import {
   type Alert,
   isAboutSites,
@@ -58,6 +60,7 @@ export function ruleView(rule: Rule, warnings: string[], nowMs: number): AlertRu
     createdBy,
     createdAtMs,
     warnings,
+    revision: revisionOf(rule, ALERT_RULES),
   };
 }
 

@@ -14,7 +14,7 @@ import type {
 } from '../../../../core/protocol/alerts/contact-services.ts';
 import type { Clock } from '../../../../core/time/index.ts';
 import { NTFY_SERVER, shownServer } from '../../../../core/webhooks/index.ts';
-import { type Collections, recordIn } from '../../../collections/index.ts';
+import { type Collections, recordIn, revisionOf } from '../../../collections/index.ts';
 import { describeDestinations, encryptDestinations, type sendTo } from '../channels/index.ts';
 import { CONTACT_SERVICES, CONTACTS } from '../collection.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';
@@ -53,7 +53,8 @@ export class ContactSetup {
   }
 
   async services({ role }: Caller): Promise<ServicesView> {
-    return servicesView(await this.#saved(), role === 'operator');
+    const saved = await this.#options.collections.of(CONTACT_SERVICES).get();
+    return { ...servicesView(this.#decrypted(saved), role === 'operator'), revision: revisionOf(saved) };
   }
 
   /** Whether staff may set up their own contacts. It reads this gateway's cached copy, so use it only for display. */
@@ -65,7 +66,7 @@ export class ContactSetup {
    * Saves the services' settings, then updates each contact's copy of them. Each contact gets its own transaction, since a single one could
    * exceed the size limit. Throws USAGE, ALERT_CONTACT_CONFLICT.
    */
-  async setServices(change: ContactServices, by: string): Promise<ServicesView> {
+  async setServices(change: ContactServices, by: string, revision?: string): Promise<ServicesView> {
     const { collections, keys, mirror } = this.#options;
     for (const { name, service } of mirror.contacts.values())
       if (service && service !== 'ntfy' && change[service === 'email' ? 'mail' : service] === null)
@@ -73,7 +74,7 @@ export class ContactSetup {
     const details = { changed: Object.keys(change), allowsStaff: change.allowsStaff ?? null, by };
     const saved = await collections
       .of(CONTACT_SERVICES)
-      .change('', { act: ALERTS.setServices.audit, details }, (known) => ({
+      .change({ id: '', revision }, { act: ALERTS.setServices.audit, details }, (known) => ({
         secret: encryptSecret(PURPOSE, changedServices(this.#decrypted(known), change), keys),
       }));
     for (const name of [...mirror.contacts.keys()])
@@ -82,13 +83,14 @@ export class ContactSetup {
         const address = decryptSecret(PURPOSE, known?.address ?? '', keys) as ContactAddress | undefined;
         // Skips an ntfy contact on a different server, since its phone stays subscribed to the server that it was set up with.
         if (!known || !address || (address.service === 'ntfy' && address.server !== ntfyServerOf(services))) return;
-        draft.set(name, { ...known, ...this.#stored({ address }, services, !!known.isLimited) });
+        const { label, secret } = this.#stored({ address }, services, false);
+        draft.set(name, { ...known, label, secret });
       });
-    return servicesView(this.#decrypted(saved), true);
+    return { ...servicesView(this.#decrypted(saved), true), revision: revisionOf(saved) };
   }
 
   /** Throws USAGE, ALERT_CONTACT_CONFLICT, ACCOUNT_NOT_FOUND, and for staff OPERATOR_REQUIRED. */
-  async add(request: AlertContactRequest, caller: Caller): Promise<AlertContact> {
+  async add(request: AlertContactRequest, caller: Caller, revision?: string): Promise<AlertContact> {
     const { collections, contacts, mirror, people } = this.#options;
     const [{ name, replace, isMine }, by, isStaff] = [request, caller.username, caller.role !== 'operator'];
     if (request.user && isStaff) throw new LatticeError('OPERATOR_REQUIRED', 'Only operators set contacts for others.');
@@ -97,7 +99,7 @@ export class ContactSetup {
     const owner = isMine ? by : request.user;
     const reach = isStaff || mirror.contacts.size > 0 ? request : await this.#sharingServer(request, by);
     const record = await collections.of(CONTACTS).transact(async (draft, entryOf) => {
-      const [known, services] = [await draft.get(name), this.#servicesIn(await entryOf(SERVICES_KEY))];
+      const [known, services] = [await draft.get(name, revision), this.#servicesIn(await entryOf(SERVICES_KEY))];
       assertAllowed(request, services, caller);
       if (known && (!replace || (isStaff && !contacts.isOf(known, caller)))) conflict(`The contact ${name} exists.`);
       if (!known && name === NOBODY) conflict(`The name ${NOBODY} is reserved.`);

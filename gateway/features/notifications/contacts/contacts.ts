@@ -9,9 +9,10 @@ import type {
 import { contactsOf, hasNoRecipient, NOBODY } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
-import type { Collection } from '../../../collections/index.ts';
+import { type Collection, revisionOf } from '../../../collections/index.ts';
 import { SETTING_KEYS } from '../../../settings/index.ts';
 import { decryptDestinations } from '../channels/index.ts';
+import { CONTACTS } from '../collection.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';
 import {
   type ContactRecord,
@@ -256,16 +257,20 @@ export class Contacts {
   }
 
   /** Throws ALERT_CONTACT_UNKNOWN, ALERT_CONTACT_CONFLICT. */
-  async remove(name: string, by: string): Promise<void> {
+  async remove(name: string, by: string, revision?: string): Promise<void> {
     if (this.#isNobody(name)) throw new LatticeError('ALERT_CONTACT_UNKNOWN', `There is no contact ${name}.`);
     await this.check(name);
     if ((await this.#site.group.get(SETTING_KEYS.value('notify')))?.value === JSON.stringify(name))
       conflict(`${name} hears of the site's problems. Choose another contact in the site's settings first.`);
-    await this.#records.change(name, { act: ALERTS.removeContact.audit, details: { name, by } }, () => {
-      const rules = this.#rulesOf(name);
-      if (rules.length > 0) conflict(`These rules still notify ${name}: ${rules.join(', ')}.`);
-      return undefined;
-    });
+    await this.#records.change(
+      { id: name, revision },
+      { act: ALERTS.removeContact.audit, details: { name, by } },
+      () => {
+        const rules = this.#rulesOf(name);
+        if (rules.length > 0) conflict(`These rules still notify ${name}: ${rules.join(', ')}.`);
+        return undefined;
+      },
+    );
   }
 
   viewOf(contact: ContactRecord): AlertContact {
@@ -278,6 +283,7 @@ export class Contacts {
       service,
       rules: this.#rulesOf(name, isScoped(contact, this.#site.people), name === this.siteContact),
       ...limits,
+      revision: revisionOf(contact, CONTACTS),
     };
   }
 

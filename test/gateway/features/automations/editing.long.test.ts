@@ -29,7 +29,7 @@ test("a location's rename leaves the switch on, and refuses an edit that began b
   expect([site.toggles, site.service.view().automations[0]?.locations]).toEqual([[true], ['Dome']]);
   await report(20);
   expect(site.toggles).toEqual([true, false]);
-  await expect(site.add({ revision })).rejects.toThrow('changed meanwhile');
+  await expect(site.add({ revision })).rejects.toThrow('Someone else has changed');
 });
 
 test('a change that is refused because of a damaged automation is not saved', async () => {
@@ -44,7 +44,7 @@ describe('an edit', () => {
   test('keeps the actions, and is refused after another change', async () => {
     const { revision, onEnter } = await site.add({ onEnter: ['webhook http://127.0.0.1:10100/secret'] });
     expect(await site.add({ revision, label: 'Fan 1' })).toMatchObject({ label: 'Fan 1', onEnter });
-    await expect(site.add({ revision })).rejects.toThrow('changed meanwhile');
+    await expect(site.add({ revision })).rejects.toThrow('Someone else has changed');
     const replaced = await site.add({ replace: true });
     expect(replaced).toMatchObject({ label: 'Fan 1', onEnter: [] });
     await site.settle(site.service.remove('fan', 'ada'));
@@ -54,7 +54,7 @@ describe('an edit', () => {
   test("is refused after its sensor's rename", async () => {
     const { revision } = await site.add({});
     await site.moveDevice('greenhouse', 'tunnel');
-    await expect(site.add({ revision })).rejects.toThrow('changed meanwhile');
+    await expect(site.add({ revision })).rejects.toThrow('Someone else has changed');
   });
 
   test.each([

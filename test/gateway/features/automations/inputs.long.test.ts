@@ -62,7 +62,7 @@ describe('a hysteresis', () => {
   test('that is stored for unlike quantities gives way to the defaults', async () => {
     await start({ when: TANK });
     await site.settle(
-      site.book.change('fan', { act: 'edit', details: {} }, ([rule]) => rule && { ...rule, hysteresis: 300 }),
+      site.book.change({ id: 'fan' }, { act: 'edit', details: {} }, ([rule]) => rule && { ...rule, hysteresis: 300 }),
     );
     site.send('solar', { power: 3_000 });
     for (const [temperature, state] of [
@@ -210,7 +210,7 @@ describe('a contact', () => {
   ])('ends at %s', async (_, change) => {
     await startClosed('online');
     await site.settle(
-      site.book.change('fan', { act: 'edit', details: {} }, ([rule]) => rule && { ...rule, ...change }),
+      site.book.change({ id: 'fan' }, { act: 'edit', details: {} }, ([rule]) => rule && { ...rule, ...change }),
     );
     await site.hold(35, 12_000);
     expect(site.toggles).toEqual([true, false]);

@@ -41,7 +41,7 @@ async function open(...pinned: string[]) {
   const authority = { keys: { siteKey: 'first' }, directory };
   const boards = new Boards({ ...log, devices, authority });
   const { id } = await boards.add({ name: 'Cold room' }, ADA);
-  for (const device of pinned) await boards.pin(id, tile(device), ADA);
+  for (const device of pinned) await boards.pin({ id }, tile(device), ADA);
   const first = async () => (await boards.list()).boards[0]!;
   const pins = async () => (await first()).pins.map(({ item, isRemoved }) => item.device + (isRemoved ? ' gone' : ''));
   const dump = async () => JSON.stringify(await group.range({ prefix: '' }));
@@ -51,7 +51,7 @@ async function open(...pinned: string[]) {
 it("follows a site's renamed device, but not a new one with a removed device's name", async () => {
   const { boards, id, pins, removals, moveAtShop } = await open('a');
   removals.set('shop/b', 3);
-  for (const device of ['a', 'b']) await boards.pin(id, { ...tile(device), site: 'shop' }, ADA);
+  for (const device of ['a', 'b']) await boards.pin({ id }, { ...tile(device), site: 'shop' }, ADA);
   await moveAtShop('rename', 'b', 'c', { b: 'c' });
   removals.set('shop/a', 7);
   expect(await pins()).toEqual(['a', 'a gone', 'c']);
@@ -64,7 +64,7 @@ it.each([
   ['new', 'b', { new: 'b', a: 'b-replaced' }],
 ])("follows a site's merge of %s into %s, until the successor is removed", async (from, to, names) => {
   const { boards, id, pins, removals, moveAtShop } = await open();
-  await boards.pin(id, { ...tile('a'), site: 'shop' }, ADA);
+  await boards.pin({ id }, { ...tile('a'), site: 'shop' }, ADA);
   await moveAtShop('rename', 'a', 'b', { a: 'b' });
   await moveAtShop('merge', from, to, names);
   removals.set('shop/new', 3).set('shop/a', 7);
@@ -75,18 +75,18 @@ it.each([
 
 it('pins once, moves and unpins', async () => {
   const { boards, id, pins } = await open('a', 'b', 'c', 'a');
-  await boards.move(id, tile('c'), 0, ADA);
-  await boards.move(id, tile('a'), 99, ADA);
+  await boards.move({ id }, tile('c'), 0, ADA);
+  await boards.move({ id }, tile('a'), 99, ADA);
   expect(await pins()).toEqual(['c', 'b', 'a']);
-  await boards.unpin(id, tile('b'), ADA);
+  await boards.unpin({ id }, tile('b'), ADA);
   expect(await pins()).toEqual(['c', 'a']);
-  await expect(boards.move(id, tile('b'), 0, ADA)).rejects.toMatchObject({ code: 'BOARD_UNKNOWN' });
-  await expect(boards.pin(id, tile('nobody'), ADA)).rejects.toThrow('no device named nobody');
+  await expect(boards.move({ id }, tile('b'), 0, ADA)).rejects.toMatchObject({ code: 'BOARD_UNKNOWN' });
+  await expect(boards.pin({ id }, tile('nobody'), ADA)).rejects.toThrow('no device named nobody');
 });
 
 it("follows a connected site's rename only with that site's pins", async () => {
   const { boards, id, moveAtShop, pins } = await open('a');
-  for (const site of ['shop', 'barn']) await boards.pin(id, { ...tile('a'), site }, ADA);
+  for (const site of ['shop', 'barn']) await boards.pin({ id }, { ...tile('a'), site }, ADA);
   await moveAtShop('rename', 'a', 'b', { a: 'b' });
   expect(await pins()).toEqual(['a', 'b', 'a']);
 });
@@ -96,25 +96,25 @@ it('applies all of the changes that operators make at once', async () => {
   await boards.link(id, 'hall', ADA);
   await Promise.all([
     boards.revoke(id, (await first()).links[0]!.hash, ADA),
-    boards.pin(id, tile('b'), ADA),
-    boards.rename(id, 'Freezer', ADA),
-    boards.unpin(id, tile('a'), ADA),
+    boards.pin({ id }, tile('b'), ADA),
+    boards.rename({ id }, 'Freezer', ADA),
+    boards.unpin({ id }, tile('a'), ADA),
   ]);
   expect([await first(), await pins()]).toMatchObject([{ name: 'Freezer', links: [] }, ['b']]);
   const added = await Promise.allSettled(['Shed', 'shed'].map((name) => boards.add({ name }, ADA)));
   expect(added.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
-  await Promise.allSettled([boards.remove(id, ADA), boards.pin(id, tile('c'), ADA)]);
+  await Promise.allSettled([boards.remove({ id }, ADA), boards.pin({ id }, tile('c'), ADA)]);
   expect((await boards.list()).boards.map((board) => board.id)).not.toContain(id);
 });
 
 it('limits boards, pins and links', async () => {
   const { boards, id } = await open(...Array.from({ length: BOARD_LIMITS.pins }, (_, at) => `d${at}`));
-  await expect(boards.pin(id, tile('more'), ADA)).rejects.toThrow('at most 48 pins');
+  await expect(boards.pin({ id }, tile('more'), ADA)).rejects.toThrow('at most 48 pins');
   for (let at = 0; at < BOARD_LIMITS.links; at++) await boards.link(id, 'hall', ADA);
   await expect(boards.link(id, 'hall', ADA)).rejects.toThrow('at most 10 links');
   for (let at = 1; at < BOARD_LIMITS.boards; at++) await boards.add({ name: `b${at}` }, ADA);
   await expect(boards.add({ name: 'more' }, ADA)).rejects.toThrow('at most 50 boards');
-  await boards.rename(id, 'Still possible', ADA);
+  await boards.rename({ id }, 'Still possible', ADA);
 });
 
 it.each([
@@ -154,7 +154,7 @@ it("does not give a removed device's pin to a later one of its name, until that 
   await moveDevice(boards, 'a', 'x');
   await moveDevice(boards, 'other', 'b');
   expect(await pins()).toEqual(['a gone', 'b gone', 'sim gone']);
-  await boards.pin(id, tile('b'), ADA);
+  await boards.pin({ id }, tile('b'), ADA);
   expect(await pins()).toEqual(['a gone', 'b', 'sim gone']);
 });
 

@@ -54,6 +54,7 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
   const [isOperator, { reload }, username] = [useIsOperator(), useAlerts(), useSession()?.username ?? ''];
   const [contacts] = useState(props.contacts);
   const known = isMine ? contacts.find((each) => each.isMine) : props.contact;
+  const [revision] = useState(known?.revision);
   const [service, setService] = useState<keyof typeof HELP>(known ? (known.service ?? 'other') : 'ntfy');
   const [step, setStep] = useState<'edit' | 'confirm' | 'help'>('edit');
   const [topic] = useState(newNtfyTopic);
@@ -98,7 +99,7 @@ function Steps(props: Props & { title: string; services: ServicesView; contacts:
     const user = form.user.trim() || undefined;
     const body = { name: known?.name ?? nameFor(label, taken), ...reach(), isMine, user, replace: replace.current };
     const { name } = await (isOperator
-      ? gateway(ALERTS.addContact, { body })
+      ? gateway(ALERTS.addContact, { query: { revision }, body })
       : gateway(ALERTS.setOwnContact, { body: { address: address() } }));
     replace.current = true;
     reload();

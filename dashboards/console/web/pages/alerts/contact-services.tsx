@@ -84,8 +84,10 @@ export function ServicesDialog({ services, onClose }: { services: ServicesView; 
   const { email, pushover, read } = useServiceFields(services);
   const [ntfy, setNtfy] = useState(services.ntfy);
   const [allowsStaff, setAllowsStaff] = useState(services.allowsStaff);
+  const [revision] = useState(services.revision);
   const save = () =>
     gateway(ALERTS.setServices, {
+      query: { revision },
       body: { ...read(), allowsStaff, ...(ntfy !== services.ntfy && { ntfy: ntfy.trim() || null }) },
     });
   return (

@@ -78,6 +78,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
   const labels = rule?.destinations.map(({ label }) => label) ?? [];
   const [hasSites, alerts] = [useHasSites(), useAlerts()];
   const [initial] = useState(() => rule && formOf(rule));
+  const [revision] = useState(rule?.revision);
   const [isAddingPhone, setAddingPhone] = useState(false);
   const [edits, setEdits] = useState<Partial<Form>>({});
   const named = [edits.devices ?? initial?.devices ?? about?.device, edits.exclude ?? initial?.exclude].join();
@@ -168,8 +169,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       label: title === name ? rule?.label && '' : title,
       ...condition(),
       ...policy.read(),
-      // `picked` is undefined until the user edits the locations. Unedited ones are not sent, since a location may have been renamed while
-      // the form was open.
+      // Undefined until the user edits the locations, which keeps the rule's.
       locations: isAboutDevices ? picked : [],
       destinations: destinationsOf(destinations),
     };
@@ -178,7 +178,6 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
       const removeDestinations = labels.filter((label) => !kept.includes(label));
       const change = {
         ...settings,
-        // Unedited device lists are not sent either, since a device may have been renamed while the form was open.
         ...(edits.devices === undefined && { devices: undefined }),
         ...(edits.exclude === undefined && { exclude: undefined }),
         where: isAboutDevices && edits.where === undefined ? undefined : (settings.where ?? (rule.where && [])),
@@ -188,7 +187,7 @@ export function RuleDialog({ rule, about, onSaved, onClose }: Props) {
         hysteresis: settings.hysteresis ?? null,
         removeDestinations,
       };
-      await gateway(ALERTS.edit, { params: rule, body: change });
+      await gateway(ALERTS.edit, { params: rule, query: { revision }, body: change });
     }
     alerts.reload();
     onSaved();

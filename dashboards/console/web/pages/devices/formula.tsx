@@ -32,12 +32,15 @@ export function FormulaDialog(props: {
   const { formula = '', maxAgeMs } = view?.settings ?? {};
   const age = maxAgeMs === undefined ? '' : exactDuration(maxAgeMs);
   const [form, setForm] = useState({ device, metric: view?.metric ?? '', formula, unit: '', maxAgeMs: age });
+  const [opened] = useState(view);
   const save = async (): Promise<void> => {
     const maxAgeMs = optional(durationMsOf, MAX_AGE, form.maxAgeMs);
     const [metric, unit] = [form.metric.trim(), form.unit.trim()];
     const body = { metric, formula: form.formula, ...(unit && { unit }), ...(maxAgeMs !== undefined && { maxAgeMs }) };
+    const isEdit = metric === opened?.metric && form.device === device;
     const added = await gateway(METRIC_SETTINGS.add, {
       params: { ...params, device: form.device.trim() || device },
+      query: { revision: isEdit ? opened.revision : undefined },
       body,
     });
     const value = withUnit(metric, added.value, added.markedUnit ?? added.unit);

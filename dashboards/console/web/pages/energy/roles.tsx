@@ -33,7 +33,7 @@ const LABELS = {
   gas: 'Gas',
 };
 
-type Choice = MeterKey & Partial<Meter> & { suggested?: Role; unit?: string };
+type Choice = MeterKey & Partial<Meter> & { suggested?: Role; unit?: string; revision?: string };
 
 interface Props {
   meters: Meter[];
@@ -122,11 +122,12 @@ function RoleDialog({
     .filter((each) => each.role === role && ![each, ...ancestorsOf(each, meters)].map(meterId).includes(meterId(meter)))
     .map((each) => [meterId(each), nameOf(each)] as const);
   const save = async (): Promise<void> => {
-    const key = { device: meter.device, metric: meter.metric };
+    const [key, query] = [{ device: meter.device, metric: meter.metric }, { revision: meter.revision }];
     if (!role && !meter.role) throw new FieldError('Role', 'Choose a role.');
     if (needsUnit && !unit) throw new Error('Choose the unit of its readings.');
     if (role)
       await gateway(METERS.set, {
+        query,
         body: {
           ...key,
           role: role as Role,
@@ -135,7 +136,7 @@ function RoleDialog({
           retired: retired || undefined,
         },
       });
-    else await gateway(METERS.remove, { body: key });
+    else await gateway(METERS.remove, { query, body: key });
     onChange();
   };
   return (

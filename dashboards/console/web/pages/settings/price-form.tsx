@@ -25,7 +25,7 @@ import { unitIn } from '../../units.ts';
 import { RateFields, rateDraft, rateOf, SpotFields, spotDraft, spotOf } from './price-fields.tsx';
 
 interface Props {
-  price: Partial<Price>;
+  price: Partial<Price> & { revision?: string | undefined };
   prices: Price[];
   rows: DeviceRow[];
   search: ComponentChildren;
@@ -109,7 +109,9 @@ export function PriceForm({ price, prices, rows, search, onChoose, nameOf, onSav
       standing: form.standing && period ? { amount: numberOf('Standing charge', form.standing), per: period } : none,
       credit: form.credit || creditSpot ? credit : none,
     };
-    await gateway(PRICES.set, { body }).then(onSaved);
+    // With another counter or date, the form adds a price.
+    const revision = body.from === price.from && form.target === targetId(price) ? price.revision : undefined;
+    await gateway(PRICES.set, { query: { revision }, body }).then(onSaved);
   };
   const spotFields = (name: keyof typeof spots) => (
     <SpotFields

@@ -21,7 +21,7 @@ export function CodecDialog({ onClose, ...props }: { topic: string; onClose: () 
   const [port, setPort] = useState('');
   const [edited, setSource] = useState<{ codec: string; file?: string | undefined }>();
   const [fileError, setFileError] = useState<string>();
-  const former = stored.data?.rules.find(({ rule }) => rule.topic === topic)?.rule;
+  const { rule: former, revision } = stored.data?.rules.find(({ rule }) => rule.topic === topic) ?? {};
   const { codec = TEMPLATE, file } = edited ?? former ?? {};
   const rule = { topic, codec, file, device: device.trim() || undefined, port: port ? Number(port) : undefined };
   const key = useDebounced(stored.data && topic ? JSON.stringify(rule) : undefined, 400);
@@ -36,7 +36,7 @@ export function CodecDialog({ onClose, ...props }: { topic: string; onClose: () 
       setFileError('This file cannot be read. Save it as UTF-8, and choose it again.');
     }
   };
-  const save = () => gateway(INPUTS.add, { body: { rule } });
+  const save = () => gateway(INPUTS.add, { query: { revision }, body: { rule } });
   return (
     <FormDialog title="Codec" submitLabel="Save" isLoading={!stored.data} onSubmit={save} onClose={onClose}>
       <TextField label="Topic" required value={topic} onInput={setTopic} />
