@@ -7,19 +7,16 @@ import { useEncryption } from '../../core/encryption/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { listenError, type Service } from '../../core/process/index.ts';
 import { outputOf } from '../../core/store-client/index.ts';
-import { type Clock, waitAtMost } from '../../core/time/index.ts';
+import type { Clock } from '../../core/time/index.ts';
 import { secureApp, trustConfigured } from '../../core/tls/index.ts';
 import { runningTrial } from '../../core/trial/index.ts';
 import type { ConsoleConfig } from './config.ts';
 import { BoardFeed } from './feed/boards.ts';
 import { BrokerFeed } from './feed/brokers.ts';
-import { Conflator } from './feed/conflator.ts';
-import { Demand, READY_TIMEOUT_MS } from './feed/demand.ts';
+import { Demand } from './feed/demand.ts';
 import { GatewayClient } from './feed/gateways.ts';
-import { followImported } from './feed/imported.ts';
-import { followLastReadings, followLimits } from './feed/last-readings.ts';
+import { LiveReadings } from './feed/live-readings.ts';
 import { Poller } from './feed/poller.ts';
-import { DeviceRoster } from './feed/roster.ts';
 import { SessionLists } from './feed/session-lists.ts';
 import { SettingsFeed } from './feed/settings.ts';
 import { SiteFeed } from './feed/sites.ts';
@@ -38,12 +35,7 @@ import { consoleServer } from './http/server.ts';
 import { Sessions } from './http/sessions.ts';
 import { tileRoutes } from './http/tiles.ts';
 import { topicRoutes } from './http/topics.ts';
-import type { Instant } from './model/devices.ts';
-import { type MeshEvent, MeshModel } from './model/mesh-model.ts';
-
-/** Extends the first page's timeout for loading data by this much per device, so that a large fleet does not show partial totals. */
-const LOAD_MS_PER_DEVICE = 0.1;
-const IMPORTED_WAIT_MS = 1_000;
+import { type Instant, type MeshEvent, MeshModel } from './model/mesh-model.ts';
 
 /** Resolves once the console listens, even if the mesh is still down. Rejects with PORT_TAKEN. */
 export async function startConsole(
@@ -72,7 +64,7 @@ export async function startConsole(
     ...config.store,
     urls: [config.store.url, ...config.store.others],
   });
-  const conflator = new Conflator(clock, (topic, payload, count) => apply({ type: 'message', topic, payload, count }));
+  const live = new LiveReadings(site, clock);
   const feed = new BrokerFeed({
     site,
     brokers: config.brokers,
@@ -85,21 +77,18 @@ export async function startConsole(
         apply({ type: 'brokerConnection', id, up });
       },
       listeningTo: (id) => apply({ type: 'listeningTo', id }),
-      message: (topic, payload) => conflator.add(topic, payload),
+      message: (topic, payload) =>
+        /\/(?:state|decoded)$/.test(topic) ? live.take(topic, payload) : apply({ type: 'message', topic, payload }),
       fault: (id, reason) => log.debug({ broker: id, reason }, 'broker error'),
     },
   });
-  let fleetSize = 0;
   const poller = new Poller({
     clock,
     gateways: config.gateways,
     store,
     password,
     events: {
-      gateway(id, status) {
-        fleetSize = Math.max(fleetSize, (status?.devices ?? 0) * config.gateways.length);
-        apply({ type: 'gatewayStatus', id, status });
-      },
+      gateway: (id, status) => apply({ type: 'gatewayStatus', id, status }),
       store: (up, roundTripMs) => apply({ type: 'storeProbe', up, roundTripMs }),
       storeDamage: (problems) => apply({ type: 'storeDamage', problems }),
     },
@@ -116,42 +105,16 @@ export async function startConsole(
   await lists.start();
   const sessions = new Sessions(lists, { secret, clock, users: directory.users, accessToken: config.accessToken });
   const login = new Login({ authenticator, sessions, accessToken: config.accessToken, clock, startedMs });
-  const roster = new DeviceRoster({ directory, gateways, devices: model.devices, clock });
   const topics = new TopicWatches({ brokers, tls, password, gateways, clock });
   directory.onChange((username) => topics.endFor(username));
-  const trends = new Trends({ site, store, devices: model.devices, clock });
-  const tiles = new Tiles({ site, store, gateways, settings, devices: model.devices, clock });
-  const extraMs = (): number => Math.floor(fleetSize * LOAD_MS_PER_DEVICE);
+  const trends = new Trends({ site, store, clock });
+  const tiles = new Tiles({ site, store, gateways, settings, clock });
   const status = new Demand(clock, () => ({ ready: poller.refresh(), stop: poller.follow().cancel }));
-  const demand = new Demand(clock, () => {
-    model.resume(now());
-    trends.reset();
-    const subscribed = feed.followReadings(true);
-    const lastReadings = followLastReadings({ site, directory, gateways, devices: model.devices, clock });
-    const imported = followImported(
-      { site, directory, gateways, store, devices: model.devices, clock },
-      lastReadings.ready,
-    );
-    const limits = followLimits(site, gateways, model.devices, clock);
-    const timers = [roster.follow(), lastReadings, imported, limits];
-    return {
-      ready: Promise.all([
-        subscribed,
-        poller.refresh(),
-        lastReadings.ready.then(() => Promise.all([roster.poll(), roster.pollAlerts()])),
-        waitAtMost(clock, IMPORTED_WAIT_MS, imported.ready),
-      ]),
-      extraMs,
-      stop() {
-        for (const timer of timers) timer.cancel();
-        void feed.followReadings(false);
-        model.pause();
-      },
-    };
-  });
-  // The console knows the accounts and the retained descriptions even while it is idle.
-  const totalsWaitMs = (): number => READY_TIMEOUT_MS + Math.max(extraMs(), model.devices.size * LOAD_MS_PER_DEVICE);
-  const views = new Views({ model, gateways, demands: { status, devices: demand }, trends, totalsWaitMs, clock });
+  const readings = new Demand(clock, () => ({
+    ready: feed.followReadings(true),
+    stop: () => void feed.followReadings(false),
+  }));
+  const views = new Views({ model, gateways, demands: { status, readings }, live, trends, clock });
   const sites = new SiteFeed({ site, store, gateways, clock });
   const boards = new BoardFeed(gateways, clock);
   const { app, streams } = consoleServer({
@@ -163,7 +126,6 @@ export async function startConsole(
     poller,
     demand: status,
     views,
-    trends,
     gateways,
     boards,
     sites,
@@ -174,14 +136,12 @@ export async function startConsole(
     log,
   });
   if (runningTrial()) addTrialNotice(app);
-  applyScopes(app, directory, model.devices, site);
+  applyScopes(app, directory, site);
   app.get('/api/gateways', SCOPE.open, async () => config.gateways.map(({ http }) => http));
-  void app.register(tileRoutes(tiles, demand, sites));
+  void app.register(tileRoutes(tiles, views, sites));
   void app.register(connectRoutes(config, gateways));
   void app.register(topicRoutes(topics));
-  void app.register(
-    boardRoutes({ site, sites, boards, devices: model.devices, tiles, demand, trends, settings, clock }),
-  );
+  void app.register(boardRoutes({ site, sites, boards, views, tiles, settings, clock }));
   if (ports.faults) faultRoutes(app, ports.faults);
   secureApp(app, tls, log);
   try {
@@ -192,7 +152,6 @@ export async function startConsole(
   }
   accounts.start();
   feed.start();
-  roster.start();
   const { port } = app.server.address() as AddressInfo;
   const url = `${tls?.required ? 'https' : 'http'}://${hostPort(listen.host, port)}`;
   log.info({ url }, 'console listening');
@@ -201,7 +160,7 @@ export async function startConsole(
     async stop() {
       poller.stop();
       status.stop();
-      demand.stop();
+      readings.stop();
       topics.stop();
       streams.stop();
       await Promise.all([feed.stop(), accounts.stop(), lists.stop(), app.close()]);

@@ -6,7 +6,6 @@ import { eventually } from '../../cli/clients/eventually.ts';
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { TOTALS } from '../../core/operations/totals.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
-import { LINGER_MS } from '../../dashboards/console/feed/demand.ts';
 import { KEPT_MS_MAX } from '../../gateway/features/devices/totals.ts';
 import { launchBrowser } from '../dashboards/support/browser.ts';
 import { consoleUrlOf, loginLinkOf } from '../dashboards/support/session.ts';
@@ -54,8 +53,7 @@ await runIn(tmpdir(), 'bench-console-fleet', async (folder) => {
   const [smallMs, smallBytes] = [await homeMs(context, url, SMALL), await bytes()];
   await growTo(LARGE);
   const largeBytes = await bytes();
-  // The Alerts page has loaded the console's device table, from which Home must not profit.
-  await Promise.all([growTo(LARGEST), sleep(LINGER_MS)]);
+  await growTo(LARGEST);
   const largestMs = await homeMs(context, url, LARGEST);
 
   const compared = (name: string, unit: string, small: number, large: number, devices: number, factor: number) => [

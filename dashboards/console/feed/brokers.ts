@@ -6,7 +6,7 @@ import type { Clock } from '../../../core/time/index.ts';
 import type { TlsConfig } from '../../../core/tls/index.ts';
 
 /** Subscribed at QoS 0: the next message replaces a lost one, and history is in the store. */
-const KINDS: readonly TopicKind[] = ['health', 'availability', 'meta', 'deadletter', 'removed'];
+const KINDS: readonly TopicKind[] = ['health', 'deadletter'];
 /** These topics carry every reading, so the console subscribes to them only while it is in use. */
 const READING_KINDS: readonly TopicKind[] = ['state', 'decoded'];
 const RECONNECT_MS = 2_000;

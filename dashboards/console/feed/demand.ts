@@ -8,8 +8,6 @@ export const READY_TIMEOUT_MS = 2_000;
 export interface Running {
   /** Resolves once the first data has arrived. Never rejects. */
   ready: Promise<unknown>;
-  /** How long to wait for `ready` beyond READY_TIMEOUT_MS. Called when that first wait ends. */
-  extraMs?(): number;
   stop(): void;
 }
 
@@ -31,9 +29,8 @@ export class Demand {
     this.#linger?.cancel();
     this.#linger = this.#clock.setTimer(LINGER_MS, () => this.#pause());
     if (this.#running === undefined) {
-      const { ready, extraMs, stop } = this.#start();
-      const waitLonger = (): unknown => extraMs?.() && waitAtMost(this.#clock, extraMs(), ready);
-      this.#running = { ready: waitAtMost(this.#clock, READY_TIMEOUT_MS, ready).then(waitLonger), stop };
+      const { ready, stop } = this.#start();
+      this.#running = { ready: waitAtMost(this.#clock, READY_TIMEOUT_MS, ready), stop };
     }
     await this.#running.ready;
   }
@@ -47,5 +44,34 @@ export class Demand {
   #pause(): void {
     this.#running?.stop();
     this.#running = undefined;
+  }
+}
+
+/** Values that are deleted once nobody has used them for LINGER_MS, or sooner if there are more than `sizeMax`. */
+export class Lingering<Value> {
+  readonly #clock: Clock;
+  readonly #sizeMax: number;
+  /** Least recently used first. */
+  readonly #entries = new Map<string, { value: Value; usedMs: number }>();
+
+  constructor(clock: Clock, sizeMax = 20_000) {
+    [this.#clock, this.#sizeMax] = [clock, sizeMax];
+  }
+
+  /** Does not count as a use. */
+  peek(key: string): Value | undefined {
+    return this.#entries.get(key)?.value;
+  }
+
+  use(key: string, create: () => Value): Value {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [oldest, { usedMs }] of this.#entries) {
+      if (nowMs - usedMs < LINGER_MS && this.#entries.size <= this.#sizeMax) break;
+      this.#entries.delete(oldest);
+    }
+    const value = this.peek(key) ?? create();
+    this.#entries.delete(key);
+    this.#entries.set(key, { value, usedMs: nowMs });
+    return value;
   }
 }

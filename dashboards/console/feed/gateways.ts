@@ -16,6 +16,7 @@ import {
   tryGateways,
   urlOf,
 } from '../../../core/gateway-client/index.ts';
+import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { OPERATIONS } from '../../../core/operations/index.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -32,6 +33,8 @@ export interface UserRequest {
   gateway?: string | undefined;
   signal?: AbortSignal;
 }
+
+type UserCall<Op extends Operation> = Pick<Call<Op>, 'params' | 'query' | 'body' | 'signal'> & { user?: Delegation };
 
 export interface GatewayClientOptions {
   gateways: readonly { id: string; http: string }[];
@@ -65,16 +68,26 @@ export class GatewayClient {
   }
 
   /**
-   * Calls a gateway operation as the read-only user `console`, limited to the devices in `scope`. Resolves with the raw response, even for
-   * an HTTP error status. Rejects if no gateway responds.
+   * Calls a gateway operation as `call.user`, or else as the read-only user `console`, limited to the devices in `scope`. Resolves with the
+   * raw response, even for an HTTP error status. Rejects if no gateway responds, or admits the console.
    */
-  open<Op extends Operation>(op: Op, call: Omit<Call<Op>, 'at' | 'timeoutMs'> = {}, scope?: Scope): Promise<Response> {
-    const user = { username: 'console', role: 'reader', isLocal: false, scope } as const;
-    return this.send({ ...call, user, method: op.method, url: urlOf(op, call), body: JSON.stringify(call.body) });
+  async open<Op extends Operation>(op: Op, call: UserCall<Op> = {}, scope?: Scope): Promise<Response> {
+    const { user = { username: 'console', role: 'reader', isLocal: false, scope } } = call;
+    const response = await this.send({
+      ...call,
+      user,
+      method: op.method,
+      url: urlOf(op, call),
+      body: JSON.stringify(call.body),
+    });
+    if (response.status !== 401 || call.user) return response;
+    await response.body?.cancel();
+    // Passed on as it is, the refusal would tell a page that its own session has ended.
+    throw new LatticeError('COORDINATION_UNAVAILABLE', "A gateway refused the console's login.");
   }
 
   /** Like `open`, but checks and returns the JSON response. Also rejects with the gateway's error. */
-  async read<Op extends Operation>(op: Op, call?: Call<Op>, scope?: Scope): Promise<Output<Op, 'response'>> {
+  async read<Op extends Operation>(op: Op, call?: UserCall<Op>, scope?: Scope): Promise<Output<Op, 'response'>> {
     const body = await readResponse(await this.open(op, call, scope));
     return (op.response ? op.response.parse(body) : body) as Output<Op, 'response'>;
   }
@@ -101,7 +114,7 @@ export class GatewayClient {
 async function responds(http: string): Promise<boolean> {
   let response: Response;
   try {
-    response = await gatewayRequest(new URL('/health', http), { timeoutMs: PROBE_TIMEOUT_MS });
+    response = await gatewayRequest(new URL(GATEWAY.health.path, http), { timeoutMs: PROBE_TIMEOUT_MS });
     await response.arrayBuffer();
   } catch {
     return false;

@@ -1,13 +1,21 @@
 import type { Scope } from '../../../core/auth/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { LINGER_MS } from './demand.ts';
+import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { Lingering, READY_TIMEOUT_MS } from './demand.ts';
 
-const REFRESH_MS = 2_000;
-/** A slow request is repeated only after this many times its duration. */
-const PAUSE_FACTOR = 5;
+const PAUSE_MS = { least: 1_000, most: 10_000 };
+/** A slow request is repeated only after this many times its duration, which limits an open page's share of the gateway's CPU. */
+const PAUSE_FACTOR = 20;
+/** Enough for the event streams, and as many pages that poll. */
+const ENTRIES_MAX = 256;
 
-interface Entry<Value> {
+export interface Answer<Value> {
+  /** Undefined until a request has succeeded. */
   value?: Value;
+  /** The last request failed, so `value` may be of any age. */
+  isStale?: boolean;
+}
+
+interface Entry<Value> extends Answer<Value> {
   dueMs: number;
   loading?: Promise<void> | undefined;
 }
@@ -16,39 +24,44 @@ interface Entry<Value> {
 export class Polled<Value, Argument = void> {
   readonly #clock: Clock;
   readonly #read: (scope: Scope | undefined, argument: Argument) => Promise<Value>;
-  readonly #entries = new Map<string, Entry<Value>>();
+  readonly #entries: Lingering<Entry<Value>>;
 
   constructor(clock: Clock, read: (scope: Scope | undefined, argument: Argument) => Promise<Value>) {
-    [this.#clock, this.#read] = [clock, read];
+    [this.#clock, this.#read, this.#entries] = [clock, read, new Lingering(clock, ENTRIES_MAX)];
   }
 
-  /** Undefined until a request has succeeded. */
-  latest(scope: Scope | undefined, argument: Argument): Value | undefined {
-    return this.#entry(scope, argument).value;
+  latest(scope: Scope | undefined, argument: Argument): Answer<Value> {
+    const entry = this.#entry(scope, argument);
+    if (this.#clock.monotonicMs() >= entry.dueMs) this.#request(entry, scope, argument).catch(() => {});
+    return entry;
   }
 
-  /** Waits for a request if one is due. Rejects with its error, unless an earlier one has succeeded. */
+  /** Asks the gateway now. If an earlier request has succeeded, it waits only briefly and never rejects. */
   async load(scope: Scope | undefined, argument: Argument): Promise<void> {
     const entry = this.#entry(scope, argument);
-    await entry.loading?.catch((error: unknown) => entry.value ?? Promise.reject(error));
+    const loading = this.#request(entry, scope, argument);
+    if (entry.value === undefined) await loading;
+    else await waitAtMost(this.#clock, READY_TIMEOUT_MS, loading).catch(() => {});
   }
 
   #entry(scope: Scope | undefined, argument: Argument): Entry<Value> {
+    return this.#entries.use(JSON.stringify([scope, argument]), () => ({ dueMs: Number.NEGATIVE_INFINITY }));
+  }
+
+  #request(entry: Entry<Value>, scope: Scope | undefined, argument: Argument): Promise<void> {
     const startMs = this.#clock.monotonicMs();
-    for (const [key, { dueMs }] of this.#entries) if (startMs > dueMs + LINGER_MS) this.#entries.delete(key);
-    const entry = this.#entries.getOrInsertComputed(
-      JSON.stringify([scope, argument]),
-      (): Entry<Value> => ({ dueMs: startMs }),
+    const end = (answer: Answer<Value>): void => {
+      const nowMs = this.#clock.monotonicMs();
+      const pauseMs = answer.isStale ? 0 : Math.min(PAUSE_FACTOR * (nowMs - startMs), PAUSE_MS.most);
+      Object.assign(entry, answer, { loading: undefined, dueMs: nowMs + Math.max(PAUSE_MS.least, pauseMs) });
+    };
+    entry.loading ??= this.#read(scope, argument).then(
+      (value) => end({ value, isStale: false }),
+      (error: unknown) => {
+        end({ isStale: true });
+        throw error;
+      },
     );
-    if (startMs < entry.dueMs) return entry;
-    entry.dueMs = Number.POSITIVE_INFINITY;
-    entry.loading = this.#read(scope, argument)
-      .then((value) => void Object.assign(entry, { value }))
-      .finally(() => {
-        const nowMs = this.#clock.monotonicMs();
-        entry.dueMs = nowMs + Math.max(REFRESH_MS, PAUSE_FACTOR * (nowMs - startMs));
-      });
-    entry.loading.catch(() => {});
-    return entry;
+    return entry.loading;
   }
 }

@@ -1,7 +1,10 @@
 import { type Scope, seesSite } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { SITES, type SiteAlert } from '../../../core/operations/sites.ts';
-import { DeviceTable } from '../model/devices.ts';
+import { SITES, type SiteAlert, type SiteDetail } from '../../../core/operations/sites.ts';
+import { factsOfListed, searched, sortedDevices } from '../../../core/protocol/devices/listing.ts';
+import { factOf, locationKey } from '../../../core/protocol/index.ts';
+import { rowOf } from '../model/device-row.ts';
+import type { DeviceList, DeviceRow, DeviceView } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';
 import { type TileSources, Tiles, type UnitChangeOf } from './tiles.ts';
 
@@ -9,7 +12,8 @@ import { type TileSources, Tiles, type UnitChangeOf } from './tiles.ts';
 const SHARED_MS = 2_000;
 
 export interface ConnectedSite {
-  devices: DeviceTable;
+  list(view: DeviceView): DeviceList;
+  rows(ids: readonly string[]): DeviceRow[];
   tiles: Tiles;
   alerts: SiteAlert[];
   unitChangeOf: UnitChangeOf;
@@ -17,7 +21,7 @@ export interface ConnectedSite {
 
 type Sources = Pick<TileSources, 'site' | 'store' | 'clock'> & { gateways: Pick<GatewayClient, 'read' | 'open'> };
 
-/** Loads the sites that report to this hub, on demand. Each site's device table is filled from a gateway's API, not from MQTT. */
+/** Loads the sites that report to this hub, on demand. */
 export class SiteFeed {
   readonly #sources: Sources;
   readonly #reads = new Map<string, { atMs: number; site: Promise<ConnectedSite> }>();
@@ -37,12 +41,35 @@ export class SiteFeed {
 
   async #load(name: string): Promise<ConnectedSite> {
     const { gateways, clock } = this.#sources;
-    const { alerts, timeZone, devices: entries } = await gateways.read(SITES.get, { params: { name } });
-    const devices = new DeviceTable();
-    for (const entry of entries) devices.mirror(entry, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
+    const detail = await gateways.read(SITES.get, { params: { name } });
+    const { alerts, timeZone, devices: entries } = detail;
     const unitChangeOf: UnitChangeOf = (device, metric) =>
       entries.find((each) => each.device === device)?.unitChanges?.find((each) => each.metric === metric);
-    const tiles = new Tiles({ ...this.#sources, site: name, devices, connected: { timeZone, unitChangeOf } });
-    return { devices, alerts, tiles, unitChangeOf };
+    const tiles = new Tiles({ ...this.#sources, site: name, connected: { timeZone, unitChangeOf } });
+    const rows = (ids: readonly string[]): DeviceRow[] =>
+      entries.flatMap((each) => (ids.includes(each.device) ? rowOf(each, clock.wallMs()) : []));
+    return { list: (view) => listOf(detail, view, clock.wallMs()), rows, alerts, tiles, unitChangeOf };
   }
+}
+
+/** A site reports all its devices at once, so its pages are cut here, by the search and the order that gateways use. */
+function listOf({ devices, alerts }: SiteDetail, view: DeviceView, nowMs: number): DeviceList {
+  const { query, show, location, limit, offset = 0, sort = 'id', order = 'asc' } = view;
+  const [ids, alarms] = [view.ids?.split(','), new Map(alerts.map(({ device }, rank) => [device, rank]))];
+  const stateOf = ({ isAway, state, lastSeenMs }: SiteDetail['devices'][number]): string =>
+    isAway ? 'away' : lastSeenMs === undefined && state !== 'offline' ? 'never' : state;
+  const states = show === 'not-online' ? ['silent', 'offline'] : [show];
+  const matches = searched(devices, query).filter(
+    (each) =>
+      ids?.includes(each.device) !== false &&
+      (show === 'all' || (show === 'alarm' ? alarms.has(each.device) : states.includes(stateOf(each)))) &&
+      (location === undefined ||
+        locationKey(location.trim()) === locationKey(factOf('location', each.device, factsOfListed(each)))),
+  );
+  const sorted = sortedDevices(matches, sort, order, {
+    stateOf,
+    alarms,
+    intervalMsOf: ({ silence }) => silence?.intervalMs,
+  });
+  return { matched: sorted.length, rows: sorted.slice(offset, offset + limit).map((each) => rowOf(each, nowMs)) };
 }

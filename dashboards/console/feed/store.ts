@@ -4,8 +4,6 @@ import {
   type Bucket,
   createReader,
   HttpClient,
-  type ImportedDevice,
-  importedDevices,
   type MetricRange,
   outputOf,
   type ReadTarget,
@@ -108,12 +106,6 @@ export class StoreReader {
     return readExtremes(reader, { ...range, measurement: MEASUREMENTS.reading }, devices, bucketMs).finally(() =>
       reader.close(),
     );
-  }
-
-  /** Lists the site's devices that have imported history. Throws as `history` does. */
-  async imported(site: string, isWanted: (device: string) => boolean): Promise<ImportedDevice[]> {
-    const reader = createReader(this.#stores[this.#current]!.target, { clock });
-    return importedDevices(async (text) => reader.query?.(text) ?? [], site, isWanted).finally(() => reader.close());
   }
 
   /** Describes data lost to damaged files in the embedded stores. */

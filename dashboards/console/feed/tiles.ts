@@ -1,12 +1,10 @@
-import type { Sees } from '../../../core/auth/index.ts';
 import { readEvents, type TimeRange } from '../../../core/history/index.ts';
 import { periodsOf } from '../../../core/history/periods.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { DeviceTable } from '../model/devices.ts';
 import { mainCountersOf, trendMetricOf } from '../model/metric-order.ts';
-import type { DeviceDay, TileData } from '../model/types.ts';
+import type { DeviceDay, DeviceRow, TileData } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';
 import type { SettingsFeed } from './settings.ts';
 import type { StoreReader } from './store.ts';
@@ -22,14 +20,13 @@ export interface TileSources {
   site: string;
   /** Set if `site` is a connected site of this hub. */
   connected?: { timeZone: string | undefined; unitChangeOf: UnitChangeOf };
-  devices: DeviceTable;
   store: Pick<StoreReader, 'extremes'>;
   gateways: Pick<GatewayClient, 'open'>;
   settings?: Pick<SettingsFeed, 'current' | 'refresh'>;
   clock: Clock;
 }
 
-/** Builds the data of device tiles. The device table must be in use (`Demand.use`). */
+/** Builds the data of device tiles. */
 export class Tiles {
   readonly #sources: TileSources;
 
@@ -38,18 +35,12 @@ export class Tiles {
   }
 
   /**
-   * Builds a tile for each known device in `ids`. `parts` selects what to add to its live values (`row`): today's history (`day`) and
+   * Builds a tile for each row. `parts` selects what to add to its live values: today's history (`day`) and
    * today's consumption (`amounts`). Both are omitted while the store or the site's time zone is unavailable.
    */
-  async of(
-    ids: readonly string[],
-    sees?: Sees,
-    parts: ('day' | 'amounts')[] = ['day', 'amounts'],
-  ): Promise<TileData[]> {
-    const { devices, clock } = this.#sources;
-    const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
-    const tiles = [...new Set(ids)].flatMap((id) => devices.row(id, now, sees) ?? []).map((row): TileData => ({ row }));
-    const nowMs = Math.floor(now.wallMs);
+  async of(rows: readonly DeviceRow[], parts: ('day' | 'amounts')[] = ['day', 'amounts']): Promise<TileData[]> {
+    const tiles = rows.map((row): TileData => ({ row }));
+    const nowMs = Math.floor(this.#sources.clock.wallMs());
     const today = await this.#dayAt(nowMs);
     if (today === undefined) return tiles;
     // The overview reports an outage, and the tiles still have their live values.

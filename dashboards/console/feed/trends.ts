@@ -1,5 +1,8 @@
 import { type Clock, DAY_MS, waitAtMost } from '../../../core/time/index.ts';
-import type { DeviceTable } from '../model/devices.ts';
+import { trendMetricOf } from '../model/metric-order.ts';
+import { Spark } from '../model/spark.ts';
+import type { DeviceRow } from '../model/types.ts';
+import { Lingering } from './demand.ts';
 import type { StoreReader } from './store.ts';
 
 /** Time ranges to query in turn: the first covers a sparkline; the second suits devices that report less often. */
@@ -14,52 +17,79 @@ const WAIT_MS = 1_000;
 export interface TrendsOptions {
   site: string;
   store: Pick<StoreReader, 'buckets'>;
-  devices: DeviceTable;
   clock: Clock;
 }
 
-/** Backfills sparklines from the store after the console was idle, once per device. */
+interface Trend {
+  device: string;
+  metric: string;
+  spark: Spark;
+  /** The wall time of the last reading in `spark`. */
+  lastSeenMs: number;
+  isRequested?: true;
+}
+
+/** The sparklines of the devices that pages show. Each is read from the store once, and then grows with the readings that are shown. */
 export class Trends {
   readonly #options: TrendsOptions;
-  /** The metric that was requested for each device. */
-  readonly #requested = new Map<string, string | undefined>();
+  readonly #trends: Lingering<Trend>;
 
   constructor(options: TrendsOptions) {
-    this.#options = options;
+    [this.#options, this.#trends] = [options, new Lingering(options.clock)];
   }
 
-  /** Makes every device's sparkline load again. Call it when the console has missed readings. */
-  reset(): void {
-    this.#requested.clear();
+  sparkOf(row: DeviceRow): DeviceRow['spark'] {
+    const trend = this.#trendOf(row);
+    const values = trend?.spark.values() ?? [];
+    return trend && values.length > 1 ? { metric: trend.metric, values } : null;
   }
 
-  /**
-   * Loads the sparklines of these devices from the store, waiting at most WAIT_MS. Never rejects. Does nothing while the device list is
-   * loading: a page then shows other devices at each update, and their queries would delay the list. Open pages call it again.
-   */
-  async load(ids: readonly string[]): Promise<void> {
-    const { devices, clock } = this.#options;
-    if (devices.isLoading) return;
-    const wanted = ids.filter((id) => this.#requested.get(id) !== devices.trendSource(id)?.metric);
+  /** Reads the sparklines that are new, waiting at most WAIT_MS. Never rejects. */
+  async load(rows: readonly DeviceRow[]): Promise<void> {
+    const wanted = rows.flatMap((row) => this.#trendOf(row) ?? []).filter(({ isRequested }) => !isRequested);
     if (wanted.length === 0) return;
-    for (const id of wanted) this.#requested.set(id, devices.trendSource(id)?.metric);
+    for (const trend of wanted) trend.isRequested = true;
     // Store errors are ignored: live readings then build the sparklines, and the overview page reports the outage.
-    await waitAtMost(clock, WAIT_MS, this.#read(wanted)).catch(() => {});
+    await waitAtMost(this.#options.clock, WAIT_MS, this.#read(wanted)).catch(() => {});
   }
 
-  async #read(ids: readonly string[]): Promise<void> {
-    const { site, store, devices } = this.#options;
-    for (const device of ids) {
-      const source = devices.trendSource(device);
-      if (source === undefined) continue;
+  #trendOf(row: DeviceRow): Trend | undefined {
+    const { id: device, lastSeenMs } = row;
+    const metric = trendMetricOf(row)?.metric;
+    if (metric === undefined || lastSeenMs === null) return undefined;
+    const trend = this.#trends.use(`${device} ${metric}`, () => ({
+      device,
+      metric,
+      spark: new Spark(),
+      lastSeenMs: 0,
+    }));
+    const value = row.values[metric];
+    if (lastSeenMs <= trend.lastSeenMs) return trend;
+    trend.lastSeenMs = lastSeenMs;
+    if (typeof value === 'number' && !row.older?.includes(metric)) trend.spark.add(value, this.#monotonic(lastSeenMs));
+    return trend;
+  }
+
+  async #read(trends: readonly Trend[]): Promise<void> {
+    const { site, store } = this.#options;
+    for (const trend of trends) {
       for (const { spanMs, bucketMs } of RANGES) {
         // Adds 1 ms to include the last reading, since a range's end is exclusive.
-        const toMs = Math.floor(source.lastSeenMs) + 1;
-        const range = { site, device, metric: source.metric, fromMs: Math.max(0, toMs - spanMs), toMs };
-        const buckets = await store.buckets(range, bucketMs);
-        devices.restoreTrend(device, buckets);
+        const [{ device, metric }, toMs] = [trend, Math.floor(trend.lastSeenMs) + 1];
+        const buckets = await store.buckets(
+          { site, device, metric, fromMs: Math.max(0, toMs - spanMs), toMs },
+          bucketMs,
+        );
+        if (buckets.length < 2) continue;
+        trend.spark = new Spark();
+        for (const { startMs, mean } of buckets) trend.spark.add(mean, this.#monotonic(startMs));
         if (buckets.length >= BUCKETS_MIN) break;
       }
     }
+  }
+
+  #monotonic(wallMs: number): number {
+    const { clock } = this.#options;
+    return clock.monotonicMs() - clock.wallMs() + wallMs;
   }
 }

@@ -1,12 +1,16 @@
 import type { Scope, Sees } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
+import type { DevicePage } from '../../../core/operations/device-view.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { type DeviceTotals, TOTALS } from '../../../core/operations/totals.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
-import type { Instant } from '../model/devices.ts';
+import { rowOf, stateByAge } from '../model/device-row.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
-import { type DeviceList, type DeviceView, HOME_TILES, type Overview } from '../model/types.ts';
+import { visibleRow } from '../model/scoped.ts';
+import { type DeviceList, type DeviceRow, type DeviceView, HOME_TILES, type MeshSnapshot } from '../model/types.ts';
 import type { Demand } from './demand.ts';
 import type { GatewayClient } from './gateways.ts';
+import type { LiveReadings } from './live-readings.ts';
 import { Polled } from './polled.ts';
 import type { Trends } from './trends.ts';
 
@@ -18,90 +22,122 @@ export interface Viewer {
   sees?: Sees | undefined;
 }
 
+/** `device` is a device whose page is open; it is sent even if it is not in the list. */
+export type PageView = DeviceView & { device?: string | undefined };
+
 export interface ViewSources {
   model: MeshModel;
   gateways: Pick<GatewayClient, 'read'>;
-  /** `status` polls the gateways. `devices` loads and follows every device. */
-  demands: Record<'status' | 'devices', Pick<Demand, 'use'>>;
-  trends: Pick<Trends, 'load'>;
-  /** How long a request may wait for the gateway's totals. */
-  totalsWaitMs: () => number;
+  /** `status` polls the gateways. `readings` subscribes to the readings. */
+  demands: Record<'status' | 'readings', Pick<Demand, 'use'>>;
+  live: Pick<LiveReadings, 'over'>;
+  trends: Pick<Trends, 'load' | 'sparkOf'>;
   clock: Clock;
 }
 
-/** What a page sees of the site. A fleet's page that lists no devices gets its counts from a gateway, and leaves the device table idle. */
+const viewOfIds = (ids: readonly string[]): DeviceView => ({
+  query: '',
+  show: 'all',
+  ids: ids.join(),
+  limit: ids.length,
+});
+
+/** What a page sees of the site. A gateway searches, sorts and counts the devices; the console adds live readings and sparklines. */
 export class Views {
   readonly #sources: ViewSources;
   readonly #totals: Polled<DeviceTotals>;
-  readonly #alarms: Polled<Map<string, number>>;
-  readonly #batteries: Polled<Set<string>, NonNullable<DeviceView['battery']>>;
+  readonly #pages: Polled<DevicePage, DeviceView>;
 
   constructor(sources: ViewSources) {
     const { gateways, clock } = sources;
     this.#sources = sources;
     this.#totals = new Polled(clock, (scope) => gateways.read(TOTALS.get, { query: { limit: 0 } }, scope));
-    this.#alarms = new Polled(clock, async (scope) => {
-      const { devices } = await gateways.read(TOTALS.alarms, {}, scope);
-      return new Map(devices.map((device, rank) => [device, rank]));
+    this.#pages = new Polled(clock, (scope, { query: search, show, ids, fleet, sort = 'id', ...rest }) => {
+      const state = show === 'all' ? undefined : show;
+      const query = { ...rest, search, state, sort, names: ids, imported: 'cached' } as const;
+      return gateways.read(DEVICES.page, { query }, scope);
     });
-    this.#batteries = new Polled(
-      clock,
-      async (scope, battery) => new Set((await gateways.read(DEVICES.matching, { query: { battery } }, scope)).devices),
-    );
   }
 
-  /** Waits for the data of a view. Rejects if no gateway could apply its filter. */
-  async load(view: DeviceView, viewer: Viewer): Promise<void> {
-    const [{ demands, trends, clock, totalsWaitMs }, { scope }] = [this.#sources, viewer];
-    const status = demands.status.use();
-    // If the totals are late, the device table supplies the counts.
-    if (view.limit === 0 || view.fleet)
-      await waitAtMost(
-        clock,
-        totalsWaitMs(),
-        this.#totals.load(scope).catch(() => {}),
-      );
-    if (this.#totalsFor(view, viewer)) return status;
-    await Promise.all([
-      status,
-      demands.devices.use(),
-      view.battery && this.#batteries.load(scope, view.battery),
-      view.show === 'alarm' && this.#alarms.load(scope),
-      view.sort === 'worst' && this.#alarms.load(scope).catch(() => {}),
-    ]);
-    await trends.load(this.list(view, viewer).rows.map(({ id }) => id));
-  }
-
-  /** Keeps the data of an open page coming. */
-  keep(view: DeviceView, viewer: Viewer, shown: string[]): void {
+  /** One page of devices. While no gateway responds, it is the last answer to the same request. Rejects if there was none. */
+  async list(view: DeviceView, viewer: Viewer): Promise<DeviceList> {
     const { demands, trends } = this.#sources;
-    void demands.status.use();
-    if (!this.#totalsFor(view, viewer)) void demands.devices.use().then(() => trends.load(shown));
-  }
-
-  overview(view: DeviceView, viewer: Viewer): Overview {
-    const { total = 0, online = 0, silent = 0, offline = 0 } = this.#totalsFor(view, viewer) ?? {};
-    const counts = total > 0 ? ({ total, online, silent, offline, forgotten: 0, isFleet: true } as const) : undefined;
-    return this.#sources.model.overview(this.now(), viewer.sees, counts);
-  }
-
-  list(view: DeviceView, viewer: Viewer): DeviceList {
-    if (view.limit === 0 || this.#totalsFor(view, viewer)) return { matched: 0, rows: [] };
-    return this.#sources.model.devices.list(view, this.now(), viewer.sees, {
-      alarms: view.show === 'alarm' || view.sort === 'worst' ? this.#alarms.latest(viewer.scope) : undefined,
-      batteries: view.battery === undefined ? undefined : this.#batteries.latest(viewer.scope, view.battery),
+    await Promise.all([demands.readings.use(), this.#pages.load(viewer.scope, view)]).catch((error: unknown) => {
+      const isDown = error instanceof LatticeError && error.code === 'UNREACHABLE';
+      throw isDown ? new LatticeError('COORDINATION_UNAVAILABLE', 'No gateway has returned the devices.') : error;
     });
+    await trends.load(this.#latest(view, viewer)?.rows ?? []);
+    return this.#latest(view, viewer) ?? { matched: 0, rows: [] };
   }
 
-  now(): Instant {
-    const { clock } = this.#sources;
-    return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+  /** The rows of those of `ids` that are devices. Rejects as `list` does. */
+  async rows(ids: readonly string[], viewer: Viewer): Promise<DeviceRow[]> {
+    return ids.length === 0 ? [] : (await this.list(viewOfIds(ids), viewer)).rows;
   }
 
-  /** The gateway's totals, if they are all that the view needs. */
-  #totalsFor({ limit, fleet }: DeviceView, { scope }: Viewer): DeviceTotals | undefined {
-    const totals = limit === 0 || fleet ? this.#totals.latest(scope) : undefined;
-    const { total = 0, tests = 0 } = totals ?? {};
-    return (tests < total && tests <= FOLDED_MAX ? total - tests : total) > HOME_TILES ? totals : undefined;
+  /** Waits for a page's data, but no longer than `waitMs` for the devices, since the page also shows why no gateway responds. */
+  async load({ device, ...view }: PageView, viewer: Viewer, waitMs: number): Promise<void> {
+    const { demands, clock } = this.#sources;
+    const totals = this.#totals.load(viewer.scope).catch(() => {});
+    const list = async (): Promise<unknown> => {
+      if (view.fleet) await totals;
+      return this.#lists(view, viewer) && this.list(view, viewer);
+    };
+    const devices = Promise.allSettled([totals, list(), this.rows(device ? [device] : [], viewer)]);
+    await Promise.all([demands.status.use(), waitAtMost(clock, waitMs, devices)]);
   }
+
+  /** A page's data as far as it is known; without `rows` until all its devices have loaded. Asking keeps the data coming. */
+  snapshot({ device, ...view }: PageView, viewer: Viewer): Omit<MeshSnapshot, keyof DeviceList> & Partial<DeviceList> {
+    const { model, demands, trends, clock } = this.#sources;
+    const none: DeviceList = { matched: 0, rows: [] };
+    const totals = this.#totals.latest(viewer.scope).value;
+    const list = this.#lists(view, viewer) ? this.#latest(view, viewer) : totals || !view.fleet ? none : undefined;
+    const open = device === undefined ? none : this.#latest(viewOfIds([device]), viewer);
+    const shown = [...(list?.rows ?? []), ...(open?.rows ?? [])];
+    void demands.status.use();
+    if (shown.length > 0) void demands.readings.use().then(() => trends.load(shown));
+    const { total = 0, online = 0, silent = 0, offline = 0, tests } = totals ?? {};
+    const counts = {
+      total,
+      online,
+      silent,
+      offline,
+      forgotten: 0,
+      ...(tests && { tests }),
+      ...((view.limit === 0 || view.fleet) && isFleet(totals) && { isFleet: true as const }),
+      ...(!(totals && list && open) && { isLoading: true as const }),
+    };
+    const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+    return {
+      atMs: now.wallMs,
+      overview: model.overview(now, counts, viewer.sees),
+      ...(open && list),
+      device: open?.rows[0],
+      ...(device !== undefined && viewer.sees?.(device) === false && { isDeviceHidden: true }),
+    };
+  }
+
+  #lists({ limit, fleet }: DeviceView, { scope }: Viewer): boolean {
+    const totals = this.#totals.latest(scope).value;
+    return limit > 0 && !(fleet && (totals === undefined || isFleet(totals)));
+  }
+
+  #latest(view: DeviceView, { scope, sees }: Viewer): DeviceList | undefined {
+    const { live, trends, clock } = this.#sources;
+    const [{ value: page, isStale }, nowMs] = [this.#pages.latest(scope, view), clock.wallMs()];
+    // The gateway has applied the scope, but a device may have left it since, and a live reading has every metric.
+    const rows = page?.devices.flatMap((answered) => {
+      if (sees?.(answered.device) === false) return [];
+      const { device, count } = live.over(answered);
+      const row = visibleRow(rowOf(device, nowMs), sees);
+      const state = isStale && row.state === 'online' ? stateByAge(device, nowMs) : row.state;
+      return { ...row, state, readings: count, spark: trends.sparkOf(row) };
+    });
+    return page && rows && { matched: page.total, rows };
+  }
+}
+
+function isFleet({ total = 0, tests = 0 }: Partial<DeviceTotals> = {}): boolean {
+  return (tests < total && tests <= FOLDED_MAX ? total - tests : total) > HOME_TILES;
 }

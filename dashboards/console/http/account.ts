@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { LoginThrottle } from '../../../core/auth/index.ts';
 import { escapeHtml } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { readResponse } from '../../../core/gateway-client/index.ts';
+import type { Input, Operation } from '../../../core/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
@@ -27,21 +27,16 @@ export const endBody = z.strictObject({ id: z.string().optional().describe('Defa
 const INVITE = { op: USERS.accept, file: '/invite.html' };
 const RECOVER = { op: USERS.recover, file: '/recover.html' };
 type Form = typeof INVITE | typeof RECOVER;
-type Parts = { site: string; gateways: Pick<GatewayClient, 'send'>; login: Login; sessions: Sessions; clock: Clock };
+type Parts = { site: string; gateways: Pick<GatewayClient, 'read'>; login: Login; sessions: Sessions; clock: Clock };
 
 /** A user's own sessions, units and password, and the pages for an invitation and a recovery code. */
 export function accountRoutes(
   { site, gateways, login, sessions, clock }: Parts,
   assets: ReadonlyMap<string, Asset>,
 ): FastifyPluginAsync {
-  const write = async (
-    op: Form['op'] | typeof USERS.changePassword | typeof USERS.addOwn,
-    request: FastifyRequest,
-    body: object,
-  ) => {
+  const write = <Op extends Operation>(op: Op, request: FastifyRequest, body: Input<Op, 'body'>) => {
     const user = { ...delegationOf(request), ...(request.user ?? ({ username: 'console', role: 'reader' } as const)) };
-    const response = await gateways.send({ user, method: op.method, url: op.path, body: JSON.stringify(body) });
-    return op.response.parse(await readResponse(response));
+    return gateways.read(op, { user, body });
   };
   const page = (reply: FastifyReply, { file }: Form, value = '', message = '') => {
     const filled: Record<string, string> = { SITE: site, VALUE: value, MESSAGE: message };
@@ -60,8 +55,7 @@ export function accountRoutes(
     // Responds with no choice of units if no gateway responds in time, since the page waits for this route before it opens. Default units
     // mislead nobody, because every value is shown with its unit.
     scope.get('/api/account/units', SCOPE.open, async (request) => {
-      const [chosen, { method, path: url }] = [{}, SETTINGS.units];
-      const read = gateways.send({ user: delegationOf(request), method, url }).then(readResponse);
+      const [chosen, read] = [{}, gateways.read(SETTINGS.units, { user: delegationOf(request) })];
       const applied = read.then((body) => Object.assign(chosen, body));
       await waitAtMost(clock, UNITS_WAIT_MS, applied).catch(() => {});
       return chosen;

@@ -5,18 +5,16 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { type Board, visibleBoards } from '../../../core/protocol/boards.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
-import type { Demand } from '../feed/demand.ts';
 import type { SettingsFeed } from '../feed/settings.ts';
 import type { SiteFeed } from '../feed/sites.ts';
 import type { Tiles } from '../feed/tiles.ts';
-import type { Trends } from '../feed/trends.ts';
+import type { Viewer, Views } from '../feed/views.ts';
 import { type BoardView, LINK_HEADER, type PinView } from '../model/boards.ts';
-import type { DeviceTable } from '../model/devices.ts';
 import { OUTPUT, orderMetrics } from '../model/metric-order.ts';
 import type { TileData } from '../model/types.ts';
 import { loadScript } from './assets.ts';
 import { checked } from './checked.ts';
-import { SCOPE } from './scopes.ts';
+import { SCOPE, viewerOf } from './scopes.ts';
 
 /** The routes that read the one series that `device` and `metric` name. */
 const SERIES_ROUTES = ['/api/history', '/api/history/consumption', '/api/history/alerts'];
@@ -43,33 +41,27 @@ export interface BoardSources {
   site: string;
   sites: Pick<SiteFeed, 'read'>;
   boards: BoardFeed;
-  devices: Pick<DeviceTable, 'row'>;
+  views: Pick<Views, 'rows'>;
   tiles: Pick<Tiles, 'of'>;
-  demand: Pick<Demand, 'use'>;
-  trends: Pick<Trends, 'load'>;
   settings: SettingsFeed;
   clock: Clock;
 }
 
 export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
-  const { site, sites, boards, devices, tiles, demand, trends, settings, clock } = sources;
-  async function viewOf(
-    { name, pins, units }: Board,
-    hasDays = false,
-    { user, sees }: Partial<FastifyRequest> = {},
-  ): Promise<BoardView> {
+  const { site, sites, boards, tiles, settings, clock } = sources;
+  async function viewOf({ name, pins, units }: Board, hasDays = false, viewer: Viewer = {}): Promise<BoardView> {
     const present = Map.groupBy(
       pins.flatMap(({ item, isRemoved }) => (isRemoved ? [] : item)),
       (item) => item.site,
     );
-    const [firing, script] = await Promise.all([boards.firing(user?.scope), loadScript(), demand.use()]);
-    void trends.load(present.get(undefined)?.map(({ device }) => device) ?? []);
+    const [firing, script] = await Promise.all([boards.firing(viewer.scope), loadScript()]);
     const load = async (name: string | undefined) => {
       const tiled = present.get(name)?.flatMap(({ kind, device }) => (kind === 'tile' ? device : [])) ?? [];
       // A connected site needs no device filter, since a user's scope includes either all of its devices or none.
       const from = name
-        ? { ...(await sites.read(name, user?.scope)), sees: undefined }
-        : { devices, tiles, alerts: firing, sees };
+        ? await sites.read(name, viewer.scope)
+        : { rows: (ids: string[]) => sources.views.rows(ids, viewer), tiles, alerts: firing };
+      const rows = await from.rows([...new Set(present.get(name)?.map(({ device }) => device))]);
       const alerts = from.alerts.flatMap(({ rule, ruleLabel, device, isSilenced, severity, isMissing, ...of }) =>
         tiled.includes(device)
           ? {
@@ -83,17 +75,17 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
             }
           : [],
       );
-      return { ...from, alerts, days: hasDays ? await from.tiles.of(tiled, from.sees) : [] };
+      const days = hasDays ? await from.tiles.of(rows.filter(({ id }) => tiled.includes(id))) : [];
+      return { rows, alerts, days };
     };
     const loads = [...present.keys()].map(async (name) => [name, await load(name).catch(() => undefined)] as const);
     const bySite = new Map(await Promise.all(loads));
-    const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const pinView = (pin: Board['pins'][number]): PinView => {
       if (pin.isRemoved) return pin;
       const { item } = pin;
       const from = bySite.get(item.site);
       if (from === undefined) return { ...pin, fault: 'This site is unavailable.' };
-      const row = from.devices.row(item.device, now, from.sees);
+      const row = from.rows.find(({ id }) => id === item.device);
       if (row === undefined) return pin;
       const tile = { ...from.days.find((each) => each.row.id === row.id), row };
       if (item.kind === 'tile') return { ...pin, tile, ...(item.site && { alerts: from.alerts }) };
@@ -125,7 +117,7 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
       held ??= await boards.overrides();
       tile.overrides = held?.filter((each) => metrics.some((metric) => each.switch === `${item.device}:${metric}`));
     }
-    return { name, site, units, atMs: now.wallMs, version: script.etag, pins: views, alerts };
+    return { name, site, units, atMs: clock.wallMs(), version: script.etag, pins: views, alerts };
   }
 
   return async (scope) => {
@@ -137,7 +129,7 @@ export function boardRoutes(sources: BoardSources): FastifyPluginAsync {
       const { id, days } = checked(boardsQuery, request.query);
       const all = visibleBoards(await boards.read(), request.sees, (name) => seesSite(request.user?.scope, name, site));
       const board = all.find((each) => each.id === id);
-      return { boards: all, view: board && (await viewOf(board, days, request)) };
+      return { boards: all, view: board && (await viewOf(board, days, viewerOf(request))) };
     });
   };
 }

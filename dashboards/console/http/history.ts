@@ -59,7 +59,7 @@ interface HistoryOptions {
   site: string;
   sites: Pick<SiteFeed, 'read'>;
   store: StoreReader;
-  gateways: Pick<GatewayClient, 'open'>;
+  gateways: Pick<GatewayClient, 'open' | 'read'>;
   clock: Clock;
 }
 
@@ -92,7 +92,7 @@ export function historyRoutes({ site: own, sites, store, gateways, clock }: Hist
       const query = checked(metricQuery, request.query);
       // A connected site has no limits or firings to show here, since its rules stay at that site.
       if (query.site) return { thresholds: [], firings: [] } satisfies MetricAlerts;
-      return readResponse(await gateways.open(ALERTS.ofMetric, { query }, request.user?.scope));
+      return gateways.read(ALERTS.ofMetric, { query }, request.user?.scope);
     });
     app.get('/api/history/consumption', SCOPE.device, async (request, reply): Promise<Consumption> => {
       const query = checked(consumptionQuery, request.query);

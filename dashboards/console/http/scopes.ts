@@ -1,7 +1,7 @@
-import type { FastifyInstance } from 'fastify';
-import { type AccountDirectory, admitsScope, type Scope, type Sees, scopeViewOf } from '../../../core/auth/index.ts';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { type AccountDirectory, admitsScope, scopeViewOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { DeviceTable } from '../model/devices.ts';
+import type { Viewer } from '../feed/views.ts';
 
 /**
  * Route options that say how to treat a user with a scope, who may see only some devices. `open` checks nothing, `device` checks the
@@ -13,30 +13,13 @@ export const SCOPE = {
   filter: { config: { scope: 'filter' } },
 } as const;
 
+export const viewerOf = ({ user, sees }: FastifyRequest): Viewer => ({ scope: user?.scope, sees });
+
 /**
  * Enforces each route's SCOPE option, and sets `request.sees`, which tests whether the user may see a device, by the device's location and
  * name at the time of the test. Register this after the login hook, since it needs `request.user`.
  */
-export function applyScopes(
-  app: FastifyInstance,
-  directory: AccountDirectory,
-  devices: DeviceTable,
-  ownSite: string,
-): void {
-  let [renamed, ownNames]: ReadonlyMap<string, string>[] = [];
-  const ownNameOf = (device: string): string => {
-    if (renamed !== devices.renamed) ownNames = new Map([...devices.renamed].map(([own, name]) => [name, own]));
-    renamed = devices.renamed;
-    return ownNames?.get(device) ?? device;
-  };
-  const seesOf =
-    (scope: Scope): Sees =>
-    (device, metric) => {
-      const view = scopeViewOf(directory, scope);
-      if (!view?.sees(device, metric)) return false;
-      // Also checks the device's current name, since the console's device table may still have a renamed device under its old name.
-      return view.sees(view.nameOf(ownNameOf(device)), metric);
-    };
+export function applyScopes(app: FastifyInstance, directory: AccountDirectory, ownSite: string): void {
   app.decorateRequest('sees', undefined);
   app.addHook('onRequest', async (request) => {
     const scope = request.user?.scope;
@@ -46,7 +29,7 @@ export function applyScopes(
     const view = scopeViewOf(directory, scope);
     if (view === undefined)
       throw new LatticeError('SETTINGS_NOT_LOADED', "No gateway has reported the devices' locations yet.");
-    request.sees = seesOf(scope);
+    request.sees = (device, metric) => scopeViewOf(directory, scope)?.sees(device, metric) ?? false;
     const { site, device, metric } = request.query as Record<string, unknown>;
     if (rule !== 'device') return;
     if (!(site === undefined ? request.sees(String(device), String(metric)) : view.seesSite(String(site), ownSite)))

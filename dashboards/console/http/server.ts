@@ -6,6 +6,7 @@ import { escapeHtml } from '../../../core/bytes/index.ts';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { announceProtocol, limitBodies, quotasOf } from '../../../core/net/http/index.ts';
 import { deviceFilterSchema } from '../../../core/operations/device-view.ts';
+import { DEVICE_SORTS } from '../../../core/protocol/devices/listing.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
@@ -14,12 +15,11 @@ import type { GatewayClient } from '../feed/gateways.ts';
 import type { Poller } from '../feed/poller.ts';
 import type { SiteFeed } from '../feed/sites.ts';
 import type { StoreReader } from '../feed/store.ts';
-import type { Trends } from '../feed/trends.ts';
-import type { Viewer, Views } from '../feed/views.ts';
+import type { Views } from '../feed/views.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import { FAULTS_PATH } from '../model/faults.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
-import { type ApiFault, DEVICE_SHOWS, DEVICE_SORTS, type MeshSnapshot } from '../model/types.ts';
+import { type ApiFault, DEVICE_SHOWS, type MeshSnapshot } from '../model/types.ts';
 import { accountRoutes } from './account.ts';
 import { type Asset, loadAssets, loadScript } from './assets.ts';
 import { admitLink } from './boards.ts';
@@ -31,7 +31,7 @@ import { errorPage } from './html.ts';
 import { type Login, LoginThrottled, type User } from './login.ts';
 import { isPagePath, pageUrlOf, servesPage } from './page-url.ts';
 import { reportRoute } from './report.ts';
-import { SCOPE } from './scopes.ts';
+import { SCOPE, viewerOf } from './scopes.ts';
 import type { Sessions } from './sessions.ts';
 import { SSO_PATHS, ssoButton, ssoRoutes } from './sso.ts';
 import { STREAMS_MAX, StreamHub } from './stream.ts';
@@ -39,6 +39,8 @@ import { STREAMS_MAX, StreamHub } from './stream.ts';
 const BODY_BYTES_MAX = 4 * 1024;
 const ROWS_MAX = 1_000;
 const ROWS_DEFAULT = 200;
+/** How long a response waits for the devices. A page gives up on a stream after 5 s, and reports a late snapshot after 10 s. */
+const WAIT_MS = { stream: 2_000, snapshot: 8_000 };
 
 /** The paths that need neither a login nor TLS: the health check, the HTML shell of a shared board (which contains no data), and assets. */
 const PUBLIC_PATHS: readonly string[] = [
@@ -108,7 +110,6 @@ export interface ConsoleServerOptions {
   poller: Pick<Poller, 'refresh'>;
   demand: Pick<Demand, 'use'>;
   views: Views;
-  trends: Pick<Trends, 'load'>;
   gateways: Pick<GatewayClient, 'send' | 'open' | 'read'>;
   boards: Pick<BoardFeed, 'ofLink'>;
   sites: SiteFeed;
@@ -120,7 +121,7 @@ export interface ConsoleServerOptions {
 }
 
 export function consoleServer(options: ConsoleServerOptions): { app: FastifyInstance; streams: StreamHub } {
-  const { model, demand, views, trends, login, sessions, settings, clock, log } = options;
+  const { model, demand, views, login, sessions, settings, clock, log } = options;
   const assets = loadAssets();
   const button = ssoButton(options);
   const sendLogin = async (request: FastifyRequest, reply: FastifyReply, message = request.entry.warning ?? '') => {
@@ -133,7 +134,7 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
     );
   };
   const headers = securityHeaders();
-  const streams = new StreamHub(model.devices, views, clock);
+  const streams = new StreamHub(views, clock);
   const csrfTokenOf = ({ user, headers }: FastifyRequest): string =>
     sessions.csrfToken((user as User).username, headers.cookie);
   // Requests are not logged: the login link's URL contains its token.
@@ -242,22 +243,15 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   void app.register(forwardRoutes(options.gateways));
   reportRoute(app, options.gateways);
   app.get('/api/mesh', SCOPE.filter, async (request): Promise<MeshSnapshot> => {
-    const { device, ...view } = checked(streamQuery, request.query);
-    const viewer = viewerOf(request);
-    await Promise.all([views.load(view, viewer), options.poller.refresh()]);
-    const snapshot = { atMs: clock.wallMs(), overview: views.overview(view, viewer), ...views.list(view, viewer) };
-    if (device === undefined) return snapshot;
-    if (request.sees?.(device) === false) return { ...snapshot, isDeviceHidden: true };
-    await trends.load([device]);
-    return { ...snapshot, device: model.devices.row(device, views.now(), request.sees) };
+    const [view, viewer] = [checked(streamQuery, request.query), viewerOf(request)];
+    await Promise.all([views.load(view, viewer, WAIT_MS.snapshot), options.poller.refresh()]);
+    return { matched: 0, rows: [], ...views.snapshot(view, viewer) };
   });
   app.get('/api/devices', SCOPE.filter, async (request) => {
     const { site, ...view } = checked(devicesQuery, request.query);
-    if (site === undefined) return views.load(view, viewerOf(request)).then(() => views.list(view, viewerOf(request)));
+    if (site === undefined) return views.list(view, viewerOf(request));
     if (view.battery) throw new LatticeError('USAGE', "A hub cannot filter a connected site's devices by battery.");
-    const { devices, alerts } = await options.sites.read(site, request.user?.scope);
-    const alarms = new Map(alerts.map(({ device }, rank) => [device, rank]));
-    return devices.list(view, views.now(), undefined, { alarms });
+    return (await options.sites.read(site, request.user?.scope)).list(view);
   });
   app.get('/api/clock-offsets', async () => {
     await demand.use();
@@ -267,17 +261,15 @@ export function consoleServer(options: ConsoleServerOptions): { app: FastifyInst
   void app.register(ssoRoutes(options));
   void app.register(historyRoutes(options));
   app.get('/api/stream', SCOPE.filter, async (request, reply) => {
-    const { device, ...view } = checked(streamQuery, request.query);
-    await Promise.all([views.load(view, viewerOf(request)), options.poller.refresh()]);
+    const [view, viewer] = [checked(streamQuery, request.query), viewerOf(request)];
+    await Promise.all([views.load(view, viewer, WAIT_MS.stream), options.poller.refresh()]);
     if (!pages.takeUntilClosed(reply.raw, request.user?.username ?? request.ip))
       throw new LatticeError('CONNECTIONS_EXHAUSTED', 'Too many pages are open.');
     reply.hijack();
-    streams.open(reply.raw, { ...view, device, ...viewerOf(request) }, headers);
+    streams.open(reply.raw, view, viewer, headers);
   });
   return { app, streams };
 }
-
-const viewerOf = ({ user, sees }: FastifyRequest): Viewer => ({ scope: user?.scope, sees });
 
 function faultOf(error: unknown): ApiFault & { status: number } {
   if (error instanceof LatticeError) {

@@ -1,14 +1,10 @@
 import type { Sees } from '../../../core/auth/index.ts';
 import { decodeJson } from '../../../core/bytes/index.ts';
 import {
-  assertPayloadSize,
   type BrokerHealth,
   type ClockStatus,
   cachedHealth,
   deadLetterSchema,
-  decodedSchema,
-  decodeMessage,
-  deviceMetaSchema,
   type GatewayHealth,
   type GatewayStatus,
   HEALTH_INTERVAL_MS,
@@ -22,7 +18,6 @@ import {
 import { ClockOffsetLog } from './clock-offsets.ts';
 import { DeadLetterList } from './dead-letters.ts';
 import { deliveryOf } from './delivery.ts';
-import { DeviceTable, type Instant } from './devices.ts';
 import { Overdue } from './overdue.ts';
 import { accountOf, stateInWords } from './overview.ts';
 import { CounterRate } from './rates.ts';
@@ -31,8 +26,13 @@ import { scopedOverview } from './scoped.ts';
 import { timeOf } from './time.ts';
 import type { BrokerRow, GatewayRow, Overview, StoreRow } from './types.ts';
 
+export interface Instant {
+  wallMs: number;
+  monotonicMs: number;
+}
+
 export type MeshEvent =
-  | { type: 'message'; topic: string; payload: Uint8Array; count?: number }
+  | { type: 'message'; topic: string; payload: Uint8Array }
   | { type: 'brokerConnection'; id: string; up: boolean }
   | { type: 'listeningTo'; id: string | null }
   | { type: 'gatewayStatus'; id: string; status: GatewayStatus | undefined }
@@ -66,7 +66,6 @@ const BROKERS_MAX = 64;
 
 /** Mesh state, folded from broker messages and polled statuses. It has no I/O or clock, so a recorded run replays exactly. */
 export class MeshModel {
-  readonly devices = new DeviceTable();
   readonly clockOffsets = new ClockOffsetLog();
   readonly #site: string;
   readonly #nodes: Overview['nodes'];
@@ -77,7 +76,6 @@ export class MeshModel {
   #listeningTo: string | null = null;
   #sites: Overview['sites'];
   #unreadable = 0;
-  #resumedMs = Number.POSITIVE_INFINITY;
   readonly #missing = new Overdue();
   readonly #replicas = new Replicas();
 
@@ -104,7 +102,7 @@ export class MeshModel {
   apply(event: MeshEvent, now: Instant): void {
     switch (event.type) {
       case 'message':
-        this.#message(event.topic, event.payload, now, event.count);
+        this.#message(event.topic, event.payload, now);
         return;
       case 'brokerConnection': {
         const broker = this.#brokers.get(event.id);
@@ -126,18 +124,7 @@ export class MeshModel {
     }
   }
 
-  /** Marks the device values and reading rate as stale. Call it before subscribing to readings. */
-  resume(now: Instant): void {
-    this.#resumedMs = now.monotonicMs;
-    this.devices.resume();
-  }
-
-  /** Call it after unsubscribing from readings. */
-  pause(): void {
-    this.#resumedMs = Number.POSITIVE_INFINITY;
-  }
-
-  overview(now: Instant, sees?: Sees, devices = this.devices.counts(now, sees)): Overview {
+  overview(now: Instant, devices: Overview['devices'], sees?: Sees): Overview {
     const brokers = [...this.#brokers.values()].map((broker) => brokerRow(broker, now));
     const gateways = [...this.#gateways.values()].map((gateway) => gateway.row);
     const parts = {
@@ -145,7 +132,7 @@ export class MeshModel {
       devices,
       sites: this.#sites,
       nodes: this.#nodes,
-      readingsPerS: this.#readingsPerS(now),
+      readingsPerS: this.#reports(now).reduce((sum, { receivedPerS }) => sum + (receivedPerS ?? 0), 0),
       unreadable: this.#unreadable,
       listeningTo: this.#listeningTo,
       brokers,
@@ -161,76 +148,23 @@ export class MeshModel {
     return sees ? scopedOverview(overview) : overview;
   }
 
-  /** Uses the gateways' reported rate unless the console has been counting for a full health interval. */
-  #readingsPerS(now: Instant): number {
-    const counted = this.devices.readingsPerS(now);
-    if (now.monotonicMs - this.#resumedMs >= HEALTH_INTERVAL_MS) return counted;
-    const rates = this.#reports(now).flatMap(({ receivedPerS }) => receivedPerS ?? []);
-    return rates.length === 0 ? counted : rates.reduce((sum, rate) => sum + rate);
-  }
-
   #reports(now: Instant): NonNullable<Gateway['reported']>[] {
     const reports = [...this.#gateways.values()].flatMap(({ reported }) => reported ?? []);
     return reports.filter(({ atMs }) => now.monotonicMs - atMs < HEALTH_STALE_MS);
   }
 
-  #message(topic: string, payload: Uint8Array, now: Instant, count = 1): void {
+  #message(topic: string, payload: Uint8Array, now: Instant): void {
     const parsed = parseMeshTopic(topic);
     if (parsed === undefined || parsed.site !== this.#site || isProbe(parsed.device)) return;
     // An empty payload only clears a retained message.
     if (payload.length === 0) return;
     try {
-      switch (parsed.kind) {
-        case 'state':
-          this.#state(topic, payload, now, count);
-          return;
-        case 'decoded':
-          this.devices.decoded(this.devices.nameOf(parsed.device), decodedSchema.parse(decodeJson(payload)), now);
-          return;
-        case 'meta':
-          assertPayloadSize(payload);
-          this.devices.meta(this.devices.nameOf(parsed.device), deviceMetaSchema.parse(decodeJson(payload)), now);
-          return;
-        case 'availability':
-          this.#availability(parsed.device, Buffer.from(payload).toString('utf8'), now);
-          return;
-        case 'health':
-          this.#health(payload, now);
-          return;
-        case 'deadletter':
-          this.#deadLetters.add(parsed.device, deadLetterSchema.parse(decodeJson(payload)));
-          return;
-        case 'removed':
-          this.devices.remove(this.devices.nameOf(parsed.device));
-          return;
-        case 'access':
-        case 'gap':
-        case 'linkgap':
-        case 'cmd':
-        case 'reply':
-        case 'time':
-        case 'now':
-          return;
-      }
+      if (parsed.kind === 'health') this.#health(payload, now);
+      if (parsed.kind === 'deadletter')
+        this.#deadLetters.add(parsed.device, deadLetterSchema.parse(decodeJson(payload)));
     } catch {
-      // An unparsable message is only counted here, since the gateways publish the dead letter for it.
       this.#unreadable++;
     }
-  }
-
-  /** Takes only readings in Lattice's own format. A gateway decodes the others and republishes them on the `decoded` topic. */
-  #state(topic: string, payload: Uint8Array, now: Instant, count: number): void {
-    const message = { topic, payload, receivedMs: now.wallMs, account: '' };
-    const [update] = decodeMessage(message, { site: this.#site, timeZone: 'UTC' });
-    if (update?.reading?.isCanonical)
-      this.devices.reading(this.devices.nameOf(update.device), update.reading, now, count);
-  }
-
-  #availability(id: string, text: string, now: Instant): void {
-    // Brokers and gateways publish availability too, but are not devices.
-    if (this.#brokers.has(id) || this.#gateways.has(id)) return;
-    if (text === 'online' || text === 'offline') this.devices.availability(this.devices.nameOf(id), text, now);
-    else this.#unreadable++;
   }
 
   #health(payload: Uint8Array, now: Instant): void {

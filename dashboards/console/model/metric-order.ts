@@ -96,7 +96,7 @@ export function nameWords(metric: string): string {
     .toLowerCase();
 }
 
-/** Cached, since the console orders the metrics of every device when it loads the fleet. */
+/** Cached, since the console orders the metrics of every row at each update. */
 const namedRanks = new Cache<string, number>(4_096);
 
 function rankOf(metric: string, kind: MetricKind): number {

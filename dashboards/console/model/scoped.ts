@@ -11,7 +11,6 @@ export function visibleRow(row: DeviceRow, sees: Sees | undefined): DeviceRow {
   return {
     ...filterRecords(row, ['values', 'units', 'markedUnits', 'labels', 'states', 'roles'], has),
     ...(row.older && { older: row.older.filter(has) }),
-    spark: row.spark && has(row.spark.metric) ? row.spark : null,
   };
 }
 

@@ -2,6 +2,7 @@ import type { ErrorFacts } from '../../../core/errors/index.ts';
 import type { SilenceLimit } from '../../../core/liveness/index.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import type { SwitchView } from '../../../core/protocol/automations/automations.ts';
+import type { DeviceSort } from '../../../core/protocol/devices/listing.ts';
 import type {
   ClockFault,
   ClockRow,
@@ -180,7 +181,7 @@ export interface Overview {
   /** Only at a hub: the number of sites by health status, such as `ok` or `silent`. Empty for a user with restricted access. */
   sites?: Record<string, number> | undefined;
   readingsPerS: number;
-  /** Unparsable messages since the console started. */
+  /** Unparsable health reports and dead letters since the console started. */
   unreadable: number;
   /** The broker that the console subscribes on, or null. */
   listeningTo: string | null;
@@ -226,7 +227,7 @@ export interface DeviceRow {
   silence?: SilenceLimit | undefined;
   /** The usual time between readings. */
   intervalMs: number | null;
-  /** Readings received while the console was in use. */
+  /** Messages with readings that arrived while a page showed the device. */
   readings: number;
   /** By metric; null while its sensor is unavailable. */
   values: Readonly<Record<string, number | boolean | string | null>>;
@@ -276,9 +277,6 @@ export interface TileData {
 
 export const HOME_TILES = 60;
 export const DEVICE_SHOWS = ['all', 'online', 'silent', 'offline', 'not-online', 'alarm', 'never'] as const;
-
-export const DEVICE_SORTS = ['id', 'name', 'location', 'state', 'lastSeen', 'interval', 'worst'] as const;
-export type DeviceSort = (typeof DEVICE_SORTS)[number];
 
 export interface DeviceView {
   /** Words that must all occur in the id, label, location, attributes or metadata, followed by terms such as `type=freezer`. */

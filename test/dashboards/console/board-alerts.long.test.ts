@@ -11,9 +11,7 @@ it('tells a tile which metric has no data, and names no other metric', async () 
       ofLink: async () => ({ pins: [{ item: { kind: 'tile', device: 'fridge' } }] }),
       firing: async () => [missing, { ...damp, metric: 'humidity' }, { ...missing, device: 'bedroom' }],
     },
-    devices: { row() {} },
-    demand: { use() {} },
-    trends: { load() {} },
+    views: { rows: async () => [] },
     settings: { refresh() {} },
     clock: new VirtualClock(),
   } as never);

@@ -8,7 +8,7 @@ import { VirtualClock } from '../../../core/time/index.ts';
 import { LINGER_MS } from '../../../dashboards/console/feed/demand.ts';
 import type { MeshSnapshot } from '../../../dashboards/console/model/types.ts';
 import { eventually } from '../../support/eventually.ts';
-import { OPERATOR, startTestConsole } from '../support/fleet.ts';
+import { listedDevice, OPERATOR, startTestConsole } from '../support/fleet.ts';
 import { SITE, startBroker, startGateway } from '../support/mesh.ts';
 
 /** A store in which every device has these [time, mean, count] rows. */
@@ -41,8 +41,11 @@ it('follows readings only while it is used, and its first response is complete',
   const [broker, gateway] = await Promise.all([startBroker('b1'), startGateway('g1')]);
   const lastSeenMs = clock.wallMs() - 120_000;
   const silence = { limitMs: 60_000, intervalMs: 10_000, source: 'learned' };
-  const devices = vi.fn(() => [{ site: SITE, device: 'pump', lastSeenMs, silence, metrics: { level: 3 } }]);
-  gateway.routes['GET /devices'] = devices;
+  const devices = vi.fn(() => ({
+    total: 1,
+    devices: [listedDevice('pump', { state: 'silent', lastSeenMs, silence, metrics: { level: 3 } })],
+  }));
+  gateway.routes['GET /device-list'] = devices;
   const storeUrl = await startStore([1, 2, 3].map((level) => [lastSeenMs + (level - 3) * 10_000, level, 1]));
   const { url, stop } = await startTestConsole({ brokers: [broker], gateways: [gateway], storeUrl, clock });
   onTestFinished(async () => {
@@ -69,9 +72,9 @@ it('follows readings only while it is used, and its first response is complete',
 
 it("counts a fleet by the gateway's totals, and loads its devices only for a page that lists some", async () => {
   const [broker, gateway] = await Promise.all([startBroker('b1'), startGateway('g1')]);
-  const devices = vi.fn(() => []);
+  const devices = vi.fn(() => ({ total: 0, devices: [] }));
   const counts = { total: 500, online: 490, silent: 7, offline: 0, never: 3, alarm: 0, urgent: 0 };
-  gateway.routes['GET /devices'] = devices;
+  gateway.routes['GET /device-list'] = devices;
   gateway.routes['GET /device-totals'] = () => ({ ...counts, tests: 0, locationCount: 1, locations: [] });
   const { url, stop } = await startTestConsole({
     brokers: [broker],

@@ -8,14 +8,14 @@ import type { MeshDelta, MeshSnapshot } from '../../../dashboards/console/model/
 import { eventually } from '../../support/eventually.ts';
 import {
   ACCESS_TOKEN,
-  announce,
   fleetOf,
   OPERATOR,
   publishReading,
+  serveDevices,
   startTestConsole,
   type TestConsole,
 } from '../support/fleet.ts';
-import { SITE_KEY, startBroker, type TestBroker } from '../support/mesh.ts';
+import { SITE_KEY, startBroker, startGateway, type TestBroker } from '../support/mesh.ts';
 
 /** A port on which nothing listens. */
 const NOWHERE = 'http://127.0.0.1:9';
@@ -29,9 +29,6 @@ describe('the console over HTTP', () => {
   beforeAll(async () => {
     broker = await startBroker('b1');
     mesh = await startTestConsole({ brokers: [broker], storeUrl: NOWHERE });
-    for (const device of fleet) {
-      await announce(broker, device);
-    }
   });
 
   afterAll(async () => {
@@ -112,6 +109,9 @@ describe('the console over HTTP', () => {
   it('says that no gateway is available', async () => {
     const response = await get('/api/gateway/status', { authorization });
     expect([response.status, (await response.json()).code]).toEqual([502, 'UNREACHABLE']);
+    expect((await get('/api/devices', { authorization })).status).toBe(503);
+    const { overview } = (await (await get('/api/mesh', { authorization })).json()) as MeshSnapshot;
+    expect(overview.devices.isLoading).toBe(true);
   });
 
   it('takes the passwords of people and of the console, and of no device', async () => {
@@ -164,6 +164,13 @@ describe('the console over HTTP', () => {
   });
 
   it('streams a snapshot, then only changes', async () => {
+    const [gateway, shared] = [await startGateway('g1'), mesh];
+    serveDevices(gateway, fleet);
+    mesh = await startTestConsole({ brokers: [broker], gateways: [gateway], storeUrl: NOWHERE });
+    onTestFinished(async () => {
+      await Promise.all([mesh.stop(), gateway.stop()]);
+      mesh = shared;
+    });
     await eventually(async () => {
       const { overview, matched } = (await (await get('/api/mesh', { authorization })).json()) as MeshSnapshot;
       expect([overview.listeningTo, matched]).toEqual(['b1', 3]);

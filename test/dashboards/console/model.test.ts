@@ -7,15 +7,14 @@ import {
   type TopicKind,
 } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { DeviceTable } from '../../../dashboards/console/model/devices.ts';
 import { type MeshEvent, MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
-import { CounterRate, RateMeter } from '../../../dashboards/console/model/rates.ts';
+import { CounterRate } from '../../../dashboards/console/model/rates.ts';
 import { Spark } from '../../../dashboards/console/model/spark.ts';
 import type { Overview } from '../../../dashboards/console/model/types.ts';
 import { clockStatus, memberStatus, NTP_REFERENCE, unsynchronised } from '../../support/clocks.ts';
 import { brokerHealth, SITE } from '../support/mesh.ts';
 
-const ALL = { query: '', show: 'all', limit: 10 } as const;
+const NO_DEVICES = { total: 0, online: 0, silent: 0, offline: 0, forgotten: 0 };
 
 function modelWithClock(nodes?: Overview['nodes']) {
   const clock = new VirtualClock();
@@ -41,8 +40,7 @@ function modelWithClock(nodes?: Overview['nodes']) {
       const text = typeof payload === 'string' ? payload : JSON.stringify(payload);
       model.apply({ type: 'message', topic: meshTopic(SITE, device, kind), payload: Buffer.from(text) }, now());
     },
-    overview: (): Overview => model.overview(now()),
-    list: (options: Parameters<DeviceTable['list']>[0]) => model.devices.list(options, now()),
+    overview: (counts: object = {}): Overview => model.overview(now(), { ...NO_DEVICES, ...counts }),
   };
 }
 
@@ -75,102 +73,7 @@ function status(id: string, account: Partial<ReadingAccount> = {}): GatewayStatu
   };
 }
 
-describe('devices', () => {
-  it('keep the last value of every metric, though a reading has only some', () => {
-    const { say, list } = modelWithClock();
-    say('d1', 'state', { temperature: 20, humidity: 40 });
-    say('d1', 'state', { temperature: 21 });
-    expect(list(ALL).rows[0]).toMatchObject({ id: 'd1', values: { temperature: 21, humidity: 40 }, readings: 2 });
-    expect(list(ALL).rows[0]?.older).toEqual(['humidity']);
-  });
-
-  it('show a sensor that is unavailable as that, and not its last value', () => {
-    const { say, list } = modelWithClock();
-    say('d1', 'state', { temperature: 20, humidity: 40 });
-    say('d1', 'state', { temperature: null });
-    expect(list(ALL).rows[0]?.values).toEqual({ temperature: null, humidity: 40 });
-  });
-
-  it("are online, then silent after the gateway's limit, and offline when their last will says so", () => {
-    const { clock, model, say, list } = modelWithClock();
-    say('slow', 'state', { temperature: 1 });
-    model.devices.limit({ device: 'slow', silence: { limitMs: 150_000, intervalMs: 30_000, source: 'learned' } });
-    clock.advance(149_000);
-    expect(list(ALL).rows[0]).toMatchObject({ state: 'online', intervalMs: 30_000 });
-    clock.advance(2_000);
-    expect(list(ALL).rows[0]?.state).toBe('silent');
-    say('slow', 'availability', 'offline');
-    expect(list({ ...ALL, show: 'offline' }).rows.map(({ id }) => id)).toEqual(['slow']);
-  });
-
-  it('are silent after ten minutes while no gateway has supplied their limit', () => {
-    const { clock, say, list } = modelWithClock();
-    say('plug', 'state', { power: 1 });
-    clock.advance(599_000);
-    expect(list(ALL).rows[0]?.state).toBe('online');
-    clock.advance(2_000);
-    expect(list(ALL).rows[0]?.state).toBe('silent');
-  });
-
-  it('are found by every word of a search, in their order by number, and counted beyond the limit', () => {
-    const { say, list } = modelWithClock();
-    for (const index of [10, 2, 1]) say(`d${index}`, 'state', { temperature: 1 });
-    say('d2', 'meta', { name: 'North wall', area: 'Cellar' });
-    expect(list({ ...ALL, limit: 2 })).toMatchObject({ matched: 3, rows: [{ id: 'd1' }, { id: 'd2' }] });
-    expect(list({ ...ALL, query: 'CELLAR north' }).rows.map(({ id }) => id)).toEqual(['d2']);
-    expect(list({ ...ALL, query: 'cellar south' }).matched).toBe(0);
-  });
-
-  it('are in the order of a numeric collator', () => {
-    const [table, now] = [new DeviceTable(), { wallMs: 0, monotonicMs: 0 }];
-    const ids = 'd10 D2 d2 d009 d d_1 d-1 d.1 da d0 d1b d1-b 10 9 Z'.split(' ');
-    for (const id of ids) table.availability(id, 'online', now);
-    expect(table.list({ ...ALL, limit: 20 }, now).rows.map(({ id }) => id)).toEqual(
-      ids.sort(new Intl.Collator('en', { numeric: true }).compare),
-    );
-  });
-
-  it('are limited: the longest silent one is evicted and counted', () => {
-    const clock = new VirtualClock();
-    const table = new DeviceTable(2);
-    const now = () => ({ wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
-    for (const id of ['a', 'b', 'a', 'c']) {
-      clock.advance(1);
-      table.availability(id, 'online', now());
-    }
-    expect(table.list(ALL, now()).rows.map(({ id }) => id)).toEqual(['a', 'c']);
-    expect(table.counts(now())).toMatchObject({ total: 2, forgotten: 1 });
-  });
-
-  it('of another site, and node presence messages, are not listed', () => {
-    const { apply, say, list } = modelWithClock();
-    apply({ type: 'message', topic: 'mesh/v1/elsewhere/d1/state', payload: Buffer.from('{"temperature":1}') });
-    say('b1', 'availability', 'online');
-    say('g1', 'availability', 'online');
-    expect(list(ALL).matched).toBe(0);
-  });
-
-  it('that send invalid data change only a counter', () => {
-    const { say, overview, list } = modelWithClock();
-    for (const payload of ['{', '[]', '{"temperature":"warm"}', '{}']) say('d1', 'state', payload);
-    say('d1', 'meta', '{"name":5}');
-    say('b1', 'health', '{"kind":"broker"}');
-    expect(overview().unreadable).toBe(6);
-    expect(list(ALL).matched).toBe(0);
-  });
-});
-
 describe('rates', () => {
-  it('count whole seconds only, and fall to zero', () => {
-    const meter = new RateMeter();
-    for (let nowMs = 0; nowMs < 5_000; nowMs += 100) meter.add(nowMs);
-    expect(meter.perS(5_000)).toBe(10);
-    for (let nowMs = 5_000; nowMs < 30_000; nowMs += 100) meter.add(nowMs);
-    expect(meter.perS(30_050)).toBe(10);
-    expect(meter.perS(35_000)).toBe(5);
-    expect(meter.perS(60_000)).toBe(0);
-  });
-
   it('of a counter are unknown across a restart', () => {
     const rate = new CounterRate();
     expect(rate.update(100, 0)).toBeNull();
@@ -282,20 +185,19 @@ describe('the overview', () => {
   });
 
   it('puts the worst first, and says so when healthy', () => {
-    const { apply, say, overview } = modelWithClock();
+    const { apply, overview } = modelWithClock();
     for (const id of ['b1', 'b2']) apply({ type: 'brokerConnection', id, up: true });
     for (const id of ['g1', 'g2']) apply({ type: 'gatewayStatus', id, status: status(id) });
     apply({ type: 'storeProbe', up: true, roundTripMs: 2 });
     expect(overview().words).toEqual(['Connecting to a broker']);
     apply({ type: 'listeningTo', id: 'b1' });
     expect(overview().words).toEqual(['Running, waiting for the first device']);
-    say('d1', 'state', { temperature: 1 });
-    expect(overview()).toMatchObject({ tone: 'ok', words: ['Everything is running'] });
-    say('d1', 'availability', 'offline');
-    expect(overview()).toMatchObject({ tone: 'warn', words: ['1 device offline'] });
+    expect(overview({ total: 1, online: 1 })).toMatchObject({ tone: 'ok', words: ['Everything is running'] });
+    const counts = { total: 1, offline: 1 };
+    expect(overview(counts)).toMatchObject({ tone: 'warn', words: ['1 device offline'] });
     apply({ type: 'storeProbe', up: false, roundTripMs: null });
     expect(overview()).toMatchObject({ tone: 'bad' });
-    expect(overview().words).toEqual([
+    expect(overview(counts).words).toEqual([
       'The store is unreachable; the gateways are buffering readings',
       '1 device offline',
     ]);
@@ -327,6 +229,12 @@ describe('the overview', () => {
     ]);
     apply({ type: 'gatewayStatus', id: 'g1', status: { ...status('g1'), stores: [...stores, stores[1]!] } });
     expect(overview().words).toEqual(['shed (node-2) is down', 'Gateway g1 cannot write to 2 of its stores']);
+  });
+
+  it('only counts an invalid health report', () => {
+    const { say, overview } = modelWithClock();
+    say('b1', 'health', '{"kind":"broker"}');
+    expect(overview()).toMatchObject({ unreadable: 1, brokers: [{ health: null }, {}] });
   });
 
   it('keeps the newest hundred dead letters and keeps counting', () => {

@@ -8,11 +8,11 @@ import { describeWithPeers } from '../../support/peers.ts';
 import { type Browser, launchBrowser } from '../support/browser.ts';
 import {
   ACCESS_TOKEN,
-  announce,
   fleetOf,
   historyOf,
   OPERATOR,
   publishReading,
+  serveDevices,
   startTestConsole,
   type TestConsole,
 } from '../support/fleet.ts';
@@ -63,10 +63,10 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     serve('GET /unknown-units', () => []);
     serve('GET /shards', () => ({ members: [], weights: {}, shards: [] }));
     serve('GET /dead-letters', () => ({ total: 0, letters: [] }));
+    for (const gateway of gateways) serveDevices(gateway, fleet);
     const nowMs = Date.now();
     await influxd.write(fleet.slice(0, 4).flatMap((device) => historyOf(device, nowMs - 900_000, nowMs, 5_000)));
     mesh = await startTestConsole({ brokers, gateways, storeUrl: influxd.url });
-    for (const device of fleet) await announce(brokers[0], device);
     liveBroker = brokers[0];
     let seq = 0;
     feeding = setInterval(() => {

@@ -21,7 +21,8 @@ it('holds no slot for pages that closed before their stream began, and counts re
   };
   const model = new MeshModel({ site: 'home', brokers: [], gateways: [], storeAddress: '' });
   const [demand, trends] = [{ use: async () => {} }, { load: async () => {} }];
-  const sources = { model, demands: { status: demand, devices: demand }, trends, clock: systemClock };
+  const gateways = { read: async () => ({ total: 0, devices: [] }) };
+  const sources = { model, gateways, demands: { status: demand, readings: demand }, trends, clock: systemClock };
   const { app } = consoleServer({
     settings: { refresh: async () => {} },
     poller: { refresh: async () => {} },

@@ -1,5 +1,7 @@
 import { pino } from 'pino';
 import { hashPassword } from '../../../core/auth/index.ts';
+import type { Device } from '../../../core/operations/device-view.ts';
+import { searched } from '../../../core/protocol/devices/listing.ts';
 import { encodeReading, meshTopic, type Point, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
 import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { type ConsoleConfig, consoleConfigSchema, startConsole } from '../../../dashboards/console/index.ts';
@@ -76,11 +78,25 @@ export function historyOf(device: TestDevice, fromMs: number, toMs: number, step
   return points;
 }
 
-export async function announce(broker: TestBroker, device: TestDevice): Promise<void> {
-  const { id, name, area, source } = device;
-  const meta = { name, area, source, manufacturer: 'lattice-sim', model: 'Climate node', software: '0.1.0' };
-  await broker.publish(meshTopic(SITE, id, 'meta'), meta, true);
-  await broker.publish(meshTopic(SITE, id, 'availability'), 'online', true);
+/** Makes a fake gateway list and count the devices. Their values stay as they are, so that only MQTT can make a page change. */
+export function serveDevices(gateway: TestGateway, fleet: readonly TestDevice[]): void {
+  const lastSeenMs = Date.now() - 1_000;
+  const devices = fleet.map(({ id, name, area, source, metricsAt }) => {
+    const meta = { name, area, source, manufacturer: 'lattice-sim', model: 'Climate node', software: '0.1.0' };
+    return listedDevice(id, { name, meta, availability: 'online', lastSeenMs, metrics: metricsAt(lastSeenMs) });
+  });
+  const counts = { total: fleet.length, online: fleet.length, silent: 0, offline: 0, never: 0, alarm: 0, urgent: 0 };
+  gateway.routes['GET /device-totals'] = () => ({ ...counts, tests: 0, locationCount: 0, locations: [] });
+  gateway.routes['GET /device-list'] = (query) => {
+    const named = devices.filter(({ device }) => query.get('names')?.split(',').includes(device) !== false);
+    const found = searched(named, query.get('search') ?? '');
+    return { total: found.length, devices: found.slice(0, Number(query.get('limit'))) };
+  };
+}
+
+export function listedDevice(device: string, fields: Partial<Device> = {}): Device {
+  const topic = meshTopic(SITE, device, 'state');
+  return { site: SITE, device, name: device, state: 'online', account: 'derived', topic, metrics: {}, ...fields };
 }
 
 export async function publishReading(broker: TestBroker, device: TestDevice, seq: number): Promise<void> {

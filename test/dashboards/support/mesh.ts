@@ -136,7 +136,7 @@ export interface TestGateway {
   /** Clock state for the next status response. */
   time: GatewayStatus['time'];
   /** JSON responses by method and path, such as `GET /rollouts`. */
-  routes: Record<string, () => unknown>;
+  routes: Record<string, (query: URLSearchParams) => unknown>;
   stop(): Promise<void>;
 }
 
@@ -160,7 +160,7 @@ export async function startGateway(id: string, account: Partial<ReadingAccount> 
   const server = createHttpServer((request, response) => {
     const route = gateway.routes[`${request.method} ${request.url?.split('?')[0]}`];
     if (route !== undefined && request.headers.authorization === expected) {
-      response.writeHead(200, JSON_HEADERS).end(JSON.stringify(route()));
+      response.writeHead(200, JSON_HEADERS).end(JSON.stringify(route(new URLSearchParams(request.url?.split('?')[1]))));
       return;
     }
     if (request.url !== '/status' || request.headers.authorization !== expected) {

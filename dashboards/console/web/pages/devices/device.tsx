@@ -27,7 +27,7 @@ import { DeviceTabs, tabOf } from './tabs.tsx';
 
 export function DevicePage({ site, name, tab: part }: { site: string; name: string; tab: string | undefined }) {
   const params = { site, device: name };
-  const { device: row, isLoading } = useDevices({ device: name, limit: 1 });
+  const { device: row, isLoading } = useDevices({ device: name, limit: 0 });
   const isPolled = row?.model === 'modbus' || row?.model === 'http';
   const { data: view, error, reload } = useGateway(DEVICES.get, { params }, 3_000);
   // A device that has sent nothing has no live state.

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
-import { DEVICE_SORTS, type DeviceRow } from '../../../model/types.ts';
+import { DEVICE_SORTS } from '../../../../../core/protocol/devices/listing.ts';
+import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';
 import { Ago, Card, Empty, FormDialog, Page, Pager, Segmented, Spark, Table } from '../../components/index.ts';
 import { count } from '../../format.ts';

@@ -1,4 +1,4 @@
-import { parseSearch } from '../../../model/search.ts';
+import { parseSearch } from '../../../../../core/protocol/devices/listing.ts';
 import { useDebounced } from '../../hooks.ts';
 import { setParams, useUrl } from '../../router.ts';
 

@@ -58,7 +58,7 @@ export function HomePage() {
   const [days, amounts] = [useFigures(rows, false), useFigures(meters, true)];
   const [grid, width] = useWidth();
   const columns = Math.max(2, Math.floor(width / TILE_WIDTH_MIN));
-  const isKnown = !isLoading && Boolean(connected ?? overview?.listeningTo);
+  const isKnown = !isLoading && !overview?.devices.isLoading && Boolean(connected ?? overview?.listeningTo);
   const isEmpty = isKnown && isWhole && !isFleet && rows.length === 0 && matched === page.rows.length;
   const isTest = (row: DeviceRow) => isFoldable && row.isSimulated && !row.location;
   const { own = [], folded = [] } = Object.groupBy(rows, (row) => (isTest(row) ? 'folded' : 'own'));
