@@ -45,7 +45,7 @@ it('builds and runs the examples of CONTRIBUTING.md', async () => {
   await mesh.cli('device add pump');
   await mesh.cli('note add pump Oiled');
   const counted = await run(process.execPath, [mesh.entry, 'note', 'count', 'pump', '--data', mesh.dataDir]);
-  expect(counted).toMatchObject({ code: 0, stdout: '1\n' });
+  expect(counted).toEqual({ code: 0, stdout: '1\n', stderr: '' });
 
   const [url, account] = [`${mesh.endpoints.gateways[0]?.http}/servicing`, mesh.endpoints];
   const body = { device: 'pump', due: '2031-03-29' };
