@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { brokerUrlsOf, loadEndpoints, saveEndpoints, tlsOf } from '../core/local-mesh/index.ts';
+import { brokerUrlsOf, type Endpoints, loadEndpoints, saveEndpoints, tlsOf } from '../core/local-mesh/index.ts';
 import { systemClock } from '../core/time/index.ts';
-import { siteLayout } from './plan.ts';
-import type { SiteNode } from './site-node.ts';
+import type { NodeKeys } from './keys.ts';
+import { type NodeSetup, siteLayout } from './plan.ts';
 
 /** A command that has saved a password gets this long to write the account record itself. */
 const SETTLE_MS = 3_000;
@@ -11,7 +11,11 @@ const SETTLE_MS = 3_000;
  * Returns a task that puts the passwords of secrets.json in force, in the account records and then in mesh.json. It completes a change
  * that a crash interrupted, or that this node missed while it was offline.
  */
-export function builtInUsersTask(node: SiteNode): () => Promise<void> {
+export function builtInUsersTask(node: {
+  setup: NodeSetup;
+  keys: NodeKeys;
+  endpoints(): Endpoints;
+}): () => Promise<void> {
   let seen: { stamps: unknown[]; atMs: number; isDone?: true } | undefined;
   return async () => {
     const { setup, keys } = node;

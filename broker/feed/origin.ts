@@ -19,17 +19,11 @@ import type { FeedBacklog } from './backlog.ts';
 import type { InputRules } from './input-rules.ts';
 import { FeedReader } from './reader.ts';
 import type { RefusedRecords } from './refused.ts';
-import type { Offsets, ReadOptions } from './scan.ts';
+import type { Consumer, Offsets } from './scan.ts';
 import type { StandIn } from './stand-in.ts';
 
 export type OriginRequest = Exclude<FeedRequest, { type: 'origins' }>;
 type FetchRequest = Extract<FeedRequest, { type: 'fetch' }>;
-
-export interface Consumer extends ReadOptions {
-  site: string;
-  /** Whether the consumer is a gateway. Only a gateway's request makes the journal keep messages for its site. */
-  isGateway: boolean;
-}
 
 export interface FeedOriginOptions {
   site: string;

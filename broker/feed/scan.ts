@@ -20,6 +20,12 @@ export interface ReadOptions {
   isInProcess?: boolean;
 }
 
+export interface Consumer extends ReadOptions {
+  site: string;
+  /** Whether the consumer is a gateway. Only a gateway's request makes the journal keep messages for its site. */
+  isGateway: boolean;
+}
+
 /** Limits the work for one request when few messages are wanted. */
 const SCAN_BYTES_MAX = 4 * 1_024 * 1_024;
 /** Limit on messages per batch. A gateway decodes a batch synchronously, which under `lattice serve` also blocks the broker. */

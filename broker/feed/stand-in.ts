@@ -7,6 +7,7 @@ import {
   clockEraSchema,
   extendLineage,
   type FeedCursor,
+  type FeedRequest,
   type FeedResult,
   feedCursorSchema,
   isForked,
@@ -18,8 +19,8 @@ import { serial } from '../../core/structures/index.ts';
 import type { BrokerState } from '../persistence/state/index.ts';
 import type { Copy, HeldCopies } from '../replication/index.ts';
 import { savedSpans, spansVersion } from './input-rules.ts';
-import type { Consumer, OriginRequest } from './origin.ts';
 import { FeedReader } from './reader.ts';
+import type { Consumer } from './scan.ts';
 
 export interface StandInOptions {
   site: string;
@@ -99,7 +100,7 @@ export class StandIn {
 
   /** Undefined without such a copy, and for other sites: the filters that the lost broker applied to them are not known here. */
   async answer(
-    request: Extract<OriginRequest, { type: 'state' | 'fetch' | 'commit' }>,
+    request: Extract<FeedRequest, { type: 'state' | 'fetch' | 'commit' }>,
     of: { broker: string; epoch: string },
     consumer: Consumer,
   ): Promise<FeedResult | undefined> {

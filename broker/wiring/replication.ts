@@ -1,17 +1,24 @@
 import { join } from 'node:path';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { BrokerHealth, Runs } from '../../core/protocol/index.ts';
+import type { Random } from '../../core/random/index.ts';
 import type { LogOptions } from '../../core/wal/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { FederationPort, LinkFederation, LinkPeer } from '../federation/index.ts';
 import { type BrokerStore, encodeChunks } from '../persistence/journal/index.ts';
 import type { StateLimits } from '../persistence/state/index.ts';
-import { beginRun, type HeldCopies, openCopyFolder, Replication } from '../replication/index.ts';
+import {
+  beginRun,
+  type CopyFolderOptions,
+  type HeldCopies,
+  openCopyFolder,
+  Replication,
+} from '../replication/index.ts';
 import type { FailoverParts, Rejoin } from '../session-failover/index.ts';
 import { SessionFailover } from '../session-failover/session-failover.ts';
-import type { BrokerDeps } from './broker-data.ts';
 
-interface ReplicationDeps extends BrokerDeps {
+interface ReplicationDeps extends Omit<CopyFolderOptions, 'directory' | 'journal'> {
+  random: Random;
   store: BrokerStore;
   logOptions: Omit<LogOptions, 'directory'>;
   bounds: StateLimits;

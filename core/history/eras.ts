@@ -1,10 +1,19 @@
-import { ROLLUP_BUCKET_MS } from '../protocol/index.ts';
+import { type NumberKind, ROLLUP_BUCKET_MS } from '../protocol/index.ts';
 import { bucketStart } from '../time/index.ts';
 import type { Calibration } from './consumption/index.ts';
-import type { MetricFacts } from './export.ts';
 import { clipped, type TimeRange } from './selection.ts';
 import type { Scan, Source } from './source.ts';
 import { type FieldRange, summariesOf } from './summaries.ts';
+
+export interface MetricFacts {
+  unit?: string | undefined;
+  /** The kind that the user or the device has stated. Default: guessed from the metric's name. */
+  kind?: NumberKind | undefined;
+  /** True if `kind` was itself guessed, so that the readings may contradict it. */
+  isGuess?: boolean | undefined;
+  /** The metric is a meter's total of both directions, and the meter has exported. */
+  includesExport?: true;
+}
 
 /** A period in which a metric's unit and kind stay the same. At a hub, a reinstalled site's metric may have several eras. */
 export interface Era extends TimeRange {

@@ -16,7 +16,7 @@ import { nextTurn } from '../structures/index.ts';
 import { type Calibration, type ConsumptionQuery, consumptionOf, risesLikeTotal } from './consumption/index.ts';
 import { type StoredMeter, storedSteps } from './consumption/stored.ts';
 import { type Billed, meterBillOf, type Price } from './costs/index.ts';
-import { type Era, hasReadings, sourceWithin } from './eras.ts';
+import { type Era, hasReadings, type MetricFacts, sourceWithin } from './eras.ts';
 import type { ExportEvent, ExportRow } from './events.ts';
 import { exportMeans, limitTotals } from './means/index.ts';
 import { KW_PER_UNIT } from './meters.ts';
@@ -44,16 +44,6 @@ export interface ExportRequest extends Selection {
   /** Reports how long each metric was above or below these values, in its own unit. Counters are then read as plain measurements. */
   above?: number | undefined;
   below?: number | undefined;
-}
-
-export interface MetricFacts {
-  unit?: string | undefined;
-  /** The kind that the user or the device has stated. Default: guessed from the metric's name. */
-  kind?: NumberKind | undefined;
-  /** True if `kind` was itself guessed, so that the readings may contradict it. */
-  isGuess?: boolean | undefined;
-  /** The metric is a meter's total of both directions, and the meter has exported. */
-  includesExport?: true;
 }
 
 export interface ExportSite {

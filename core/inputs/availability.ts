@@ -1,4 +1,5 @@
-import { type Report, type RoutedMessage, tryParse } from './decoder.ts';
+import { type RoutedMessage, tryParse } from './decoder.ts';
+import type { Report } from './fields.ts';
 
 type Availability = 'online' | 'offline';
 

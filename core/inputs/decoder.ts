@@ -1,8 +1,8 @@
 import { LatticeError } from '../errors/index.ts';
 import type { FieldIssue, InputMessage } from '../protocol/index.ts';
-import { isObject, type Observation, parsePayload } from '../protocol/index.ts';
+import { isObject, parsePayload } from '../protocol/index.ts';
 import type { Declarations } from './declarations.ts';
-import type { Field } from './fields.ts';
+import type { Report } from './fields.ts';
 
 export type Captures = Readonly<Record<string, string | undefined>>;
 
@@ -40,15 +40,6 @@ export interface RoutedMessage extends Pick<InputMessage, 'slice' | 'arrivedMs' 
   declaredFor?: (key: string) => Declarations;
   /** Decoder state that is local to this process, and may be evicted at any time. */
   recent: Pick<Declarations, 'get' | 'set'>;
-}
-
-export interface Report extends Omit<Observation, 'input'> {
-  /** The decoded fields. storeFields converts them to `values` once their stored names are assigned. */
-  fields?: readonly Field[] | undefined;
-  /** Set if the device has just sent this reading on a different topic. The copy is dropped, unless a `refine` rule matches its topic. */
-  isCopy?: true;
-  /** For a device that was renamed at its bridge: the topics whose `refine` rules apply, best first. */
-  topics?: string[];
 }
 
 /** Returns [] for a message that carries no readings. Throws a LatticeError for an invalid one. */

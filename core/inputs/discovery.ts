@@ -1,8 +1,9 @@
 import type { InputMessage } from '../protocol/index.ts';
 import type { InputsConfig } from './config.ts';
-import type { Report, RoutedMessage } from './decoder.ts';
+import type { RoutedMessage } from './decoder.ts';
 import { declareEntities } from './decoders/homeassistant/declare.ts';
 import { decodeAnnounced } from './decoders/homeassistant/decode.ts';
+import type { Report } from './fields.ts';
 import { compilePattern } from './pattern.ts';
 import { createInputRouter, type InputRoute, type InputRouter } from './router.ts';
 

@@ -1,6 +1,12 @@
 import { LatticeError } from '../errors/index.ts';
-import { converterOf, type FieldRole, fieldName, PAYLOAD_LIMITS, standardUnit } from '../protocol/index.ts';
-import type { Report } from './decoder.ts';
+import {
+  converterOf,
+  type FieldRole,
+  fieldName,
+  type Observation,
+  PAYLOAD_LIMITS,
+  standardUnit,
+} from '../protocol/index.ts';
 
 export interface Field {
   /** The field's name in the payload; nested names are joined with dots. */
@@ -111,6 +117,15 @@ export function mapFields(fields: readonly Field[], table: Quantities): Field[] 
     const known = table.get(field.source);
     return known === undefined ? field : { ...field, name: known[0], unit: known[1] };
   });
+}
+
+export interface Report extends Omit<Observation, 'input'> {
+  /** The decoded fields. storeFields converts them to `values` once their stored names are assigned. */
+  fields?: readonly Field[] | undefined;
+  /** Set if the device has just sent this reading on a different topic. The copy is dropped, unless a `refine` rule matches its topic. */
+  isCopy?: true;
+  /** For a device that was renamed at its bridge: the topics whose `refine` rules apply, best first. */
+  topics?: string[];
 }
 
 /** One report, or none without fields or issues. The fields get their stored names afterwards; see names.ts. */

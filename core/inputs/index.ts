@@ -29,14 +29,8 @@ export {
   explanationSchema,
   inputNameOf,
 } from './explain.ts';
-export {
-  HTTP_KIND_NAMES,
-  HTTP_KINDS,
-  type HttpKind,
-  type HttpKindName,
-  isHttpKind,
-  type Upload,
-} from './http/kinds.ts';
+export { HTTP_KIND_NAMES, HTTP_KINDS, type HttpKind, type HttpKindName, isHttpKind } from './http/kinds.ts';
+export type { Upload } from './http/messages.ts';
 export { createInputs, PAYLOAD_RULES } from './inputs.ts';
 export { hearsPassersBy } from './passers-by.ts';
 export { liveTarget } from './recorded-fields.ts';

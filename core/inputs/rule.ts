@@ -37,9 +37,9 @@ import { isThousandfold } from '../units/assumed.ts';
 import { unpack } from './codec/unpack.ts';
 import { BINARY_FORMATS, type InputRule } from './config.ts';
 import type { Access } from './declarations.ts';
-import { asObject, asText, type Report, type RoutedMessage } from './decoder.ts';
+import { asObject, asText, type RoutedMessage } from './decoder.ts';
 import { readingsOf } from './decoders/lorawan/measurements.ts';
-import { type Field, leavesOf, reportOf } from './fields.ts';
+import { type Field, leavesOf, type Report, reportOf } from './fields.ts';
 import { fillTemplate, placeholdersOf, wildcardLevels } from './pattern.ts';
 import { unmatchedOptions } from './unmatched.ts';
 

@@ -11,15 +11,7 @@ import { addressOf, httpUrlOf, type MeshLayout, networkOf, usesTls } from './lay
 import { LOOPBACK } from './network.ts';
 import type { MeshSecrets } from './secrets.ts';
 import { accessTokenOf, siteDirOf } from './secrets.ts';
-
-export type ProcessKind = 'store' | 'broker' | 'gateway' | 'console' | 'shim';
-
-export interface ProcessConfig {
-  /** Also names the process's configuration file and log. */
-  name: string;
-  kind: ProcessKind;
-  config: Record<string, unknown>;
-}
+import type { ProcessConfig } from './settings.ts';
 
 /** The most Raft voters; more would slow every commit for little extra safety. */
 const VOTERS_MAX = 7;

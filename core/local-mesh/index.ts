@@ -8,17 +8,7 @@ export {
   withLaterUsers,
 } from './built-in-users.ts';
 export { certificateRenewer } from './certificates.ts';
-export {
-  accountsOf,
-  brokerUrlsOf,
-  configFile,
-  meshConfigs,
-  type ProcessConfig,
-  type ProcessKind,
-  shimConfig,
-  tlsOf,
-  writeConfig,
-} from './configs.ts';
+export { accountsOf, brokerUrlsOf, configFile, meshConfigs, shimConfig, tlsOf, writeConfig } from './configs.ts';
 export { COORDINATOR_DRIVERS, COORDINATORS, type CoordinatorDriver, coordinatorIn } from './coordinators.ts';
 export { DEMO_HISTORY_MARK, demoCreatedMs } from './demo-history.ts';
 export {
@@ -92,6 +82,8 @@ export {
   listenHostOf,
   loadSettings,
   merged,
+  type ProcessConfig,
+  type ProcessKind,
   readSettings,
   type SettingsFile,
   tlsSettingsOf,

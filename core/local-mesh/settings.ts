@@ -6,7 +6,6 @@ import { LatticeError } from '../errors/index.ts';
 import { keyFor } from '../files/index.ts';
 import { inputsSchema } from '../inputs/index.ts';
 import { type TlsSettings, tlsSettingsSchema } from '../tls/index.ts';
-import type { ProcessConfig } from './configs.ts';
 import { SETTINGS_MIRROR } from './mirrors.ts';
 import { readEngines, type SavedEngines } from './saved-engines.ts';
 
@@ -20,6 +19,15 @@ const settingsSchema = z
       .refine((section) => !('inputs' in section), 'move inputs to the top level; brokers and gateways share it')
       .refine((section) => !('tls' in section), 'move tls to the top level; all parts share it'),
   );
+
+export type ProcessKind = 'store' | 'broker' | 'gateway' | 'console' | 'shim';
+
+export interface ProcessConfig {
+  /** Also names the process's configuration file and log. */
+  name: string;
+  kind: ProcessKind;
+  config: Record<string, unknown>;
+}
 
 export interface SettingsFile {
   file: string;

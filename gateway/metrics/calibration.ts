@@ -7,7 +7,21 @@ import {
   rescalesMarker,
 } from '../../core/protocol/index.ts';
 import { Column, FLAGS, interned, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
-import type { MetricSettings, Period } from './settings.ts';
+
+/** A device's settings by metric, for the receive times from `fromMs` to before `untilMs`. Any change replaces the object, and empties its range. */
+export interface Period {
+  readonly fromMs: number;
+  untilMs: number;
+  readonly settings: ReadonlyMap<string, MetricSetting>;
+  /** When each metric's setting last changed. */
+  readonly sinceMs: ReadonlyMap<string, number>;
+  /** Whether `settings` includes a change that is dated in the future, as happens after the clock was set back. */
+  readonly isEarly?: boolean;
+}
+
+interface Periods {
+  at(key: string, atMs: number, last?: Period): Period | undefined;
+}
 
 /** Results are rounded to this many significant digits of the larger operand, so that 21.7 - 0.7 is 21. */
 const DIGITS = 12;
@@ -58,9 +72,9 @@ const PROGRAM = new Column<Shape, Program>(Shape);
 
 /** Applies each metric's scale, offset and valid range, and keeps the raw value of each metric that it changes. */
 export class Calibration implements Stage {
-  readonly #settings: () => Pick<MetricSettings, 'at'> | undefined;
+  readonly #settings: () => Periods | undefined;
 
-  constructor(settings: () => Pick<MetricSettings, 'at'> | undefined) {
+  constructor(settings: () => Periods | undefined) {
     this.#settings = settings;
   }
 

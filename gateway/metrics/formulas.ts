@@ -1,8 +1,9 @@
 import { type Expression, evaluate, parseExpression, type Value } from '../../core/expression/index.ts';
 import { isRescaled, type MetricSetting } from '../../core/protocol/index.ts';
+import type { Period } from './calibration.ts';
 import { calibrated } from './calibration.ts';
 import { type Input, inputOf } from './samples.ts';
-import type { MetricSettings, Period } from './settings.ts';
+import type { MetricSettings } from './settings.ts';
 
 export interface Formula {
   output: Input;

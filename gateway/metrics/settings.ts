@@ -9,7 +9,7 @@ import {
 } from '../../core/protocol/index.ts';
 import { type Clock, DAY_MS, delay } from '../../core/time/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
-import { calibrated } from './calibration.ts';
+import { calibrated, type Period } from './calibration.ts';
 import type { Input } from './samples.ts';
 
 /*
@@ -30,16 +30,6 @@ const TIMEOUT_MS = { disk: 10_000, peers: 5_000 };
 /** A cleared option is remembered this long, for messages that are read late. */
 const CLEARED_AGE_MS_MAX = 30 * DAY_MS;
 
-/** A device's settings by metric, for the receive times from `fromMs` to before `untilMs`. Any change replaces the object, and empties its range. */
-export interface Period {
-  readonly fromMs: number;
-  untilMs: number;
-  readonly settings: ReadonlyMap<string, MetricSetting>;
-  /** When each metric's setting last changed. */
-  readonly sinceMs: ReadonlyMap<string, number>;
-  /** Whether `settings` includes a change that is dated in the future, as happens after the clock was set back. */
-  readonly isEarly?: boolean;
-}
 const NOT_READ: Period = { fromMs: 0, untilMs: Number.NEGATIVE_INFINITY, settings: new Map(), sinceMs: new Map() };
 
 export type DeviceChange = [key: string, metric: string, change: MetricChange];

@@ -1,15 +1,19 @@
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import type { PolicyRecord, SeriesRecord } from './catalogue/index.ts';
+import type { Catalogue, PolicyRecord, SeriesRecord } from './catalogue/index.ts';
 import { toTimeNs } from './era.ts';
 import { readingsBehind } from './horizon.ts';
 import type { Change } from './journal/record.ts';
 import type { Points } from './points.ts';
-import type { StoreState } from './state.ts';
 
 /** Series checked between yields to the event loop. */
 const TURN_SERIES = 500;
 const NS_PER_MS = 1_000_000n;
 const LATEST_NS = 2n ** 63n - 1n;
+
+interface Stored {
+  catalogue: Catalogue;
+  points: Points;
+}
 
 export interface ExpiredSeriesOptions {
   nowNs(policy: PolicyRecord): bigint;
@@ -20,7 +24,7 @@ export interface ExpiredSeriesOptions {
 
 /** Drops series whose last point has expired, so that device churn does not fill the store with series keys. */
 export async function dropExpiredSeries(
-  { catalogue, points }: StoreState,
+  { catalogue, points }: Stored,
   { nowNs, isClosed, change }: ExpiredSeriesOptions,
 ): Promise<void> {
   const policies = [...catalogue.databases.values()].flatMap((database) => [...database.policies.values()]);
@@ -45,7 +49,7 @@ export async function dropExpiredSeries(
 }
 
 /** Counts the series of readings and their rollups that have no point since `sinceMs`. */
-export function countIdleSeries({ catalogue, points }: StoreState, sinceMs: number): number {
+export function countIdleSeries({ catalogue, points }: Stored, sinceMs: number): number {
   const sinceNs = BigInt(Math.round(sinceMs)) * NS_PER_MS;
   let count = 0;
   for (const { policies } of catalogue.databases.values())

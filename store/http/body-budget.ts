@@ -1,7 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Quota } from '../../core/structures/index.ts';
+import type { WriteAnswer } from './errors.ts';
 import { sendError } from './errors.ts';
-import type { WriteAnswer } from './write.ts';
 
 export const BUSY = {
   status: 503,

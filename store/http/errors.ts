@@ -1,6 +1,13 @@
 import type { FastifyReply } from 'fastify';
 import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
 
+/** Status 204 if everything was stored, otherwise an error. */
+export interface WriteAnswer {
+  status: number;
+  message?: string;
+  code?: ErrorCode;
+}
+
 /** Sends an error as InfluxDB does, in both the body and a header. `code` is a Lattice extension. */
 export function sendError(reply: FastifyReply, status: number, message: string, code?: ErrorCode): FastifyReply {
   return reply

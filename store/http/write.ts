@@ -1,6 +1,5 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteShorthandOptionsWithHandler } from 'fastify';
 import type { Identity } from '../../core/auth/index.ts';
-import type { ErrorCode } from '../../core/errors/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { INVALID_UTF8 } from '../../core/line-protocol/index.ts';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
@@ -9,17 +8,10 @@ import { authenticate, mayDo } from './auth.ts';
 import { BodyError, unpack } from './body.ts';
 import type { BodyBudget } from './body-budget.ts';
 import type { StoreAppDeps } from './deps.ts';
-import { messageFor, sendError, statusOf } from './errors.ts';
+import { messageFor, sendError, statusOf, type WriteAnswer } from './errors.ts';
 import { parametersOf, unitNs } from './parameters.ts';
 
 export type WriteTarget = Pick<WriteRequest, 'database' | 'policy' | 'stampUnitNs'>;
-
-/** Status 204 if everything was stored, otherwise an error. */
-export interface WriteAnswer {
-  status: number;
-  message?: string;
-  code?: ErrorCode;
-}
 
 /**
  * POST /write?db=&rp=&precision= and /api/v2/write?bucket=&precision=. Responds 204 once all lines are synced, or 400 if some

@@ -4,7 +4,7 @@ import { largeStore } from '../../cli/clients/store-size.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
 import type { MeasurementRecord } from '../../store/engine/catalogue/index.ts';
-import { SeriesRecord } from '../../store/engine/catalogue/series-record.ts';
+import { SeriesRecord } from '../../store/engine/catalogue/records.ts';
 import { ChunkFile } from '../../store/engine/chunks/index.ts';
 import { ask, PASSWORD, startEmbedded, type TestServer, USERNAME } from './servers.ts';
 

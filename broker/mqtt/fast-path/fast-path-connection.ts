@@ -1,13 +1,14 @@
 import { isKey } from '../../../core/bytes/index.ts';
 import { FIRST_RECEIVED } from '../../../core/protocol/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
+import type { FeedRecorder, InputRules } from '../../feed/index.ts';
 import { NO_SHARD, type ReceiptContext } from '../../persistence/state/index.ts';
 import { findProperty, PROPERTY, propertiesEnd, varintEnd } from '../../properties/index.ts';
 import { TOPIC_BYTES_MAX } from '../auth/index.ts';
-import type { Connection, FastPathHandler } from '../server/index.ts';
+import type { Connection, DeviceObserver, FastPathHandler } from '../server/index.ts';
 import { checkProperties, type PacketInterceptor, type StrictStream, topicNameFault } from '../validation/index.ts';
-import type { FastPath } from './fast-path.ts';
 import { acknowledgeNow } from './quick-ack.ts';
-import type { Route } from './route-table.ts';
+import type { Route, RouteTable } from './route-table.ts';
 
 const PUBLISH_QOS_0 = 0x30;
 const PUBLISH_QOS_1 = 0x32;
@@ -15,6 +16,31 @@ const PUBLISH_QOS_1_DUP = 0x3a;
 const PUBACK = 0x40;
 const PINGREQ = 0xc0;
 const PINGRESP = Uint8Array.of(0xd0, 0);
+
+/** Takes the PUBLISH at [start, end), whose topic ends at `topicEnd`. False leaves it to the slow path. */
+type Take = (
+  from: FastPathConnection,
+  route: Route,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  topicEnd: number,
+) => boolean;
+
+/** The part of the fast path that all connections share. */
+interface SharedPath {
+  readonly commandTopic: string;
+  readonly routes: RouteTable;
+  readonly recorder: FeedRecorder;
+  readonly inputs: InputRules;
+  readonly observer: DeviceObserver;
+  readonly clock: Clock;
+  takeDurable: Take;
+  routeVolatile: Take;
+  isShared(topic: string): boolean;
+  chunkDone(): void;
+  mayKeepReading(handler: FastPathConnection): boolean;
+}
 
 let grants = 0;
 
@@ -25,7 +51,7 @@ let grants = 0;
 export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   readonly connection: Connection;
   readonly stream: StrictStream;
-  readonly #fastPath: FastPath;
+  readonly #fastPath: SharedPath;
   /** The number of this client's packets that Aedes (the slow path) is still handling. Starts at 1, for CONNECT. */
   #slow = 1;
   #lastRoute: Route | undefined;
@@ -46,7 +72,7 @@ export class FastPathConnection implements PacketInterceptor, FastPathHandler {
   #account = '';
   #receiptContext: ReceiptContext | undefined;
 
-  constructor(fastPath: FastPath, connection: Connection, stream: StrictStream) {
+  constructor(fastPath: SharedPath, connection: Connection, stream: StrictStream) {
     this.#fastPath = fastPath;
     this.connection = connection;
     this.stream = stream;

@@ -1,9 +1,20 @@
 import type { Duplex } from 'node:stream';
 import type { Aedes, Client, PublishPacket } from 'aedes';
 import type { Packet, Parser } from 'mqtt-packet';
-import type { WillPacket } from '../../persistence/state/index.ts';
-import type { Connection } from './connection.ts';
-import type { IncomingPacket } from './ingress.ts';
+import type { Qos, WillPacket } from '../../persistence/state/index.ts';
+import type { MessageProperties } from '../../properties/index.ts';
+
+/** A PUBLISH or will, as passed by Aedes. */
+export interface IncomingPacket {
+  topic: string;
+  payload: Buffer;
+  qos: Qos;
+  retain: boolean;
+  messageId?: number | undefined;
+  properties?: MessageProperties | undefined;
+  /** The timestamp of a retained will that must not replace newer messages. */
+  stampMs?: number | undefined;
+}
 
 /** Aedes rejects `properties` that it cannot read, so a PUBLISH passes through it with the encoded ones in `forwarded`. */
 export type PassingPublish = IncomingPacket & { forwarded?: IncomingPacket['properties'] };
@@ -13,7 +24,8 @@ export type ClientWill = WillPacket & { payload: Buffer };
 /** Aedes client internals missing from its published types. Valid for the pinned version. */
 export interface AedesClient
   extends Omit<Client, 'disconnect' | 'clean' | 'connecting' | 'connected' | 'version' | 'id'> {
-  connection: Connection | undefined;
+  /** The broker's own state of this client; see `Connections`. */
+  connection: object | undefined;
   id: string;
   connecting: boolean;
   connected: boolean;

@@ -122,7 +122,7 @@ export class Connections {
   }
 
   of(client: object): Connection | undefined {
-    return (client as Partial<AedesClient>).connection;
+    return (client as { connection?: Connection }).connection;
   }
 
   /** Throws INTERNAL for an unknown client. */

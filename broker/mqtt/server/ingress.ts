@@ -38,24 +38,13 @@ import { appended, type MessageProperties, receivedAt } from '../../properties/i
 import { topicFault } from '../auth/index.ts';
 import type { ShareRouter } from '../shared-subscriptions/index.ts';
 import { skippedBytes } from '../validation/index.ts';
+import type { IncomingPacket } from './aedes-types.ts';
 import type { Connection } from './connection.ts';
 import type { DeviceObserver } from './device-observer.ts';
 import type { HeldConnections } from './held-connections.ts';
 import type { MessageRouter } from './message-router.ts';
 import { PendingRetained } from './pending-retained.ts';
 import { RetainedStamps } from './retained-stamps.ts';
-
-/** A PUBLISH or will, as passed by Aedes. */
-export interface IncomingPacket {
-  topic: string;
-  payload: Buffer;
-  qos: Qos;
-  retain: boolean;
-  messageId?: number | undefined;
-  properties?: MessageProperties | undefined;
-  /** The timestamp of a retained will that must not replace newer messages. */
-  stampMs?: number | undefined;
-}
 
 /** A message imported by a bridge, with its local topic. */
 export interface BridgedMessage {

@@ -89,7 +89,8 @@ export class MqttServer {
     this.#options = options;
     const { config, store, messageRouter, log, clock } = options;
     const throttled = new ThrottledLog(log, clock);
-    const connections = () => Object.values(this.#aedes.clients).flatMap((client) => client?.connection ?? []);
+    const connections = () =>
+      Object.values(this.#aedes.clients).flatMap((client) => (client?.connection as Connection | undefined) ?? []);
     const switches = new SwitchConnections({
       ...options,
       connections,

@@ -12,9 +12,9 @@ import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type Session, volatileMessage } from '../../persistence/state/index.ts';
 import { REASON } from '../validation/index.ts';
+import type { IncomingPacket } from './aedes-types.ts';
 import type { Connection } from './connection.ts';
 import type { HeldConnections } from './held-connections.ts';
-import type { IncomingPacket } from './ingress.ts';
 import type { MessageRouter } from './message-router.ts';
 import { disconnect } from './replies.ts';
 

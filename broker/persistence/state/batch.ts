@@ -2,7 +2,14 @@ import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { type MessageProperties, PROPERTIES_MARKER, readProperties, writeProperties } from '../../properties/index.ts';
 import type { Qos } from './message.ts';
 import { isFeedOnly, NO_SHARD, RECEIPTS_VERSION, readPacket, receiveTimesOf, shardsOf } from './receipts.ts';
-import type { LinkOrigin } from './records.ts';
+
+/** A message's position in a peer's journal. `previous` is the last position that this broker had accepted or was writing. */
+export interface LinkOrigin {
+  peer: string;
+  incarnation: string;
+  position: number;
+  previous: number;
+}
 
 /**
  * A journal record with many messages. Numbers are big-endian. Encodings:
@@ -58,8 +65,6 @@ export interface ShareTarget {
 
 export const PACKETS_VERSION = 2;
 export const BATCH_VERSION = 3;
-/** A message's sequence combines its record's position with an index below this limit. */
-export const BATCH_MESSAGES_MAX = 4_096;
 /** A soft limit: a larger message gets its own batch. */
 export const BATCH_BYTES_MAX = 64 * 1_024;
 

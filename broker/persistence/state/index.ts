@@ -2,9 +2,9 @@ export { originOf } from './adoption.ts';
 export type { Applied } from './applied.ts';
 export {
   BATCH_BYTES_MAX,
-  BATCH_MESSAGES_MAX,
   type BatchMessage,
   type BatchRecord,
+  type LinkOrigin,
   messageBytesMax,
   type ShareTarget,
 } from './batch.ts';
@@ -13,6 +13,7 @@ export { fingerprintOf, isRetransmission, movedDigest } from './fingerprint.ts';
 export { IngestedCursor } from './ingested.ts';
 export { formerPeer } from './intake.ts';
 export {
+  BATCH_MESSAGES_MAX,
   createDelivery,
   type Delivery,
   type DeliveryId,
@@ -52,7 +53,6 @@ export {
   type BrokerRecord,
   decodeRecord,
   encodeRecord,
-  type LinkOrigin,
   type PublishRecord,
   type Sequences,
   type SessionExpiry,

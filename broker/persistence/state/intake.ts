@@ -1,12 +1,12 @@
 import { TRANSIT_MS_MAX, takeReceiveTime } from '../../properties/index.ts';
 import { isIngestedMeshTopic } from '../../topic-filters/index.ts';
 import { type Applied, isApplied } from './applied.ts';
-import { BATCH_MESSAGES_MAX, type BatchRecord } from './batch.ts';
+import type { BatchRecord, LinkOrigin } from './batch.ts';
 import type { Distribution } from './distribution.ts';
 import { fingerprintOf } from './fingerprint.ts';
 import type { LastMessage, LastMessages } from './last-messages.ts';
-import { type Message, type MessageMarks, ownBytes } from './message.ts';
-import { type BrokerRecord, type LinkOrigin, type PublishRecord, receivedMsOf } from './records.ts';
+import { BATCH_MESSAGES_MAX, type Message, type MessageMarks, ownBytes } from './message.ts';
+import { type BrokerRecord, type PublishRecord, receivedMsOf } from './records.ts';
 import type { RetainedStore } from './retained-store.ts';
 import type { Session } from './session.ts';
 import type { Wills } from './wills.ts';

@@ -1,6 +1,5 @@
 import { shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
 import { encodedBytes, type MessageProperties, type TimeKind } from '../../properties/index.ts';
-import { BATCH_MESSAGES_MAX } from './batch.ts';
 
 export type Qos = 0 | 1 | 2;
 
@@ -135,6 +134,9 @@ export function createDelivery(id: DeliveryId, message: Message, topic: string, 
     identity: undefined,
   };
 }
+
+/** A message's sequence combines its record's position with an index below this limit. */
+export const BATCH_MESSAGES_MAX = 4_096;
 
 /** Unique among this broker's messages within one incarnation. */
 export function sequenceOf({ position, index = 0 }: Pick<Message, 'position' | 'index'>): number {

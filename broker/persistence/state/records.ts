@@ -2,16 +2,17 @@ import { LatticeError, unsupportedFormat } from '../../../core/errors/index.ts';
 import { jsonFields, unknownKind, unknownVersion } from '../../../core/files/index.ts';
 import type { MessageProperties } from '../../properties/index.ts';
 import {
-  BATCH_MESSAGES_MAX,
   BATCH_VERSION,
   type BatchRecord,
   decodeBatch,
   encodeBatch,
+  type LinkOrigin,
   PACKETS_VERSION,
   type ShareTarget,
 } from './batch.ts';
 import type { FeedRecord } from './feed-state.ts';
 import type { DeliveryId, Qos } from './message.ts';
+import { BATCH_MESSAGES_MAX } from './message.ts';
 import { RECEIPTS_VERSION, type Receipt } from './receipts.ts';
 import type { StampsPutBack } from './retained-store.ts';
 
@@ -49,14 +50,6 @@ export interface PublishRecord {
 }
 
 export const receivedMsOf = ({ receipt, stampMs }: PublishRecord): number => receipt?.receivedMs ?? stampMs;
-
-/** A message's position in a peer's journal. `previous` is the last position that this broker had accepted or was writing. */
-export interface LinkOrigin {
-  peer: string;
-  incarnation: string;
-  position: number;
-  previous: number;
-}
 
 /** For each broker's journal (`broker/incarnation`), a sequence of its messages; see sequenceOf. */
 export type Sequences = Record<string, number>;

@@ -3,8 +3,9 @@ import { amount, meshOptions } from '../../../core/command/options.ts';
 import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
+import type { Format } from './export.ts';
 
-export const FORMATS = ['csv', 'ndjson', 'parquet', 'table'] as const;
+const FORMATS: Format[] = ['csv', 'ndjson', 'parquet', 'table'];
 
 function exportOptions(command: Command, every: string, format: string): Command {
   return meshOptions(selectionOptions(command))

@@ -13,11 +13,10 @@ import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { pointToOtherSites } from '../../clients/other-sites.ts';
 import { printJson, shutdownSignal } from '../../clients/site.ts';
-import type { FORMATS } from './export-command.ts';
 import { openSink, type Sink } from './sink.ts';
 import { tableEncoder } from './table.ts';
 
-type Format = (typeof FORMATS)[number];
+export type Format = 'csv' | 'ndjson' | 'parquet' | 'table';
 export interface ExportOptions extends history.ExportRequest {
   data: string;
   json: boolean;

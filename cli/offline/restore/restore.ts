@@ -22,11 +22,10 @@ import {
   readRecoveryKey,
   remoteFolderOf,
 } from '../../../gateway/jobs/backups/index.ts';
-import { type BackupRecord, readArchive, whileRoom } from '../../../server/backup/archive.ts';
+import { type BackupRecord, readArchive, sealKeyIdOf, whileRoom } from '../../../server/backup/archive.ts';
 import { fillEmptyFolder } from '../../../server/backup/restore/data-folder.ts';
 import { rebuildFolder } from '../../../server/backup/restore/rebuild.ts';
 import { restoreStore } from '../../../server/backup/restore/store.ts';
-import { sealKeyIdOf } from '../../../server/backup/sealed.ts';
 import { chooseSnapshot, openRepository } from '../../../server/backup/snapshots/choose.ts';
 import { bytesOf, refsOf } from '../../../server/backup/snapshots/manifest.ts';
 import { type ReadOptions, SnapshotReader } from '../../../server/backup/snapshots/reader.ts';

@@ -1,8 +1,8 @@
 import type { Summary } from '../aggregate.ts';
 import { type Periods, QUARTER_MS } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
-import type { Usage } from './counter.ts';
 import type { Consumption, OnShare, Usages } from './totals.ts';
+import type { Usage } from './window.ts';
 
 /** A reading over this many times the largest so far is flagged: it may be an error code or a meter's total, not one interval's usage. */
 const STEEP = 100;

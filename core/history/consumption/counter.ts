@@ -7,9 +7,9 @@
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
 import { type Glitch, glitchAtFall, glitchAtLeap, jitterMax, type Outlook, type Surroundings } from './glitches.ts';
-import { doubtOf, mergeDoubts, type Verdict, verdictAround, verdictOfLevel } from './kind-check.ts';
+import { doubtOf, mergeDoubts, verdictAround, verdictOfLevel } from './kind-check.ts';
 import { isLikePrevious, readStep } from './steps.ts';
-import { type Tail, tailOf } from './tail.ts';
+import { type CounterOptions, type Tail, tailOf } from './tail.ts';
 import {
   AHEAD_READINGS,
   type Doubt,
@@ -21,28 +21,11 @@ import {
   ROUNDING,
   type Sample,
   stepAhead,
+  type Usage,
   usualChange,
+  type Verdict,
   WINDOW,
 } from './window.ts';
-
-/** An amount that was consumed evenly between two times. Each starts where the previous one ended. */
-export interface Usage extends TimeRange, Pick<Sample, 'factor' | 'note'> {
-  /** Negative for a net meter's export. */
-  amount: number;
-  verdict?: Verdict;
-  /** For a net meter: whether the time between these two readings was much longer than between the previous two. */
-  isLate?: boolean;
-  /** Whether this is the sum of several short usages within one quarter hour; see day-steps.ts. */
-  isMerged?: boolean;
-}
-
-export interface CounterOptions {
-  /** For a total that restarts every day: the site's days. */
-  days?: Pick<Periods, 'at'> | undefined;
-  isNet?: boolean | undefined;
-  /** The calibration factor by which the meter's raw values were multiplied. Needed to find the value at which it rolls over. */
-  scale?: number | undefined;
-}
 
 /** A daily total that was silent this long across midnight has restarted, even if it is higher than before. */
 const OVERNIGHT_MS = 6 * 3_600_000;

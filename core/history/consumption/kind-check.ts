@@ -2,16 +2,10 @@
  * Checks that a metric behaves like a running total, which falls only rarely and by a lot, as in a reset. Frequent small falls suggest
  * another kind: consumption per interval ("amounts"), or a net meter, which runs backwards during export.
  */
+
 import type { Glitch } from './glitches.ts';
 import { isNearZero } from './steps.ts';
-import { type Doubt, isCollapse, isInWindow, type Point, type Sample } from './window.ts';
-
-/**
- * How strongly a metric's readings suggest that it is not a running total. `unlikely` is enough to reject a guess from the metric's name.
- * `falling` is stronger, and also contradicts a user or device that declared it a total. `unproven` means that the readings could be either
- * a total or amounts per interval.
- */
-export type Verdict = 'unlikely' | 'falling' | 'unproven' | undefined;
+import { type Doubt, isCollapse, isInWindow, type Point, type Sample, type Verdict } from './window.ts';
 
 /**
  * The verdict is `unlikely` once the suspicious falls around a reading have a combined weight (a score from `doubtOf`) of WEIGHT_MIN, and

@@ -5,9 +5,8 @@
  */
 import { bucketStart, DAY_MS, HOUR_MS, MINUTE_MS } from '../../time/index.ts';
 import { GAP_MS_MIN, GAP_PAUSES } from '../means/holds.ts';
-import type { Usage } from './counter.ts';
 import { type Calibration, calibrationAt, calibrationOf, intendedScale, type TotalPages } from './totals.ts';
-import type { Note } from './window.ts';
+import type { Note, Usage } from './window.ts';
 
 const PAUSE_MS_MAX = 25 * HOUR_MS;
 /** The usual pause is learned from this many hours with readings, within this time. */

@@ -5,10 +5,11 @@
  */
 
 import { DAY_MS } from '../../time/units.ts';
-import type { CounterOptions, Usage } from './counter.ts';
+import type { Periods } from '../periods.ts';
 import { LEAP, type Outlook } from './glitches.ts';
 import { isAboveDoubt, netFallMax } from './kind-check.ts';
 import { isFinal, STEEP } from './steps.ts';
+import type { Usage } from './window.ts';
 import { isInWindow, type Point, type Sample, WINDOW } from './window.ts';
 
 const STRETCH_POINTS = WINDOW.readingsMax / 10;
@@ -22,6 +23,14 @@ interface Stretch {
   points: number;
   sum: number;
   largest: number[];
+}
+
+export interface CounterOptions {
+  /** For a total that restarts every day: the site's days. */
+  days?: Pick<Periods, 'at'> | undefined;
+  isNet?: boolean | undefined;
+  /** The calibration factor by which the meter's raw values were multiplied. Needed to find the value at which it rolls over. */
+  scale?: number | undefined;
 }
 
 /** A summary of a meter's recent readings, from which counting its consumption can resume. It can be stored as JSON. */

@@ -4,9 +4,9 @@ import { DAY_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
-import { Counter, type CounterOptions, type Usage } from './counter.ts';
-import { appendTo, type Tail } from './tail.ts';
-import type { Sample } from './window.ts';
+import { Counter } from './counter.ts';
+import { appendTo, type CounterOptions, type Tail } from './tail.ts';
+import type { Sample, Usage } from './window.ts';
 
 /**
  * If two readings are further apart than this, `onShare` gets each period's consumption with a time range of zero length. Otherwise a

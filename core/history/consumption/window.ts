@@ -1,3 +1,5 @@
+import type { TimeRange } from '../selection.ts';
+
 /*
  * A window is the readings around one reading of a meter, and a step is the change between two successive readings. Thresholds are relative
  * to the window's steps, so they work in any unit.
@@ -31,6 +33,24 @@ export interface Doubt {
   weight: number;
   size: number;
   descent: number;
+}
+
+/**
+ * How strongly a metric's readings suggest that it is not a running total. `unlikely` is enough to reject a guess from the metric's name.
+ * `falling` is stronger, and also contradicts a user or device that declared it a total. `unproven` means that the readings could be either
+ * a total or amounts per interval.
+ */
+export type Verdict = 'unlikely' | 'falling' | 'unproven' | undefined;
+
+/** An amount that was consumed evenly between two times. Each starts where the previous one ended. */
+export interface Usage extends TimeRange, Pick<Sample, 'factor' | 'note'> {
+  /** Negative for a net meter's export. */
+  amount: number;
+  verdict?: Verdict;
+  /** For a net meter: whether the time between these two readings was much longer than between the previous two. */
+  isLate?: boolean;
+  /** Whether this is the sum of several short usages within one quarter hour; see day-steps.ts. */
+  isMerged?: boolean;
 }
 
 /**

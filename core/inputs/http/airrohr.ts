@@ -2,7 +2,7 @@ import { LatticeError } from '../../errors/index.ts';
 import { convertUnit, parseValue } from '../../protocol/index.ts';
 import { asObject, asText, parseObject } from '../decoder.ts';
 import { quantities } from '../fields.ts';
-import type { Translation, Upload } from './kinds.ts';
+import type { Translation, Upload } from './messages.ts';
 import { payloadOf, stateMessage } from './messages.ts';
 
 /* Reads the "custom API" request of https://github.com/opendata-stuttgart/sensors-software (airrohr-firmware.ino). */

@@ -1,8 +1,8 @@
 import { LatticeError } from '../../errors/index.ts';
 import { isObject, parsePairs, parsePayload, parseValue } from '../../protocol/index.ts';
 import { type JsonObject, tryParse } from '../decoder.ts';
-import type { Translation, Upload } from './kinds.ts';
 import { isLineProtocol, linePayloads } from './lines.ts';
+import type { Translation, Upload } from './messages.ts';
 import { payloadOf, stateMessage } from './messages.ts';
 
 const FORM = /^[^\s=&,]+=[^\n]*$/;

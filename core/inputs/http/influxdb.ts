@@ -4,8 +4,8 @@ import { deviceId, MEASUREMENTS, PAYLOAD_LIMITS, READING_LIMITS } from '../../pr
 import { isEntityField } from '../decoders/influxdb/entity.ts';
 import { isEntity, plainTags } from '../decoders/influxdb/tags.ts';
 import { influxTopic } from '../decoders/influxdb/topic.ts';
-import type { Translation, Upload } from './kinds.ts';
 import { type Point, readPoints } from './lines.ts';
+import type { Translation, Upload } from './messages.ts';
 
 /** Leaves room in a message for the device's name, which is made of a point's tags. */
 const POINTS_BYTES_MAX = READING_LIMITS.payloadBytesMax / 2 - 100;

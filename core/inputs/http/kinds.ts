@@ -1,26 +1,5 @@
-import type { LatticeError } from '../../errors/index.ts';
 import { chirpstack, ttn } from '../decoders/lorawan/index.ts';
-
-/** An authenticated request, without its token. */
-export interface Upload {
-  site: string;
-  device: string;
-  /** Still URL-encoded. */
-  query: string;
-  body: Buffer;
-  receivedMs: number;
-  /** A few short texts that are stored for the device if the reader changes them. */
-  memory: Record<string, string>;
-}
-
-export interface Translation {
-  /** MQTT messages that gateways already decode; none for an event without readings. */
-  messages: { topic: string; payload: Buffer }[];
-  /** The body of the response. Default: none, with status 204. */
-  reply?: string;
-  /** Why a part of the request was refused. It is the response, once the messages are stored. */
-  refusal?: LatticeError;
-}
+import type { Translation, Upload } from './messages.ts';
 
 /** Throws a LatticeError that names the cause, and quotes no secret. */
 export type UploadReader = (upload: Upload) => Translation;

@@ -9,7 +9,7 @@ import {
   READING_LIMITS,
 } from '../../protocol/index.ts';
 import type { JsonObject } from '../decoder.ts';
-import type { Upload } from './kinds.ts';
+import type { Upload } from './messages.ts';
 import { isSecret, payloadOf } from './messages.ts';
 
 /** Nanoseconds per unit, by the `precision` of InfluxDB 1 and 2. */

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../errors/index.ts';
 import { isObject } from '../../protocol/index.ts';
 import { asObject, asText, type JsonObject, parseObject, tryParse } from '../decoder.ts';
-import type { Translation, Upload } from './kinds.ts';
+import type { Translation, Upload } from './messages.ts';
 import { payloadOf } from './messages.ts';
 
 /* A network server's webhook sends the same events as its MQTT integration, so each one is published on its MQTT topic. */

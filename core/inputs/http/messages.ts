@@ -1,6 +1,26 @@
 import { assertNesting, LatticeError } from '../../errors/index.ts';
 import { assertPayloadSize, decodeMessage, meshTopic } from '../../protocol/index.ts';
-import type { Translation, Upload } from './kinds.ts';
+
+/** An authenticated request, without its token. */
+export interface Upload {
+  site: string;
+  device: string;
+  /** Still URL-encoded. */
+  query: string;
+  body: Buffer;
+  receivedMs: number;
+  /** A few short texts that are stored for the device if the reader changes them. */
+  memory: Record<string, string>;
+}
+
+export interface Translation {
+  /** MQTT messages that gateways already decode; none for an event without readings. */
+  messages: { topic: string; payload: Buffer }[];
+  /** The body of the response. Default: none, with status 204. */
+  reply?: string;
+  /** Why a part of the request was refused. It is the response, once the messages are stored. */
+  refusal?: LatticeError;
+}
 
 const SECRET =
   /pass(?:key|word|wd)(?:~\d+)?$|^(?:pwd|api[_-]?key|app_s_key|(?:(?:access|auth|api)[_-]?)?token|secret)$/i;

@@ -1,6 +1,6 @@
 import { LatticeError } from '../../errors/index.ts';
 import { isObject, metricOf, payloadText, stationReading } from '../../protocol/index.ts';
-import type { Translation, Upload } from './kinds.ts';
+import type { Translation, Upload } from './messages.ts';
 import { payloadOf, stateMessage } from './messages.ts';
 
 export function readWeather(upload: Upload): Translation {

@@ -8,7 +8,11 @@ import { READING_LIMITS, valuesOf } from '../../protocol/index.ts';
 import type { Clock } from '../../time/index.ts';
 import type { Connection, Poll } from '../descriptor.ts';
 import { decodePoll } from '../message.ts';
-import type { HttpSettings } from './index.ts';
+
+interface HttpSettings {
+  url: string;
+  headers: string[];
+}
 
 /** The timeout covers the whole exchange, and the size is measured after decompression. */
 const LIMITS = { timeoutMs: 10_000, redirectsMax: 3, bodyBytesMax: READING_LIMITS.payloadBytesMax };

@@ -1,7 +1,6 @@
 import { type DeviceFacts, matchesWhere, parseTerm, type Selector } from '../devices/selector.ts';
 import { locationKey } from '../locations.ts';
 import { matchesPattern } from '../name-pattern.ts';
-import type { AlertRule, RecurringSilence } from './alert-rules.ts';
 
 export const ALERT_SEVERITIES = ['critical', 'warning', 'info'] as const;
 export const WEEKDAYS = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'] as const;
@@ -18,8 +17,13 @@ export const MAIL_PORT = 587;
 /** Port 465 starts with TLS (RFC 8314). */
 export const mailSecurityOf = (port: number): 'tls' | 'starttls' => (port === 465 ? 'tls' : 'starttls');
 
+interface Recurrence {
+  between: string;
+  days?: readonly string[] | undefined;
+}
+
 /** Such as "06:00-06:30 every day". */
-export function recurrenceText({ between, days }: RecurringSilence): string {
+export function recurrenceText({ between, days }: Recurrence): string {
   return `${between} every ${days?.map((day) => day.charAt(0).toUpperCase() + day.slice(1)).join(', ') ?? 'day'}`;
 }
 
@@ -75,8 +79,22 @@ export function selectionText(
 /** The recipients of a rule with `notifiesScopes`. */
 export const SCOPES_TEXT = 'the people responsible for the device';
 
+export interface Audience {
+  contacts?: string[] | undefined;
+  escalations?: { afterMs: number; contact: string }[] | undefined;
+  notifiesScopes?: boolean | undefined;
+}
+
+/** The fields of a rule that say who is notified, and how often. */
+interface Notifying extends Audience {
+  destinations: readonly { label: string }[];
+  siteContact?: string | undefined;
+  severity?: (typeof ALERT_SEVERITIES)[number] | undefined;
+  repeatMs?: number | undefined;
+}
+
 /** Describes a rule's destinations, contacts, escalations and reminders, one phrase each. Omits MQTT, on which every rule publishes. */
-export function audienceOf(rule: AlertRule, span: (ms: number) => string): string[] {
+export function audienceOf(rule: Notifying, span: (ms: number) => string): string[] {
   const [{ destinations, contacts = [], escalations = [] }, repeatMs] = [rule, repeatMsOf(rule)];
   const recipients = [
     ...destinations.map(({ label }) => label),
@@ -102,17 +120,15 @@ export const silentForMs = (limitsMs: number[]): number => Math.ceil(Math.max(30
 const REPEAT_MS = 4 * 3_600_000;
 
 /** The time between the reminders of an unacknowledged alarm, or 0 if there are none. Only a critical rule has them by default. */
-export function repeatMsOf({ repeatMs, severity }: Pick<AlertRule, 'repeatMs' | 'severity'>): number {
+export function repeatMsOf({ repeatMs, severity }: Pick<Notifying, 'repeatMs' | 'severity'>): number {
   return repeatMs ?? (severity === 'critical' ? REPEAT_MS : 0);
 }
-
-export type Audience = Pick<AlertRule, 'contacts' | 'escalations' | 'notifiesScopes'>;
 
 /** In place of a contact's name, for a rule or a site that is meant to notify no one. */
 export const NOBODY = 'nobody';
 
 /** Whether a rule leaves its alarms to the site's contact. */
-export function hasNoRecipient(rule: Audience & Pick<AlertRule, 'destinations'>): boolean {
+export function hasNoRecipient(rule: Audience & Pick<Notifying, 'destinations'>): boolean {
   return rule.destinations.length + contactsOf(rule).length === 0 && !rule.notifiesScopes;
 }
 

@@ -6,7 +6,7 @@ import type { EncryptionKey } from '../../../core/files/index.ts';
 import { framesIn, type SnapshotSource } from '../../../store/engine/index.ts';
 import type { StoreListing } from '../../../store/http/snapshot.ts';
 import type { BackupRecord } from '../archive.ts';
-import { artifactOf, sealed } from '../sealed.ts';
+import { artifactOf, sealed } from '../archive.ts';
 import { bytesOf, type Manifest, type Ref } from './manifest.ts';
 import type { Repository } from './repository.ts';
 

@@ -34,7 +34,7 @@ export const manifestSchema = z.object({
   origin: z.string(),
   /** Gzipped NDJSON: a backup file's records, except for the points. */
   state: z.array(ref),
-  /** The state needs a recovery key; see sealed.ts. */
+  /** The state needs a recovery key; see `sealed` in archive.ts. */
   isSealed: z.boolean().optional(),
   stores: z.array(
     z.object({

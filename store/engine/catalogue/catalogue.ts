@@ -1,53 +1,13 @@
 import { isDerived, MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
 import { toEraTime } from '../era.ts';
-import type { HeadTable } from '../head/index.ts';
-import type { Deletion } from '../read/index.ts';
 import { ALL_TIME, RollupBacklog } from '../rollup-backlog.ts';
 import { RollupState } from '../rollup-state.ts';
 import type { Field, FieldType, Series } from '../types.ts';
 import type { CatalogueChange, StoredCatalogue } from './database-file.ts';
 import { KeyIndex } from './key-index.ts';
+import { type DatabaseRecord, type MeasurementRecord, type PolicyRecord, SeriesRecord } from './records.ts';
 import { SeriesList } from './series-list.ts';
-import { type Layout, SeriesRecord } from './series-record.ts';
 import { Watches } from './watches.ts';
-
-export interface MeasurementRecord {
-  readonly id: number;
-  readonly name: string;
-  readonly policy: PolicyRecord;
-  readonly fields: Map<string, Field>;
-  readonly seriesByKey: Map<string, SeriesRecord>;
-  /** A cached, sorted list of the series in `seriesByKey`. It is cleared when a series is removed. */
-  list: SeriesList | undefined;
-  /** The next series id. Ids are never reused, so a dropped series' leftover points stay invisible. */
-  nextSeries: number;
-  /** In-memory points not yet flushed to chunk files, by era (eight-week time partition). */
-  readonly tables: Map<number, HeadTable>;
-  table: HeadTable | undefined;
-  /** Cached field layouts of recent lines. */
-  readonly layouts: Map<string, Layout>;
-  deletions: Deletion[];
-  rollup: RollupState | undefined;
-}
-
-export interface PolicyRecord {
-  readonly id: number;
-  readonly name: string;
-  readonly database: DatabaseRecord;
-  durationNs: bigint;
-  isDefault: boolean;
-  readonly measurements: Map<string, MeasurementRecord>;
-  /** Series by their keys as written in line protocol. */
-  readonly keys: KeyIndex<SeriesRecord>;
-}
-
-export interface DatabaseRecord {
-  readonly id: number;
-  readonly name: string;
-  readonly policies: Map<string, PolicyRecord>;
-  readonly backlog: RollupBacklog;
-  readonly watches: Watches;
-}
 
 /**
  * The in-memory schema: databases, policies, measurements, fields and series. Changes reach the catalogue file with the next

@@ -1,10 +1,4 @@
-export {
-  Catalogue,
-  type DatabaseRecord,
-  type MeasurementRecord,
-  type PolicyRecord,
-  sortedSeries,
-} from './catalogue.ts';
+export { Catalogue, sortedSeries } from './catalogue.ts';
 export {
   type CatalogueChange,
   changeCatalogue,
@@ -14,6 +8,13 @@ export {
   readOrResetCatalogue,
   upgradeCatalogue,
 } from './database-file.ts';
+export {
+  type DatabaseRecord,
+  type Layout,
+  type MeasurementRecord,
+  noteWrite,
+  type PolicyRecord,
+  SeriesRecord,
+} from './records.ts';
 export { byKey, cachedFold } from './series-list.ts';
-export { type Layout, SeriesRecord } from './series-record.ts';
-export { changesOf, noteWrite, storedOf, type Watch } from './watches.ts';
+export { changesOf, storedOf, type Watch } from './watches.ts';

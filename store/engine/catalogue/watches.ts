@@ -4,9 +4,16 @@ import type { WatchRequest } from '../../../core/store-client/index.ts';
 import { DAY_MS, inBuckets, type Span, union } from '../../../core/time/index.ts';
 import { ERA_S } from '../era.ts';
 import type { Change } from '../journal/record.ts';
-import { ALL_TIME } from '../rollup-backlog.ts';
+import { ALL_TIME, type RollupBacklog } from '../rollup-backlog.ts';
 import type { StoredWatch } from '../types.ts';
-import type { SeriesRecord } from './series-record.ts';
+
+interface WrittenSeries {
+  readonly key: string;
+  readonly measurement: {
+    readonly name: string;
+    readonly policy: { readonly database: { readonly backlog: RollupBacklog } };
+  };
+}
 
 type Tags = WatchRequest['tags'];
 
@@ -32,7 +39,7 @@ export class Watches {
   /** The JSON of the last `snapshot()` that the catalogue queued for saving, so that unchanged watches are not saved again. */
   stored: string | undefined;
   readonly #byDevice = new Map<string, Watch[]>();
-  #bySeries = new WeakMap<SeriesRecord, Watch[]>();
+  #bySeries = new WeakMap<WrittenSeries, Watch[]>();
 
   get all(): Watch[] {
     return [...this.#byDevice.values()].flat();
@@ -60,7 +67,7 @@ export class Watches {
   }
 
   /** Records a written reading as a change; this is a hot path. Rollups that the store writes itself are ignored. */
-  noteWrite(series: SeriesRecord, era: number, offsetNs: number): void {
+  noteWrite(series: WrittenSeries, era: number, offsetNs: number): void {
     if (this.#byDevice.size === 0) return;
     const { name, policy } = series.measurement;
     if (name !== MEASUREMENTS.reading || policy.database.backlog.isWriting) return;
@@ -113,7 +120,7 @@ export class Watches {
     return this.#byDevice.get(deviceKeyOf(site, device)) ?? [];
   }
 
-  #lookUp(series: SeriesRecord): Watch[] {
+  #lookUp(series: WrittenSeries): Watch[] {
     // Parses the key instead of reading `series.tags`, which would cache the parsed tags and so use memory for each series.
     const tags = (parseSeriesKey(series.key) as SeriesKey).tags;
     const [ofSite, own] = [this.#of(tags.get('site')), this.#of(tags.get('site'), tags.get('device') ?? '')];
@@ -133,10 +140,4 @@ export function changesOf(watch: Watch): Span[] {
 export function storedOf(watch: Watch, undone: Span[]): StoredWatch {
   const { taken, token, written, ...stored } = watch;
   return { ...stored, changed: union(changesOf(watch), undone) };
-}
-
-/** Call for each row that is appended to a series. */
-export function noteWrite(series: SeriesRecord, era: number, offsetNs: number): void {
-  series.version++;
-  series.measurement.policy.database.watches.noteWrite(series, era, offsetNs);
 }

@@ -3,7 +3,8 @@ import { release } from '../../../core/bytes/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import { BUSY } from '../body-budget.ts';
-import type { WriteAnswer, WriteTarget } from '../write.ts';
+import type { WriteAnswer } from '../errors.ts';
+import type { WriteTarget } from '../write.ts';
 import { type PlainHead, plainHead } from './head.ts';
 import { responseTo } from './response.ts';
 

@@ -1,7 +1,7 @@
 import { STATUS_CODES } from 'node:http';
+import type { WriteAnswer } from '../errors.ts';
 import { errorBody, headerText } from '../errors.ts';
 import { INFLUXDB_HEADERS } from '../version.ts';
-import type { WriteAnswer } from '../write.ts';
 
 const MS_PER_S = 1_000;
 const FIXED = Object.entries(INFLUXDB_HEADERS)

@@ -1,8 +1,8 @@
 import { convertUnit, isObject, metricOf, parseValue } from '../../../protocol/index.ts';
 import { availabilityIfDevice, confirmDevice } from '../../availability.ts';
 import type { Declarations } from '../../declarations.ts';
-import { asObject, asText, type Report, type RoutedMessage, tryParse } from '../../decoder.ts';
-import { type Field, leavesOf, reportOf, statesUnit } from '../../fields.ts';
+import { asObject, asText, type RoutedMessage, tryParse } from '../../decoder.ts';
+import { type Field, leavesOf, type Report, reportOf, statesUnit } from '../../fields.ts';
 
 /* https://esphome.io/components/mqtt.html */
 

@@ -1,6 +1,7 @@
 import { assertNesting } from '../../../errors/index.ts';
 import { convertUnit, type FieldRole, spend, statesOfClass } from '../../../protocol/index.ts';
-import { asObject, asText, type JsonObject, metaOf, type Report } from '../../decoder.ts';
+import { asObject, asText, type JsonObject, metaOf } from '../../decoder.ts';
+import type { Report } from '../../fields.ts';
 import type { Step } from './extract.ts';
 import { parseTemplate } from './template.ts';
 

@@ -1,5 +1,6 @@
 import { fieldName, metricOf, parsePayload, parseValue, payloadText } from '../../../protocol/index.ts';
-import type { Report, RoutedMessage } from '../../decoder.ts';
+import type { RoutedMessage } from '../../decoder.ts';
+import type { Report } from '../../fields.ts';
 import { type Field, reportOf } from '../../fields.ts';
 import { stateText } from './config.ts';
 import { type Slot, slotsOf } from './declare.ts';

@@ -1,6 +1,6 @@
 import { spend } from '../../../protocol/index.ts';
-import type { Report, RoutedMessage } from '../../decoder.ts';
-import type { Field } from '../../fields.ts';
+import type { RoutedMessage } from '../../decoder.ts';
+import type { Field, Report } from '../../fields.ts';
 
 /*
  * A binary sensor with `off_delay` reports only "on", and is off that long after its last report. Its timer is replicated decoder state, so

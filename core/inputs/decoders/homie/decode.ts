@@ -1,7 +1,7 @@
 import { parsePayload, parseValue } from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
-import { asObject, asText, metaOf, parseObject, type Report, type RoutedMessage, tryParse } from '../../decoder.ts';
-import { leavesOf, mapFields, quantities, reportOf, statesUnit } from '../../fields.ts';
+import { asObject, asText, metaOf, parseObject, type RoutedMessage, tryParse } from '../../decoder.ts';
+import { leavesOf, mapFields, quantities, type Report, reportOf, statesUnit } from '../../fields.ts';
 
 /* https://homieiot.github.io/specification/, versions 2 to 5. */
 

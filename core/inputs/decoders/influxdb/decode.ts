@@ -9,8 +9,8 @@ import {
   spend,
   standardUnit,
 } from '../../../protocol/index.ts';
-import { asObject, asText, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
-import { type Field, reportOf } from '../../fields.ts';
+import { asObject, asText, parseObject, type RoutedMessage } from '../../decoder.ts';
+import { type Field, type Report, reportOf } from '../../fields.ts';
 import { type EntityField, entityField } from './entity.ts';
 import { isEntity, plainTags } from './tags.ts';
 

@@ -6,11 +6,10 @@ import {
   asText,
   metaOf,
   parseObject,
-  type Report,
   type RoutedMessage,
   type Unpacked,
 } from '../../decoder.ts';
-import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { type Field, leavesOf, mapFields, quantities, type Report, reportOf } from '../../fields.ts';
 import { measure, readingsOf } from './measurements.ts';
 import { isRepeated } from './repeats.ts';
 

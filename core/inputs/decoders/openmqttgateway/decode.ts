@@ -1,7 +1,7 @@
 import { isObject, parsePayload } from '../../../protocol/index.ts';
 import { availabilityIfDevice, confirmDevice } from '../../availability.ts';
-import { asObject, type JsonObject, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
-import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { asObject, type JsonObject, metaOf, type RoutedMessage } from '../../decoder.ts';
+import { type Field, leavesOf, mapFields, quantities, type Report, reportOf } from '../../fields.ts';
 import { rtl433Reports } from '../rtl-433/decode.ts';
 
 /* https://docs.openmqttgateway.com/use/sensors.html; Bluetooth fields are those of the Theengs decoder. */

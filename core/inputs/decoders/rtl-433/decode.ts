@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../errors/index.ts';
 import { isObject, parsePayload, parseValue } from '../../../protocol/index.ts';
-import { asText, type JsonObject, joinLevels, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
-import { type Field, leavesOf, quantities, reportOf } from '../../fields.ts';
+import { asText, type JsonObject, joinLevels, parseObject, type RoutedMessage } from '../../decoder.ts';
+import { type Field, leavesOf, quantities, type Report, reportOf } from '../../fields.ts';
 import { resolveLocalTime } from '../../local-time.ts';
 
 /* https://github.com/merbanan/rtl_433/blob/master/docs/DATA_FORMAT.md */

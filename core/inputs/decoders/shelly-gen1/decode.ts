@@ -1,7 +1,7 @@
 import { parsePayload, parseValue } from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
-import { asObject, asText, type JsonObject, metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
-import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { asObject, asText, type JsonObject, metaOf, type RoutedMessage } from '../../decoder.ts';
+import { type Field, leavesOf, mapFields, quantities, type Report, reportOf } from '../../fields.ts';
 
 /* https://shelly-api-docs.shelly.cloud/gen1/#mqtt-support */
 

@@ -1,15 +1,7 @@
 import { fieldName } from '../../../protocol/index.ts';
 import { availabilityIfDevice, confirmDevice } from '../../availability.ts';
-import {
-  asObject,
-  asText,
-  type JsonObject,
-  parseObject,
-  type Report,
-  type RoutedMessage,
-  tryParse,
-} from '../../decoder.ts';
-import { type Field, leavesOf, quantities, reportOf } from '../../fields.ts';
+import { asObject, asText, type JsonObject, parseObject, type RoutedMessage, tryParse } from '../../decoder.ts';
+import { type Field, leavesOf, quantities, type Report, reportOf } from '../../fields.ts';
 import { channelName } from '../shelly-gen1/decode.ts';
 
 /* https://shelly-api-docs.shelly.cloud/gen2/General/Notifications */

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../errors/index.ts';
 import { metricOf, spend } from '../../../protocol/index.ts';
-import { joinLevels, type Report, type RoutedMessage } from '../../decoder.ts';
-import { type Field, reportOf } from '../../fields.ts';
+import { joinLevels, type RoutedMessage } from '../../decoder.ts';
+import { type Field, type Report, reportOf } from '../../fields.ts';
 import { type Metric, metricValue, parseSparkplug } from './payload.ts';
 
 /* https://sparkplug.eclipse.org/specification/. Only birth messages have the name, type and unit that belong to an alias. */

@@ -14,11 +14,10 @@ import {
   joinLevels,
   metaOf,
   parseObject,
-  type Report,
   type RoutedMessage,
   tryParse,
 } from '../../decoder.ts';
-import { type Field, leavesOf, mapFields, quantities, reportOf } from '../../fields.ts';
+import { type Field, leavesOf, mapFields, quantities, type Report, reportOf } from '../../fields.ts';
 import { Identities } from '../../identities.ts';
 import { resolveLocalTime } from '../../local-time.ts';
 import { sensorFields } from './sensors.ts';

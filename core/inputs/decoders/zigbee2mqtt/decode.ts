@@ -1,8 +1,8 @@
 import { migrateMembers } from '../../../../migrations/zigbee2mqtt.ts';
 import { isObject, type PayloadRules, parsePayload, parseTimestamp, READING_LIMITS } from '../../../protocol/index.ts';
 import { availabilityReport } from '../../availability.ts';
-import { asObject, type JsonObject, metaOf, parseObject, type Report, type RoutedMessage } from '../../decoder.ts';
-import { reportOf } from '../../fields.ts';
+import { asObject, type JsonObject, metaOf, parseObject, type RoutedMessage } from '../../decoder.ts';
+import { type Report, reportOf } from '../../fields.ts';
 import { Identities } from '../../identities.ts';
 import { declareDevices, declareGroups, declareNames, hubReports, inSlices, isMember, noteMember } from './bridge.ts';
 import { type Properties, stateFields } from './exposes.ts';

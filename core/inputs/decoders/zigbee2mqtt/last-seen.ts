@@ -1,4 +1,5 @@
-import type { Report, RoutedMessage } from '../../decoder.ts';
+import type { RoutedMessage } from '../../decoder.ts';
+import type { Report } from '../../fields.ts';
 import { reportOf } from '../../fields.ts';
 import type { StateField } from './exposes.ts';
 

@@ -1,4 +1,5 @@
-import { metaOf, type Report, type RoutedMessage } from '../../decoder.ts';
+import { metaOf, type RoutedMessage } from '../../decoder.ts';
+import type { Report } from '../../fields.ts';
 import type { Identity } from '../../identities.ts';
 
 export function ieeeAddressOf(value: unknown): string | undefined {

@@ -1,6 +1,6 @@
 import { type DeltaEntry, deltaEntry } from './delta.ts';
-import { type Doc, siblingsOf } from './doc.ts';
 import type { Entries } from './entries.ts';
+import { type Doc, siblingsOf } from './entry.ts';
 import type { Floor } from './floor.ts';
 import { isLater, joinEntry } from './join-entry.ts';
 import { bucketOfDoc } from './live-digest.ts';

@@ -1,4 +1,4 @@
-import { Doc } from './doc.ts';
+import { Doc } from './entry.ts';
 
 /** Maximum number of interned field and collection names; further names are not interned. */
 const SHARED_NAMES_MAX = 65_536;

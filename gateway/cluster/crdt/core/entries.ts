@@ -1,6 +1,6 @@
 import type { DeltaEntry } from './delta.ts';
-import type { Doc } from './doc.ts';
 import { Documents } from './documents.ts';
+import type { Doc } from './entry.ts';
 import { Entry, History } from './entry.ts';
 import { LiveDigest } from './live-digest.ts';
 import { keepsSiblings, type Place } from './path.ts';

@@ -1,7 +1,7 @@
 export type { Bucket } from './buckets.ts';
 export { byDot, type Delta, type DeltaEntry, deltaEntry } from './delta.ts';
-export { siblingsOf } from './doc.ts';
 export type { Entry } from './entry.ts';
+export { siblingsOf } from './entry.ts';
 export { type Floor, NO_FLOOR } from './floor.ts';
 export { DIGEST_FANOUT, SUM_BYTES } from './live-digest.ts';
 export { keepsSiblings, NAME_BYTES_MAX, type Place, type StateValue } from './path.ts';

@@ -1,7 +1,7 @@
 import type { DeltaEntry } from './delta.ts';
-import { siblingsOf } from './doc.ts';
 import type { Entries } from './entries.ts';
 import type { Entry } from './entry.ts';
+import { siblingsOf } from './entry.ts';
 import { keepsSiblings } from './path.ts';
 import { covers, type Dot, type VersionVector } from './version-vector.ts';
 

@@ -1,7 +1,7 @@
 import { type Bucket, type BucketsDelta, bucketsOf, joinBuckets, repairBuckets } from './buckets.ts';
 import { type Delta, type DeltaEntry, deltaEntry } from './delta.ts';
-import type { Doc } from './doc.ts';
 import { type ChangeListener, Entries } from './entries.ts';
+import type { Doc } from './entry.ts';
 import { Entry, type History } from './entry.ts';
 import { type Floor, isAbove, joinFloors, NO_FLOOR, type Rank } from './floor.ts';
 import { isLater, joinEntry } from './join-entry.ts';

@@ -1,7 +1,6 @@
 import type { Random } from '../../../../core/random/index.ts';
 import type { Delta, ReplicaId, State } from '../core/index.ts';
-import type { SyncMessage, SyncRefusal } from './messages.ts';
-import type { Sending } from './outgoing.ts';
+import type { Sending, SyncMessage, SyncRefusal } from './messages.ts';
 
 export interface SyncConfig {
   site: string;

@@ -1,5 +1,5 @@
 import { type Delta, meetVectors, type State, sameVector, type VersionVector } from '../core/index.ts';
-import type { Sending } from './outgoing.ts';
+import type { Sending } from './messages.ts';
 
 const NOTHING: VersionVector = new Map();
 

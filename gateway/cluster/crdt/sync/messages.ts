@@ -66,3 +66,9 @@ const SYNC_REFUSALS = [
   'unknownPeer',
 ] as const;
 export type SyncRefusal = (typeof SYNC_REFUSALS)[number];
+
+export interface Sending {
+  type: 'send';
+  to: string;
+  message: SyncMessage;
+}

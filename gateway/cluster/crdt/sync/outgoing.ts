@@ -1,5 +1,5 @@
 import { joinVectors, type ReplicaId, type State, type VersionVector } from '../core/index.ts';
-import type { SyncMessage } from './messages.ts';
+import type { Sending } from './messages.ts';
 import type { Repair } from './repair.ts';
 import { isSite } from './site-name.ts';
 
@@ -14,12 +14,6 @@ export interface PeerState {
   askedMs: number;
   /** When a delta from the peer was last merged. */
   joinedMs?: number;
-}
-
-export interface Sending {
-  type: 'send';
-  to: string;
-  message: SyncMessage;
 }
 
 export interface OutgoingOptions {

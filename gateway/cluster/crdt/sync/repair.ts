@@ -1,6 +1,5 @@
 import { covers, DIGEST_FANOUT, type State, SUM_BYTES, sameVector, type VersionVector } from '../core/index.ts';
-import type { RepairMessage } from './messages.ts';
-import type { Sending } from './outgoing.ts';
+import type { RepairMessage, Sending } from './messages.ts';
 
 /**
  * Anti-entropy by hash tree: finds the buckets in which two replicas differ and transfers them. Needed when a replica was offline

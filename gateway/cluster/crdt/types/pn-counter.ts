@@ -1,5 +1,5 @@
-import { siblingsOf } from '../core/doc.ts';
 import type { Entry } from '../core/entry.ts';
+import { siblingsOf } from '../core/entry.ts';
 import type { DocRef } from './doc-ref.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { siblingsOf } from '../core/doc.ts';
+import { siblingsOf } from '../core/entry.ts';
 import type { StateValue } from '../core/path.ts';
 import type { ReplicaId } from '../core/version-vector.ts';
 import type { DocRef } from './doc-ref.ts';

@@ -34,6 +34,7 @@ export {
   dependsOnFacts,
   hysteresisOf,
   isAboutDevices,
+  isAboutSites,
   movedWhen,
   type Rule,
   type RuleRecord,
@@ -57,7 +58,6 @@ export {
 } from './selector.ts';
 export { sentenceOf, storedWords, valuesText, type Words } from './sentences.ts';
 export { isInForce, isSilenced, isSilencedThroughout } from './silences.ts';
-export { isAboutSites } from './silent-sites.ts';
 export {
   automationFaults,
   nodeLevels,

@@ -7,7 +7,6 @@ import { FLAP_WINDOW_MS } from './flapping.ts';
 import { takesHysteresis } from './hysteresis.ts';
 import { readsAttributes } from './own-limits.ts';
 import { type Selector, selectorOf, selectorText } from './selector.ts';
-import { isAboutSites } from './silent-sites.ts';
 import { isBatteryLow, refuse, withAny } from './threshold.ts';
 import { checkThreshold, withUntil } from './until.ts';
 
@@ -143,6 +142,8 @@ export function movedWhen(when: string, from: string, to: string): string {
 /** Whether it takes more than a device's name to tell if and how the rule watches it. */
 export const dependsOnFacts = ({ selector, condition }: Pick<Rule, 'selector' | 'condition'>): boolean =>
   selector.locations.length > 0 || selector.where !== undefined || readsAttributes(condition);
+
+export const isAboutSites = (when = ''): boolean => /^site\s+(?:silent|alert)$/i.test(when);
 
 export function isAboutDevices({ kind }: Condition): boolean {
   return kind === 'threshold' || kind === 'anomaly' || kind === 'silent';

@@ -5,8 +5,6 @@ import { selects } from './selector.ts';
 
 const GATHER_MS_MAX = 60_000;
 
-export const isAboutSites = (when = ''): boolean => /^site\s+(?:silent|alert)$/i.test(when);
-
 /**
  * Evaluates a `site silent` rule, which fires when a connected site stops contacting this hub. A breach is returned only after the rule's
  * `forMs`, with the length of the silence in ms as its `detail`. After the hub starts, a site's alert stays unchanged until the site has

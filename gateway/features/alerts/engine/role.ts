@@ -1,12 +1,17 @@
 import { shardOf } from '../../../../core/protocol/index.ts';
+import type { Consensus } from '../../../cluster/bootstrap/index.ts';
+import type { DeviceNames } from '../../../edits/index.ts';
 import { isOutranked } from '../../../latest/index.ts';
 import { isAboutDevices, type Report, type Rule, type SiteFault, subjectOf } from '../core/index.ts';
-import type { EngineInputs } from './engine-inputs.ts';
 import type { Fallback } from './fallback.ts';
 import type { Loops } from './loops.ts';
 import type { Reports } from './reports.ts';
 
-interface RoleOptions extends Pick<EngineInputs, 'site' | 'gateway' | 'names' | 'agreement'> {
+interface RoleOptions {
+  site: string;
+  gateway: string;
+  names: Pick<DeviceNames, 'ownName'>;
+  agreement: Pick<Consensus, 'onLeadership' | 'onMembers'>;
   loops: Loops;
   fallback: Pick<Fallback, 'mode' | 'failure'>;
   reports: Pick<Reports, 'fresh'>;

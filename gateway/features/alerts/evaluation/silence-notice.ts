@@ -31,7 +31,7 @@ export function silenceNotice(
   if (contacts.length === 0 || (between === undefined && tallyOf(rule, forMs, atMs).totalMs < DAY_MS)) return undefined;
   const again =
     between === undefined && forMs < DAY_MS ? ' With earlier silences by staff, that makes a day or more.' : '';
-  const time = between ? `at ${recurrenceText({ between, days, device, by })}` : `for ${duration(forMs)}`;
+  const time = between ? `at ${recurrenceText({ between, days })}` : `for ${duration(forMs)}`;
   const [where, why] = [device === '*' ? '' : ` on ${oneLine(device, 200)}`, reason ? `: ${oneLine(reason, 200)}` : ''];
   const place = targetText(silenceTarget('*', location, terms));
   const summary = `${by} silenced the alarm “${rule.label ?? rule.name}”${where}${place} ${time}${why}.${again} You can end this under Alerts.`;

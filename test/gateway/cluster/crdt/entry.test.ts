@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
-import { Doc } from '../../../../gateway/cluster/crdt/core/doc.ts';
-import { Entry, History } from '../../../../gateway/cluster/crdt/core/entry.ts';
+import { Doc, Entry, History } from '../../../../gateway/cluster/crdt/core/entry.ts';
 
 const NOW_MS = 1_800_000_000_000;
 

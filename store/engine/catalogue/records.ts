@@ -1,6 +1,50 @@
 import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/index.ts';
-import type { FieldType, Series } from '../types.ts';
-import type { MeasurementRecord } from './catalogue.ts';
+import type { HeadTable } from '../head/index.ts';
+import type { Deletion } from '../read/index.ts';
+import type { RollupBacklog } from '../rollup-backlog.ts';
+import type { RollupState } from '../rollup-state.ts';
+import type { Field, FieldType, Series } from '../types.ts';
+import type { KeyIndex } from './key-index.ts';
+import type { SeriesList } from './series-list.ts';
+import type { Watches } from './watches.ts';
+
+export interface DatabaseRecord {
+  readonly id: number;
+  readonly name: string;
+  readonly policies: Map<string, PolicyRecord>;
+  readonly backlog: RollupBacklog;
+  readonly watches: Watches;
+}
+
+export interface PolicyRecord {
+  readonly id: number;
+  readonly name: string;
+  readonly database: DatabaseRecord;
+  durationNs: bigint;
+  isDefault: boolean;
+  readonly measurements: Map<string, MeasurementRecord>;
+  /** Series by their keys as written in line protocol. */
+  readonly keys: KeyIndex<SeriesRecord>;
+}
+
+export interface MeasurementRecord {
+  readonly id: number;
+  readonly name: string;
+  readonly policy: PolicyRecord;
+  readonly fields: Map<string, Field>;
+  readonly seriesByKey: Map<string, SeriesRecord>;
+  /** A cached, sorted list of the series in `seriesByKey`. It is cleared when a series is removed. */
+  list: SeriesList | undefined;
+  /** The next series id. Ids are never reused, so a dropped series' leftover points stay invisible. */
+  nextSeries: number;
+  /** In-memory points not yet flushed to chunk files, by era (eight-week time partition). */
+  readonly tables: Map<number, HeadTable>;
+  table: HeadTable | undefined;
+  /** Cached field layouts of recent lines. */
+  readonly layouts: Map<string, Layout>;
+  deletions: Deletion[];
+  rollup: RollupState | undefined;
+}
 
 export interface Layout {
   /** Each escaped name, with its `=`. */
@@ -70,4 +114,10 @@ export class SeriesRecord implements Series {
     this.#tags ??= (parseSeriesKey(this.key) as SeriesKey).tags;
     return this.#tags;
   }
+}
+
+/** Call for each row that is appended to a series. */
+export function noteWrite(series: SeriesRecord, era: number, offsetNs: number): void {
+  series.version++;
+  series.measurement.policy.database.watches.noteWrite(series, era, offsetNs);
 }
