@@ -1,10 +1,12 @@
+import { existsSync, realpathSync } from 'node:fs';
+import { dirname, isAbsolute, join } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../core/config/index.ts';
+import { printWarning } from '../core/data-files/index.ts';
 import { LatticeError } from '../core/errors/index.ts';
 import { brokerUrlSchema, isMeshName, isTimeZone } from '../core/protocol/index.ts';
 import { deviceIds, fleetSchema, metricsOf, nameSchema } from './fleet-shape.ts';
 import { networkSchema } from './network/index.ts';
-import { pathIn } from './scenario-paths.ts';
 import { budgetsSchema } from './summary/index.ts';
 import { updatesSchema } from './updates/index.ts';
 
@@ -173,4 +175,18 @@ export function parseScenario(input: unknown): Scenario {
     (issue) => `  ${issue.path.map(String).join('.') || '(top)'}: ${issue.message}`,
   );
   throw new LatticeError('SCENARIO_INVALID', `The scenario is invalid:\n${faults.join('\n')}\n`);
+}
+
+/**
+ * Resolves a path that a scenario names, relative to the scenario's folder. A file in the working directory takes precedence, as
+ * for a path on the command line.
+ */
+function pathIn(scenarioFile: string, path: string): string {
+  if (isAbsolute(path) || path === '-') return path;
+  const beside = join(dirname(scenarioFile), path);
+  if (!existsSync(beside)) return path;
+  if (!existsSync(path)) return beside;
+  if (realpathSync(beside) !== realpathSync(path))
+    printWarning(`${scenarioFile}: using ${path} from the working directory, not ${beside}.`);
+  return path;
 }

@@ -1,10 +1,11 @@
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { followAccounts } from '../core/accounts/index.ts';
+import type { AccountDirectory } from '../core/auth/index.ts';
 import { Authenticator } from '../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
 import type { Operation } from '../core/gateway-client/index.ts';
-import { accountsOf, brokerUrlsOf, tlsOf } from '../core/local-mesh/index.ts';
+import { accountsOf, assertKeyNotReplaced, brokerUrlsOf, tlsOf } from '../core/local-mesh/index.ts';
 import { announceProtocol, isLocalRequest, letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
 import { peerKeyPin } from '../core/net/links/index.ts';
 import { listenError } from '../core/process/index.ts';
@@ -25,9 +26,9 @@ import {
   tokenRequestSchema,
 } from './messages.ts';
 import { NODE_API } from './operations.ts';
+import type { NodeSetup } from './plan.ts';
 import { partConfigs, siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
-import { refuseReplacedLogins } from './replaced-logins.ts';
 import { activeNodes, type NodeRecord, nodeName, portsOf } from './roster.ts';
 import type { SiteNode } from './site-node.ts';
 
@@ -183,4 +184,27 @@ async function exchangeRoster(node: SiteNode, request: FastifyRequest): Promise<
   if (isMember()) await node.followStore(store);
   if (!isMember()) return node.status();
   return { ...node.status(), ...node.secrets(), connections: node.floating.connectionsFor(sync) };
+}
+
+/**
+ * A node's API does not restart for a new site key. These hooks keep a login from before the change from getting a token that is valid
+ * after it. Add them before the hook that authenticates.
+ */
+function refuseReplacedLogins(app: FastifyInstance, setup: NodeSetup, directory: AccountDirectory): void {
+  const before = new WeakMap<FastifyRequest, { siteKey: string; replaced: string[] }>();
+  app.addHook('onRequest', async (request) => {
+    // A built-in user's new password arrives with the key, and its account record some seconds later.
+    const replaced = accountsOf(setup.secrets).flatMap(({ username, updatedMs = 0 }) =>
+      updatedMs > directory.updatedMs(username) ? username : [],
+    );
+    before.set(request, { siteKey: setup.secrets.siteKey, replaced });
+  });
+  app.addHook('preHandler', async (request) => {
+    if (before.get(request)?.replaced.includes(request.identity?.username ?? ''))
+      throw new LatticeError('AUTH_FAILED', 'The password has just been replaced.');
+  });
+  app.addHook('preSerialization', async (request, { statusCode }) => {
+    if (statusCode === 200 && request.method !== 'GET')
+      assertKeyNotReplaced(setup.dataDir, before.get(request)?.siteKey);
+  });
 }

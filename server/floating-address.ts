@@ -1,5 +1,7 @@
 import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
+import { endianness } from 'node:os';
 import type { Logger } from 'pino';
 import { LOOPBACK } from '../core/local-mesh/index.ts';
 import { ipv4Addresses } from '../core/net/index.ts';
@@ -8,8 +10,12 @@ import { type NodeState, ownRecord } from './folder.ts';
 import type { Sync } from './messages.ts';
 import type { Parts } from './parts.ts';
 import { activeNodes, portsOf } from './roster.ts';
-import { CONNECTIONS_MAX, connectionsTo, readTcpTable } from './tcp-table.ts';
 import { hashOf } from './tokens.ts';
+
+/** Keeps the list well within a roster exchange's 1 MiB. Clients beyond it notice a failover by their keep-alive. */
+const CONNECTIONS_MAX = 20_000;
+/** An established socket in /proc/net/tcp or tcp6 (proc(5)). A dual-stack listener has IPv4-mapped addresses. */
+const ESTABLISHED = /: (?:0{16}[0F]{8})?(\w{8}):(\w{4}) (?:0{16}[0F]{8})?(\w{8}):(\w{4}) 01 /g;
 
 interface ConnectionList {
   text: string;
@@ -100,4 +106,21 @@ export class FloatingAddress {
         return undefined;
     }
   }
+}
+
+/** The kernel's TCP connections, of every process and thread. Empty outside Linux. */
+async function readTcpTable(): Promise<string> {
+  const read = (name: string): Promise<string> => readFile(`/proc/net/${name}`, 'latin1').catch(() => '');
+  return (await read('tcp')) + (await read('tcp6'));
+}
+
+/** The connections to `address` in the table, each as `PORT CLIENT CLIENT_PORT`. */
+export function connectionsTo(address: string, table: string): string[] {
+  const dotted = (hex = ''): string => {
+    const bytes = Buffer.from(hex, 'hex');
+    return (endianness() === 'LE' ? bytes.reverse() : bytes).join('.');
+  };
+  return [...table.matchAll(ESTABLISHED)]
+    .filter(([, local]) => dotted(local) === address)
+    .map(([, , port, client, clientPort]) => `${Number(`0x${port}`)} ${dotted(client)} ${Number(`0x${clientPort}`)}`);
 }

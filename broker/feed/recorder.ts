@@ -21,8 +21,10 @@ import {
 import { isIngestedMeshTopic } from '../topic-filters/index.ts';
 import { BridgedOrder } from './bridged-order.ts';
 import type { PromptSync } from './prompt-sync.ts';
-import { DistinctReceiveTimes } from './receive-times.ts';
 import type { RefusedRecords } from './refused.ts';
+
+/** The most that a receive time may be ahead of the clock. */
+export const AHEAD_MS_MAX = 2_000;
 
 export interface FeedRecorderOptions {
   site: string;
@@ -233,5 +235,19 @@ export class FeedRecorder {
     this.#options.store.commit({ kind: 'feedLoss', counts }).catch(() => {
       for (const [shard, count] of counts.entries()) this.#noteLost(shard, count);
     });
+  }
+}
+
+/**
+ * Gives each message of a shard a distinct millisecond, for TSDBs that keep one sample per series and millisecond. The broker
+ * assigns it so that a redelivery has the same time.
+ */
+export class DistinctReceiveTimes {
+  readonly #lastMs = zeroPerShard();
+
+  next(shard: number, nowMs: number): number {
+    const receivedMs = Math.max(nowMs, Math.min((this.#lastMs[shard] as number) + 1, nowMs + AHEAD_MS_MAX));
+    this.#lastMs[shard] = receivedMs;
+    return receivedMs;
   }
 }

@@ -1,4 +1,5 @@
 import { hash as digest, randomBytes } from 'node:crypto';
+import type { Duplex } from 'node:stream';
 import type { Clock } from '../time/index.ts';
 import { AccountDirectory } from './account-directory.ts';
 import { ADMIN_USERNAME } from './account-record.ts';
@@ -8,7 +9,6 @@ import { type KeySource, verifiedMachine } from './credentials.ts';
 import { issueOf } from './issued-passwords.ts';
 import { LoginThrottle, networkOf } from './login-throttle.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
-import { type LoginSocket, OpenLogins } from './open-logins.ts';
 import { derivedPassword, equalSecrets, unmatchableHash, verifyPassword } from './passwords.ts';
 import { hasVersion, withoutVersion } from './process-login.ts';
 import { isReleasePassword, releaseIssueOf } from './release-passwords.ts';
@@ -218,4 +218,28 @@ function couldIssue({ replacedMs }: PreviousSiteKey, device: string, issue = 0):
 
 function throttled(waitMs: number): LoginResult {
   return { outcome: 'throttled', retryAfterS: Math.max(1, Math.ceil(waitMs / 1_000)) };
+}
+
+type LoginSocket = Pick<Duplex, 'destroyed' | 'destroy' | 'once'>;
+
+/** Authenticated HTTP connections, so that revoking a password also ends event streams, downloads and cached logins. */
+class OpenLogins {
+  /** The validity check of each login, by socket and username: a proxy may carry several accounts on one socket. */
+  readonly #sockets = new Map<LoginSocket, Map<string, () => boolean>>();
+
+  add(socket: LoginSocket, username: string, isValid: () => boolean): void {
+    if (socket.destroyed) return;
+    const logins = this.#sockets.get(socket);
+    if (logins === undefined) socket.once('close', () => this.#sockets.delete(socket));
+    this.#sockets.set(socket, (logins ?? new Map()).set(username, isValid));
+  }
+
+  /** Lets the current response finish even if its login is revoked. The next request on the socket authenticates again. */
+  release(socket: LoginSocket): void {
+    this.#sockets.get(socket)?.clear();
+  }
+
+  closeRevoked(username: string): void {
+    for (const [socket, logins] of this.#sockets) if (logins.get(username)?.() === false) socket.destroy();
+  }
 }

@@ -3,11 +3,10 @@ import { once } from 'node:events';
 import { LatticeError } from '../../core/errors/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
 import { systemClock, waitAtMost } from '../../core/time/index.ts';
-import type { Fleet, FleetDeps } from '../fleet.ts';
+import type { Fleet, FleetDeps, Part } from '../fleet.ts';
 import type { Scenario } from '../scenario.ts';
 import { FleetStats, type StatsSnapshot, type Summary } from '../summary/index.ts';
 import type { FromWorker, ToWorker } from './messages.ts';
-import { shareOf } from './share.ts';
 
 const PART = new URL('part.ts', import.meta.url);
 /** How long to wait for a worker to stop; longer than a healthy one takes. */
@@ -168,4 +167,24 @@ class WorkerProcess {
         this.#ended.resolve();
     }
   }
+}
+
+/** One worker's scenario, with the fleet-wide limits divided among the workers. */
+function shareOf(scenario: Scenario, { index, of }: Part): Scenario {
+  const { stop, connectConcurrencyMax, phases } = scenario;
+  const { afterReadings } = stop;
+  return {
+    ...scenario,
+    connectConcurrencyMax: Math.max(1, Math.floor(connectConcurrencyMax / of)),
+    // Divides `afterReadings` among the workers; the first workers take the remainder.
+    stop:
+      afterReadings === undefined
+        ? stop
+        : { ...stop, afterReadings: Math.floor((afterReadings + of - 1 - index) / of) },
+    phases: phases.map((phase) => {
+      const bytesPerSecondMax = phase.network?.bytesPerSecondMax;
+      if (phase.network === undefined || bytesPerSecondMax === undefined) return phase;
+      return { ...phase, network: { ...phase.network, bytesPerSecondMax: bytesPerSecondMax / of } };
+    }),
+  };
 }

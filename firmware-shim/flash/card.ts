@@ -1,5 +1,6 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
+import { z } from 'zod';
 import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { type BootFiles, readBootFiles } from './boot-files.ts';
 import type { Image } from './image.ts';
@@ -14,8 +15,14 @@ import {
 } from './plan/plan.ts';
 import { FatVolume } from './target/fat-volume.ts';
 import { bootPartition, type Partition, SECTOR_BYTES } from './target/partition-table.ts';
-import { parseUnfinished, unfinishedSector } from './target/unfinished.ts';
 import { digestOf, forgetCached, writeAll, writeImage } from './target/write.ts';
+
+/*
+ * This marker replaces the partition table until the card is written and verified. An interrupted card therefore does not boot,
+ * and `--verify` can detect it.
+ */
+const MARK = 'LATTICE FLASH UNFINISHED\n';
+const unfinishedSchema = z.object({ image: z.string(), node: z.string() });
 
 export interface Target {
   path: string;
@@ -189,4 +196,21 @@ async function using<T>(path: string, flags: number, work: (file: FileHandle) =>
   } finally {
     await file?.close();
   }
+}
+
+type Unfinished = z.infer<typeof unfinishedSchema>;
+
+function unfinishedSector({ image, node }: Unfinished): Uint8Array {
+  const sector = Buffer.alloc(SECTOR_BYTES);
+  // Truncates long image names, so that the text ends before the partition table's offset.
+  sector.write(`${MARK}${JSON.stringify({ image: image.slice(-100), node })}\n`);
+  return sector;
+}
+
+/** Undefined if the sector has no marker. */
+function parseUnfinished(sector: Uint8Array): Unfinished | undefined {
+  const text = Buffer.from(sector).toString('utf8');
+  if (!text.startsWith(MARK)) return undefined;
+  const json = text.slice(MARK.length, text.indexOf('\n', MARK.length));
+  return unfinishedSchema.parse(JSON.parse(json));
 }

@@ -4,7 +4,13 @@ import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { PLACED_BY, type Placement, partOf, type ScanPage, type ScanRequest } from '../../core/store-client/index.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
 import type { Engine, Loss, WriteOutcome, WriteRequest } from '../engine/index.ts';
-import { executeStatement, type QueryContext, type Statement, type StatementResult } from '../influxql/index.ts';
+import {
+  executeStatement,
+  type QueryContext,
+  type Statement,
+  type StatementResult,
+  viewsIn,
+} from '../influxql/index.ts';
 import { scan, scanTargetOf } from '../scan/index.ts';
 import { COMPLETENESS, type Completeness, sourcesByPart } from './completeness.ts';
 import { GroupEngine } from './group-engine.ts';
@@ -15,9 +21,10 @@ import { OwnMember } from './own-member.ts';
 import { MemberOffline, RemoteMember } from './remote-member.ts';
 import type { PartSources, SharedMeasurement } from './shared-measurement.ts';
 import { type SharedSeries, shareSeries } from './shared-series.ts';
-import { isWanted } from './sources.ts';
 import { LineSplitter } from './split-lines.ts';
 import { spreadWrite } from './spread-write.ts';
+
+const BEHIND_VIEWS: string[] = [MEASUREMENTS.reading, MEASUREMENTS.consumption, MEASUREMENTS.sensors];
 
 export interface StoreGroupOptions {
   /** In configuration order. */
@@ -335,4 +342,22 @@ export class StoreGroup {
       return;
     }
   }
+}
+
+type Select = Extract<Statement, { type: 'select' }>;
+
+type Source = Select['sources'][number];
+
+/** Whether a statement may need a measurement's series. Matches by name only, ignoring database and policy. */
+function isWanted(statement: Statement, measurement: string): boolean {
+  if (statement.type === 'dropMeasurement') return statement.name === measurement;
+  if (!('sources' in statement)) return false;
+  if (BEHIND_VIEWS.includes(measurement) && viewsIn(statement).length > 0) return true;
+  // SHOW and DELETE without FROM cover every measurement.
+  return statement.sources.length === 0 || statement.sources.some((source) => names(source, measurement));
+}
+
+function names(source: Source, measurement: string): boolean {
+  if (source.type === 'subquery') return source.statement.sources.some((inner) => names(inner, measurement));
+  return typeof source.match === 'string' ? source.match === measurement : source.match.test(measurement);
 }

@@ -1,9 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, LogController } from 'fastify';
+import { tryParseJson } from '../../core/bytes/index.ts';
 import { codeOf } from '../../core/errors/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
+import { encodeFrame, SCAN_PATH, scanRequestSchema } from '../../core/store-client/index.ts';
+import { nextTurn } from '../../core/structures/index.ts';
 import { runningTrial } from '../../core/trial/index.ts';
 import { groupRoutes } from '../group/index.ts';
+import { scan } from '../scan/index.ts';
 import { authenticate } from './auth.ts';
 import { BodyBudget } from './body-budget.ts';
 import type { StoreAppDeps } from './deps.ts';
@@ -15,7 +19,6 @@ import { metricsRoute } from './metrics.ts';
 import { normalizeContentType, parametersOf } from './parameters.ts';
 import { queryRoutes } from './query.ts';
 import { rollupRoute } from './rollups.ts';
-import { scanRoute } from './scan.ts';
 import { INFLUXDB_HEADERS, INFLUXDB_VERSION } from './version.ts';
 import { watchRoute } from './watch.ts';
 import { writeRoutes } from './write.ts';
@@ -90,4 +93,23 @@ export function buildStoreApp(deps: StoreAppDeps): FastifyInstance {
     });
   }
   return app;
+}
+
+/**
+ * POST /store/scan: returns a page of one device's numeric readings, or 204 if the client must use /query instead. Users who are restricted
+ * to some devices (a scope) are refused.
+ */
+function scanRoute(app: FastifyInstance, deps: StoreAppDeps): void {
+  app.post(SCAN_PATH, { bodyLimit: 16 * 1024 }, async (request, reply) => {
+    if ((await authenticate(deps.authenticator, request, reply, parametersOf(request))) === undefined) return reply;
+    const asked = tryParseJson(String(request.body), scanRequestSchema);
+    if (asked === undefined) return sendError(reply, 400, 'invalid scan request');
+    await deps.deferral?.flush();
+    // Scan one page per iteration of the event loop, so that a burst of scan requests does not delay writes.
+    await nextTurn();
+    const page = deps.shared && !asked.isOwn ? await deps.shared.group.scan(asked) : scan(deps.engine, asked);
+    if (page === undefined) return reply.code(204).send();
+    const { columns, ...header } = page;
+    return reply.type('application/octet-stream').send(encodeFrame(header, columns));
+  });
 }

@@ -1,16 +1,19 @@
-import { isAbsolute } from 'node:path';
+import { hash } from 'node:crypto';
+import { isAbsolute, join } from 'node:path';
 import { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
 import { tryParseJson } from '../../core/bytes/index.ts';
-import { keepBytesFor } from '../../core/files/index.ts';
+import { shellQuote } from '../../core/command/pasteable-command.ts';
+import { keepBytesFor, stateFile } from '../../core/files/index.ts';
 import { isLocalRequest } from '../../core/net/http/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { DAYS_PATH, LOST_HOURS_PATH, lostHoursSchema } from '../../core/store-client/index.ts';
+import type { Loss } from '../engine/index.ts';
 import { exportDatabase, exportedLines, type Maintenance } from '../engine/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';
-import { idOf, lastSnapshotOf, problemsOf } from './losses.ts';
 import { parametersOf } from './parameters.ts';
 import { listForSnapshot } from './snapshot.ts';
 
@@ -170,4 +173,25 @@ async function* inTurns(pieces: AsyncIterable<string>): AsyncGenerator<string> {
     yield piece;
     await new Promise((resolve) => setImmediate(resolve));
   }
+}
+
+/** Where and when this store was last copied to a snapshot while it had lost nothing. */
+const lastSnapshotOf = ({ dataDir }: StoreAppDeps) =>
+  stateFile(join(dataDir, 'indexes', 'snapshot'), z.object({ target: z.string(), atMs: z.number() }));
+
+/** Changes when the loss grows, so that a restore ends only the loss that it has seen. */
+const idOf = ({ text, parts }: Loss): string => hash('sha256', `${parts} ${text}`);
+
+/** A sentence for each loss, with its remedies. */
+async function problemsOf(deps: StoreAppDeps): Promise<string[]> {
+  const [losses, { shared }] = [deps.engine.damage.losses(), deps];
+  const last = losses[0] && (await lastSnapshotOf(deps).load());
+  return losses.map(({ text, holes, extents }) => {
+    const isSaved = last && holes && (extents?.some(({ fromNs }) => Number(fromNs) / 1e6 < last.atMs) ?? true);
+    const restore = isSaved
+      ? `Bring the readings back with \`lattice restore ${shellQuote(last.target)} --readings\`, or`
+      : 'Restore a backup (from snapshots, with `--readings`), or';
+    const remedy = shared ? `It is being restored from the other stores. If none has it: ${restore}` : restore;
+    return `${shared?.own.name ?? 'The store'} has lost data: ${text} ${remedy} accept the loss: lattice gap ack damage`;
+  });
 }

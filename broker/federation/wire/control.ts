@@ -63,3 +63,16 @@ export function decodeControl(body: Buffer): ControlFrame {
   if (parsed.success) return parsed.data;
   throw linkProtocolError(`Invalid control frame: ${z.prettifyError(parsed.error).slice(0, 300)}.`);
 }
+
+/** Grants the peer this many more bytes, 0 to 2^32 - 1. */
+export function encodeCredit(bytes: number): Buffer {
+  const body = Buffer.allocUnsafe(4);
+  body.writeUInt32BE(bytes, 0);
+  return encodeFrame('credit', body);
+}
+
+/** Throws LINK_PROTOCOL. */
+export function decodeCredit(body: Buffer): number {
+  if (body.length !== 4) throw linkProtocolError(`Invalid CREDIT length: ${body.length} bytes.`);
+  return body.readUInt32BE(0);
+}

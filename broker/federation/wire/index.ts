@@ -1,8 +1,7 @@
 export { type Ack, decodeAck, encodeAck } from './ack.ts';
 export { BodyReader } from './body-reader.ts';
 export { acceptedCodecs } from './compression.ts';
-export { type ControlFrame, decodeControl, encodeControl } from './control.ts';
-export { decodeCredit, encodeCredit } from './credit.ts';
+export { type ControlFrame, decodeControl, decodeCredit, encodeControl, encodeCredit } from './control.ts';
 export { DATA_BYTES_MAX, type DataFrame, type DataMessage, SHARES_MAX } from './data.ts';
 export { DataDecoder } from './data-decoder.ts';
 export { DataEncoder } from './data-encoder.ts';

@@ -1,14 +1,18 @@
 import type { AddressInfo } from 'node:net';
+import { Readable } from 'node:stream';
 import Fastify, { type FastifyInstance } from 'fastify';
 import type { Logger } from 'pino';
 import type { Authenticator } from '../../../core/auth/index.ts';
+import { ADMIN_USERNAME } from '../../../core/auth/index.ts';
+import { ERROR_CODES } from '../../../core/errors/index.ts';
 import { letReadersIn, metricsPage } from '../../../core/net/http/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { BrokerHealth } from '../../../core/protocol/index.ts';
+import { parseMeshTopic } from '../../../core/protocol/index.ts';
 import { secureApp, type TlsConfig } from '../../../core/tls/index.ts';
 import type { Retained } from '../../persistence/state/index.ts';
+import { encodeRecord } from '../../persistence/state/index.ts';
 import { fillMetrics, type StampMetrics } from './metrics.ts';
-import { retainedRoute } from './retained.ts';
 
 interface MetricsConfig {
   host: string;
@@ -67,4 +71,22 @@ export class MetricsServer {
   async stop(): Promise<void> {
     await this.#app.close();
   }
+}
+
+/** GET /retained, for backups: one Base64 journal record per line. It bypasses ACLs, so it needs the site key's account. */
+function retainedRoute(app: FastifyInstance, entries: () => Iterable<Retained>): void {
+  app.get('/retained', ({ identity }, reply) => {
+    if (identity?.username !== ADMIN_USERNAME || identity.role !== 'operator') {
+      return reply.code(403).send({ code: 'TOPIC_FORBIDDEN', ...ERROR_CODES.TOPIC_FORBIDDEN });
+    }
+    const lines = Readable.from([...entries()])
+      .filter(isBackedUp)
+      .map((entry: Retained) => `${encodeRecord({ ...entry, kind: 'retained' }).toString('base64')}\n`);
+    return reply.type('text/plain').send(lines);
+  });
+}
+
+/** Omits tombstones, `$SYS` and health messages. */
+function isBackedUp({ topic, payload }: Retained): boolean {
+  return payload.length > 0 && !topic.startsWith('$SYS/') && parseMeshTopic(topic)?.kind !== 'health';
 }

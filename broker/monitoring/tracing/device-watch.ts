@@ -15,10 +15,13 @@ import {
 import type { Clock } from '../../../core/time/index.ts';
 import { clip, DeviceMatcher, type Occurrence, RejectionLog, type Trace, Traces } from '../../../core/trace/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
-import { permissionsOf } from '../../mqtt/auth/index.ts';
+import { permissionsOf, WrongPasswordError } from '../../mqtt/auth/index.ts';
 import type { Connection, DeviceObserver, ObservedMessage, RefusedClient } from '../../mqtt/server/index.ts';
 import { NO_SHARD, type Receipt } from '../../persistence/state/index.ts';
-import { loginReason, OTHER_USERNAME, unknownUserReason } from './login-reason.ts';
+
+const UNKNOWN_ACCOUNT =
+  'Unknown account, or wrong password for a device that was never added; `lattice device add` creates the account.';
+const OTHER_USERNAME = 'A client with this client id sent an unknown username.';
 
 export interface DeviceWatchOptions {
   config: Pick<BrokerConfig, 'id' | 'site' | 'acl'>;
@@ -199,4 +202,19 @@ export class DeviceWatch implements DeviceObserver {
   #nowMs(): number {
     return Math.floor(this.#options.clock.wallMs());
   }
+}
+
+/** Why a known account's login failed, in more detail than the client receives. */
+function loginReason(error: LatticeError, name: string, directory: AccountDirectory): string {
+  if (error.code !== 'AUTH_FAILED') return error.message;
+  if (directory.records.get(name)?.isRemoved) return 'The account was removed.';
+  if (!(error instanceof WrongPasswordError)) return error.message;
+  if (directory.lockOuts.has(name)) return 'Wrong password, or one that `lattice device lock-out` revoked.';
+  return 'Wrong password, or one that has been replaced.';
+}
+
+/** Why an unknown username's login failed. Must not quote the name. */
+function unknownUserReason({ code, message }: LatticeError): string {
+  if (code === 'AUTH_FAILED') return UNKNOWN_ACCOUNT;
+  return code === 'AUTH_THROTTLED' ? 'Too many failed logins.' : message;
 }

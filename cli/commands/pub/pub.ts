@@ -1,8 +1,8 @@
 import { io } from '../../../core/command/io.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { decodeMessage, MESH_ROOT } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { type ConnectionOptions, connectClient } from '../../clients/mqtt.ts';
-import { rejectionsOf } from './rejections.ts';
 
 export interface PubOptions extends ConnectionOptions {
   topic: string;
@@ -33,4 +33,15 @@ export async function pub({ topic, message, qos, retain, ...connection }: PubOpt
     io().stderr.write(`Warning: published ${readings} that the gateway will reject. ${first.code}: ${first.message}\n`);
   }
   return EXIT.ok;
+}
+
+/** The errors with which a gateway will reject a message's readings. Empty for valid readings and for other topics. */
+export function rejectionsOf(topic: string, message: string, nowWallMs: number): LatticeError[] {
+  if (!topic.startsWith(`${MESH_ROOT}/`)) return [];
+  const input = { topic, payload: Buffer.from(message), receivedMs: nowWallMs, account: '' };
+  try {
+    return decodeMessage(input, { site: '', timeZone: 'UTC' }).flatMap(({ error }) => error ?? []);
+  } catch (error) {
+    return [error as LatticeError];
+  }
 }

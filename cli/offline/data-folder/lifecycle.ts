@@ -1,11 +1,11 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { io } from '../../../core/command/io.ts';
+import { useEncryption } from '../../../core/encryption/index.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
 import { repairMeshFiles, versionsOf } from '../../../core/local-mesh/index.ts';
 import { correctSiteKey, migrateMeshFolder } from '../../../migrations/mesh-folder.ts';
-import { encryptMeshFolder } from './encrypt.ts';
 import { settleStagedSite } from './staged-site.ts';
 
 /** Exists in a data folder while `lattice site separate` changes it. */
@@ -61,4 +61,14 @@ export function waitForShutdown(): Promise<void> {
       });
     }
   });
+}
+
+/** Checks the key of a mesh's or node's folder, and encrypts what is still plain, also in the folders of processes that no longer run. */
+async function encryptMeshFolder(dataDir: string, encryptionKeyFile: string | undefined): Promise<void> {
+  const onRewrite = (): void => void io().stderr.write(`Encrypting the existing data in ${dataDir} …\n`);
+  if (!(await useEncryption({ dataDir, encryptionKeyFile, onRewrite }))) return;
+  for (const name of readdirSync(dataDir)) {
+    if (!/^store(-\d+)?$/.test(name) || !existsSync(join(dataDir, name, 'chunks'))) continue;
+    await (await import('../../../store/engine/encrypt.ts')).encryptStore(join(dataDir, name));
+  }
 }

@@ -48,21 +48,23 @@ import { consoleRefusals, limitedQueries } from '../../clients/limited-queries.t
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
 import { storeDamage } from '../../clients/store-damage.ts';
 import { largeStore, storeDays } from '../../clients/store-size.ts';
-import { sequenceLines } from '../../views/accounting-line.ts';
 import { alertLines } from '../../views/alert-lines.ts';
 import { consensusText, consensusWarnings } from '../../views/cluster-table.ts';
 import { deliveryLine, deviceLines, lossLines } from '../../views/delivery-lines.ts';
-import { hubLines } from '../../views/hub-lines.ts';
-import { intakeLines } from '../../views/intake-lines.ts';
-import { limitLines } from '../../views/limit-lines.ts';
 import { linksTable } from '../../views/links-table.ts';
 import { pollCountLines } from '../../views/polling.ts';
 import { refusalLines } from '../../views/refusal-lines.ts';
-import { replicationLines } from '../../views/replication-lines.ts';
-import { retainedLines } from '../../views/retained-lines.ts';
-import { stateLines } from '../../views/state-lines.ts';
+import {
+  hubLines,
+  intakeLines,
+  limitLines,
+  replicationLines,
+  retainedLines,
+  sequenceLines,
+  stateLines,
+  streamLines,
+} from '../../views/status-lines.ts';
 import { repairLines, storesTable } from '../../views/stores-table.ts';
-import { streamLines } from '../../views/stream-lines.ts';
 import { clockLines } from '../../views/time-table.ts';
 import { type Unread, unreadLines } from '../../views/unread-topics.ts';
 import { findingsOf } from './findings.ts';

@@ -1,7 +1,6 @@
-import { isTlsUrl, tlsUrl } from '../../net/index.ts';
+import { hostOf, isTlsUrl, portOf, tlsUrl, withHost } from '../../net/index.ts';
 import type { BrokerEntry, BrokerList } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
-import { seenFrom } from './broker-routes.ts';
 
 export interface BrokerChoiceOptions {
   configured: readonly string[];
@@ -164,4 +163,23 @@ export class BrokerChoice {
 
 function schemeOf(url: string): string {
   return url.slice(0, url.indexOf(':'));
+}
+
+/**
+ * Adapts the broker list for a client connected to `url`. If the client reached the machine by another host than the advertised
+ * one (a second interface, loopback, NAT), that host is tried first for the machine's other brokers too.
+ */
+function seenFrom(url: string, list: BrokerList): BrokerList {
+  const self = list.find(({ isSelf }) => isSelf);
+  if (self === undefined || self.urls[0] === url) return list;
+  const host = hostOf(url);
+  // Find the advertised URL with the same port. Without one, a proxy or port mapping is in use, and the list stays unchanged.
+  const advertised = self.urls.find((each) => portOf(each) === portOf(url));
+  if (advertised === undefined) return list;
+  return list.map((entry) => {
+    const nearby = entry.urls
+      .filter((each) => hostOf(each) === hostOf(advertised) && (entry.isSelf || !self.urls.includes(each)))
+      .map((each) => withHost(each, host));
+    return { ...entry, urls: [...new Set([...nearby, ...entry.urls])] };
+  });
 }

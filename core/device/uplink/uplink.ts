@@ -1,9 +1,10 @@
 import { join } from 'node:path';
 import { codeOf, messageOf } from '../../errors/index.ts';
+import { checkJsonVersion, type FormatCheck, unknownJsonKind } from '../../files/index.ts';
 import type { DeviceMeta, DeviceReply, TopicKind } from '../../protocol/index.ts';
 import type { Random } from '../../random/index.ts';
 import type { Clock } from '../../time/index.ts';
-import { type DurableLog, openLog } from '../../wal/index.ts';
+import { checkLogFormat, type DurableLog, openLog } from '../../wal/index.ts';
 import {
   DeviceLink,
   type DeviceLinkEvents,
@@ -15,7 +16,6 @@ import {
 import type { DeviceTls } from '../tls/index.ts';
 import { newBootId, openBoots } from './boots.ts';
 import type { UplinkConfig, UplinkLog } from './config.ts';
-import { checkShimFormats, unknownReadingFormat } from './formats.ts';
 import { LiveReadings } from './live-readings.ts';
 import { openShimLogin } from './login.ts';
 import { openKnownNodes } from './nodes.ts';
@@ -24,6 +24,15 @@ import { Publisher } from './publisher.ts';
 import { Recorder } from './recorder.ts';
 import type { BackfillOrder } from './spans.ts';
 import { openShimTime, type Timestamps } from './time/index.ts';
+
+const JSON_FILES = [
+  'settings.json',
+  'login.json',
+  'sensor-names.json',
+  'under-way.json',
+  'time-lines',
+  'releases/state.json',
+];
 
 /** A device's way to the mesh, for the shim and the library: a disk buffer, its publisher, time sync and the broker connection. */
 export interface Uplink {
@@ -192,4 +201,13 @@ async function assemble(config: UplinkConfig, deps: UplinkDeps, log: DurableLog)
       }
     },
   };
+}
+
+const unknownReadingFormat: FormatCheck = (record) => unknownJsonKind(record, ['ts', '@', 'tq']);
+
+/** Checks a shim's data before anything is written; the buffer's records are checked as it opens. Rejects with FORMAT_UNSUPPORTED. */
+async function checkShimFormats(dataDir: string): Promise<void> {
+  for (const name of JSON_FILES) await checkJsonVersion(join(dataDir, name));
+  await checkLogFormat(join(dataDir, 'readings'));
+  await checkLogFormat(join(dataDir, 'calls'), (record) => unknownJsonKind(record, ['begun', 'id']));
 }

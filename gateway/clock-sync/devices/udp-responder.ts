@@ -2,13 +2,14 @@ import type { KeyObject } from 'node:crypto';
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
-import { isInGrace, type PreviousSiteKey } from '../../../core/auth/index.ts';
-import { decodeQuestionPacket, draftAnswerPacket } from '../../../core/clock-sync/mesh-time/index.ts';
+import { derivedPassword, isInGrace, type PreviousSiteKey } from '../../../core/auth/index.ts';
+import { decodeQuestionPacket, draftAnswerPacket, timePacketKey } from '../../../core/clock-sync/mesh-time/index.ts';
 import { listenError } from '../../../core/process/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import { DeviceKeys } from './device-keys.ts';
 import { type DeviceTimeCounts, type MeshAt, noDeviceTimeCounts } from './options.ts';
 import { SeenRequests } from './seen-requests.ts';
+
+const KEYS_MAX = 4_096;
 
 export interface UdpResponderOptions {
   /** Name of this gateway. */
@@ -97,5 +98,26 @@ export class UdpResponder {
     const { ms: t2Ms, uncertaintyMs, kind } = meshAt(arrivedMs);
     const finish = draftAnswerPacket(device, { ...question, t2Ms, uncertaintyMs, kind, serverId: name }, key);
     socket.send(finish(meshAt(clock.monotonicMs()).ms), from.port, from.address, () => {});
+  }
+}
+
+/** Caches device keys, since deriving one takes three hashes. Only authenticated devices are cached, so forged names use no memory. */
+class DeviceKeys {
+  readonly #siteKey: string;
+  readonly #proven = new Map<string, KeyObject>();
+
+  constructor(siteKey: string) {
+    this.#siteKey = siteKey;
+  }
+
+  keyOf(device: string): KeyObject {
+    return this.#proven.get(device) ?? timePacketKey(derivedPassword(this.#siteKey, 'device', device));
+  }
+
+  proved(device: string, key: KeyObject): void {
+    if (this.#proven.has(device)) return;
+    const [oldest] = this.#proven.keys();
+    if (this.#proven.size >= KEYS_MAX && oldest !== undefined) this.#proven.delete(oldest);
+    this.#proven.set(device, key);
   }
 }

@@ -1,10 +1,11 @@
 import { setImmediate as turn } from 'node:timers/promises';
+import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { randomDigits } from '../../../core/random/index.ts';
 import { delay, repeat, type Timer } from '../../../core/time/index.ts';
 import { nodeLogFs } from '../../../core/wal/index.ts';
 import { Checkpointer } from './checkpointer.ts';
-import { isStorable, VALUE_BYTES_MAX } from './codec/index.ts';
+import { isStorable, readVector, VALUE_BYTES_MAX, writeVector } from './codec/index.ts';
 import {
   type Delta,
   dominates,
@@ -28,7 +29,6 @@ import {
   type SyncRefusal,
 } from './sync/index.ts';
 import { DocRef } from './types/index.ts';
-import { decodeVersion, encodeVersion } from './version-token.ts';
 
 const TICK_MS = 500;
 /** The tick interval without peers, when a tick only checks for timestamps from a wrong clock. */
@@ -420,4 +420,27 @@ export class SharedState {
 function newReplica({ site, name, random }: Pick<SharedStateOptions, 'site' | 'name' | 'random'>): ReplicaId {
   const life = randomDigits(random, 4, 36, 36 ** 2);
   return `${site}/${name}~${life}`;
+}
+
+/**
+ * Encodes the version that a client has seen as a token for its next request. Any gateway then responds only after catching up to
+ * it, which gives read-your-writes and monotonic reads (Terry et al. 1994, "Session guarantees for weakly consistent replicated
+ * data").
+ */
+function encodeVersion(vector: VersionVector): string {
+  const writer = new ByteWriter();
+  writeVector(writer, vector);
+  return writer.written().toString('base64url');
+}
+
+/** Throws STATE_VALUE_INVALID. */
+function decodeVersion(token: string): VersionVector {
+  const reader = new ByteReader(Buffer.from(token, 'base64url'), fault);
+  const vector = readVector(reader, fault);
+  reader.expectEnd();
+  return vector;
+}
+
+function fault(detail: string): LatticeError {
+  return new LatticeError('STATE_VALUE_INVALID', `Invalid version token: ${detail}`);
 }

@@ -2,9 +2,11 @@ import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf } from '../../../core/errors/index.ts';
 import { stateFile } from '../../../core/files/index.ts';
+import { consoleOrigin, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { linkBase } from '../../../core/net/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import { migratedAlertsFile } from '../../../migrations/alerts.ts';
 import { Alerts } from '../../analytics/anomalies/index.ts';
 import { restartLagMs } from '../../devices/live-state/index.ts';
@@ -12,7 +14,6 @@ import type { EditEvent } from '../../edits/index.ts';
 import { isCaughtUp } from '../../pipeline/accounting/index.ts';
 import type { Feature, Running, Site } from '../../wiring/index.ts';
 import { notifications } from '../notifications/feature.ts';
-import { consoleLink } from './delivery/console-link.ts';
 import { DowntimeWatch } from './downtime-file.ts';
 import { savedSchema } from './engine/fallback.ts';
 import { AlertService, clockFindings, fillAlertMetrics } from './index.ts';
@@ -27,6 +28,8 @@ const LOSSES_MAX = 32;
 const FULL_PERCENT = 99.9;
 /** Extracts the id of an embedded store from an output name of the form `embedded ID/...`. */
 const EMBEDDED = /^embedded ([^/]+)\//;
+
+const REREAD_MS = 10_000;
 
 /** Anomaly detection, and the users' alert rules. */
 export const alerts: Feature<Running & { service: AlertService }> = {
@@ -193,4 +196,20 @@ async function diskPercent(directory: string): Promise<number | undefined> {
   if (disk === undefined || disk.blocks === 0) return undefined;
   const used = disk.blocks - disk.bfree;
   return Math.round((1_000 * used) / (used + disk.bavail)) / 10;
+}
+
+/** Returns a function that gives the console's present address on the local network. A hand-written configuration has none. */
+function consoleLink(meshDir: string | undefined, clock: Clock): () => string | undefined {
+  let origin: string | undefined;
+  let dueMs = -Infinity;
+  return () => {
+    if (meshDir === undefined || clock.monotonicMs() < dueMs) return origin;
+    try {
+      origin = consoleOrigin(loadEndpoints(meshDir));
+      dueMs = clock.monotonicMs() + REREAD_MS;
+    } catch {
+      // A failing disk must not hold up an alarm, which gets the last known address.
+    }
+    return origin;
+  };
 }

@@ -2,8 +2,11 @@ import { certificateExpiryMs, EXPIRY_WARNING_MS } from '../../../core/accounts/i
 import { messageOf } from '../../../core/errors/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
+import { auditedExpiriesMs } from '../../../migrations/certificates.ts';
+import { changeAccount } from '../../admin/index.ts';
+import { auditLogLines } from '../../cluster/audit-log/index.ts';
+import { brokersOf } from '../../config.ts';
 import type { Feature, Finding, Running, Site } from '../../wiring/index.ts';
-import { recordAuditedExpiries } from './audited-expiries.ts';
 
 const LISTED_MAX = 5;
 const LOOK_UP_AFTER_MS = 10_000;
@@ -55,4 +58,19 @@ function start(site: Site): Running {
     return [findingOf('CERTIFICATE_EXPIRING', {}, values, ADVICE)];
   };
   return { findings, stop: () => lookUp.cancel() };
+}
+
+/** Dates the certificates of `devices`, whose accounts have no expiry for them, from the audit log. */
+async function recordAuditedExpiries({ config, cluster, authenticator }: Site, devices: string[]): Promise<void> {
+  if (devices.length === 0) return;
+  const { directory } = authenticator;
+  const records = devices.map((device) => [device, directory.records.get(device)] as const);
+  const expiriesMs = await auditedExpiriesMs(auditLogLines(cluster.agreement.coordinator));
+  for (const [device, record] of records) {
+    const atMs = expiriesMs.get(device);
+    if (!atMs || record?.issue === undefined || certificateExpiryMs(directory, device) !== 'unknown') continue;
+    // Raises the account's version by only 1 ms, so that any concurrent change wins over this write.
+    const dated = { ...record, certificateExpiry: { issue: record.issue, atMs }, updatedMs: record.updatedMs + 1 };
+    await changeAccount({ ...config, brokers: brokersOf(config.broker) }, device, dated);
+  }
 }

@@ -24,7 +24,6 @@ import {
   VictoriaStore,
   type WriteResult,
 } from '../../outputs/index.ts';
-import { batched } from './batched.ts';
 
 /**
  * A measurement with one value per field and time slot. The first field is the main value, and is unknown where it is missing. A missing
@@ -299,4 +298,23 @@ function pointsOf({ measurement }: Table, tags: Tags, slots: Slots, timeOf: (slo
 function checkWritten({ rejected }: WriteResult): void {
   const refusal = rejected.find(({ reason }) => !isBeyondRetention(reason));
   if (refusal !== undefined) throw new LatticeError('STORE_REJECTED', refusal.reason);
+}
+
+/** Combines the calls of one turn of the event loop that have the same key. `run` returns a result for each item, in order. */
+function batched<Item, Result>(sizeMax: number, run: (items: [Item, ...Item[]]) => Promise<Result[]>) {
+  const open = new Map<string, { items: Item[]; results: Promise<Result[]> }>();
+  return async (item: Item, key = ''): Promise<Result> => {
+    let batch = open.get(key);
+    if (batch === undefined || batch.items.length >= sizeMax) {
+      const items: Item[] = [];
+      const results = new Promise(setImmediate).then(() => {
+        open.delete(key);
+        return run(items as [Item]);
+      });
+      batch = { items, results };
+      open.set(key, batch);
+    }
+    const at = batch.items.push(item) - 1;
+    return (await batch.results)[at] as Result;
+  };
 }

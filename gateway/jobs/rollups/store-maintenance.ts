@@ -1,7 +1,11 @@
+import { z } from 'zod';
+import { tryParseJson } from '../../../core/bytes/index.ts';
 import { codeOf, messageOf } from '../../../core/errors/index.ts';
 import type { RollupOutcome } from '../../../core/store-client/index.ts';
 import { serial } from '../../../core/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, type Span, type TimeTrust } from '../../../core/time/index.ts';
+import { retentionInJobRecord } from '../../../migrations/store.ts';
+import { type Coordinator, fencedTransaction } from '../../cluster/coordination/index.ts';
 import {
   othersIn,
   type Policy,
@@ -11,10 +15,10 @@ import {
   sharedRefusal,
 } from '../../outputs/index.ts';
 import type { Job, JobContext } from '../scheduler/index.ts';
+import { jobKey } from '../scheduler/index.ts';
 import { keepMsOf, type RetentionConfig } from './config.ts';
 import { LEVELS } from './levels.ts';
 import { QueryRollups, type QueryRollupsOptions } from './query-rollups.ts';
-import { claimDuration, saveDurations, secondsOf } from './retention-record.ts';
 
 const FOR_EVER = Number.POSITIVE_INFINITY;
 /**
@@ -24,6 +28,13 @@ const FOR_EVER = Number.POSITIVE_INFINITY;
 const EXPIRING_MS = 3 * HOUR_MS;
 const MESH_TIME_WAIT_MS = 20_000;
 const MESH_TIME_POLL_MS = 200;
+
+/*
+ * KV key of the durations, in whole seconds, that Lattice has set on the readings' retention policy. The TSDB does not record
+ * whether Lattice or a user set a duration. There are several while a change has not reached every TSDB.
+ */
+const KEY = 'lattice/retention';
+const recordSchema = z.object({ durationsS: z.array(z.number()) });
 
 export interface StoreMaintenanceOptions extends QueryRollupsOptions {
   /** The TSDB, or each replica of a replicated one. */
@@ -224,4 +235,26 @@ export class StoreMaintenance {
 
 function sum(outcomes: readonly RollupOutcome[], what: 'minutes' | 'hours' | 'kept'): number {
   return outcomes.reduce((total, outcome) => total + outcome[what], 0);
+}
+
+type Group = Pick<Coordinator, 'get' | 'range' | 'transaction'>;
+
+const secondsOf = (keepMs: number): number => Math.round(keepMs / 1_000);
+
+/**
+ * Records the configured retention in the KV store before any TSDB gets it, and resolves with all recorded durations, in seconds.
+ * Rejects with FENCED.
+ */
+async function claimDuration(group: Group, keepMs: number | undefined, context: JobContext): Promise<number[]> {
+  const textAt = async (key: string): Promise<string> =>
+    (await group.get(key, { signal: context.signal }))?.value ?? '';
+  const known = tryParseJson(await textAt(KEY), recordSchema)?.durationsS;
+  const before = known ?? retentionInJobRecord(await textAt(jobKey('retention')));
+  const all = [...new Set([...before, ...(keepMs === undefined ? [] : [secondsOf(keepMs)])])];
+  if (all.length !== (known?.length ?? 0)) await saveDurations(group, all, context);
+  return all;
+}
+
+async function saveDurations(group: Group, durationsS: number[], { fence, signal }: JobContext): Promise<void> {
+  await fencedTransaction(group, fence, [{ op: 'put', key: KEY, value: JSON.stringify({ durationsS }) }], { signal });
 }

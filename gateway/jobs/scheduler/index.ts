@@ -1,10 +1,8 @@
 export { auditVerifyJob } from './audit-verify.ts';
 export { jobsConfigSchema } from './config.ts';
-export { fillJobMetrics } from './metrics.ts';
-export { jobKey, readJobRecords } from './record.ts';
-export { JobRunner } from './runner.ts';
+export { jobKey, jobsView, readJobRecords } from './record.ts';
+export { fillJobMetrics, JobRunner } from './runner.ts';
 export { cronSchedule, isCronExpression, type Schedule } from './schedule.ts';
 export { StoreRepairs } from './store-repair.ts';
 export { storeUsageJob } from './store-usage.ts';
 export type { Job, JobContext } from './types.ts';
-export { jobsView } from './view.ts';

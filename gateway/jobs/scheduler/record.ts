@@ -1,6 +1,8 @@
 import { tryParseJson } from '../../../core/bytes/index.ts';
+import type { JobsView } from '../../../core/protocol/index.ts';
 import { type JobRecord, jobRecordSchema } from '../../../core/protocol/index.ts';
 import type { CallOptions, Coordinator, KeyValue } from '../../cluster/coordination/index.ts';
+import type { Job } from './types.ts';
 
 const JOBS_PREFIX = 'lattice/jobs/';
 
@@ -23,4 +25,15 @@ export async function readJobRecords(
     if (record !== undefined) records.set(found.key.slice(JOBS_PREFIX.length), record);
   }
   return records;
+}
+
+/** Combines the configured jobs with their stored records. A job that no leader has scheduled yet has no due time. */
+export function jobsView(
+  jobs: readonly Pick<Job, 'name' | 'schedule'>[],
+  records: ReadonlyMap<string, JobRecord>,
+  leader: string | undefined,
+): JobsView {
+  const known = jobs.map(({ name, schedule }) => ({ schedule, ...records.get(name), name }));
+  const byName = known.sort((a, b) => (a.name < b.name ? -1 : 1));
+  return { ...(leader !== undefined && { leader }), jobs: byName };
 }

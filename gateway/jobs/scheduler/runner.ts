@@ -1,5 +1,7 @@
 import type { Logger } from 'pino';
+import type { Registry } from 'prom-client';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { addCounter, addGauge } from '../../../core/net/http/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import type { Random } from '../../../core/random/index.ts';
@@ -156,4 +158,15 @@ export class JobRunner {
 
 function noCounts(): JobCounters {
   return { succeeded: 0, failed: 0, cutShort: 0, overlapped: 0, madeUp: 0, fenced: 0 };
+}
+
+export function fillJobMetrics(registry: Registry, runner: Pick<JobRunner, 'counters' | 'running'>): void {
+  const events = addCounter(registry, 'lattice_gateway_job_events_total', 'Scheduled job runs, by outcome', [
+    'job',
+    'event',
+  ]);
+  for (const [job, counters] of runner.counters) {
+    for (const [event, count] of Object.entries(counters)) events.inc({ job, event }, count);
+  }
+  addGauge(registry, 'lattice_gateway_jobs_running', 'Running jobs').set(runner.running);
 }

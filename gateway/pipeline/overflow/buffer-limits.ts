@@ -1,12 +1,15 @@
 import { LatticeError } from '../../../core/errors/index.ts';
+import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DurableLog, LogRecord } from '../../../core/wal/index.ts';
 import type { DedupIndex, Tally } from '../accounting/index.ts';
-import { type BufferRecord, decodeRecord, encodeRecord, type RecordBuffer } from '../buffer/index.ts';
+import { type BufferRecord, decodeRecord, encodeRecord, isCounted, type RecordBuffer } from '../buffer/index.ts';
 import type { Intake } from '../ingest/index.ts';
 import type { Replicator } from '../replication/index.ts';
 import { type DroppedReading, DroppedReadings } from './dropped-readings.ts';
-import { Thinning } from './thinning.ts';
+
+/** Limit on tracked series. On reaching it, all per-series counters are reset, so thinning keeps one extra reading of each series. */
+const SERIES_MAX = 5 * DEVICES_MAX;
 
 /*
  * Space is freed by trimming the oldest segment, once all its records are stored, rejected or dropped.
@@ -229,4 +232,28 @@ function stampOf(record: BufferRecord): number {
 
 function inMb(bytes: number): string {
   return (bytes / 1e6).toFixed(1);
+}
+
+/**
+ * Keeps every nth reading of each series, which is a device and a set of metrics. Counts carry over between passes, so sparse
+ * series are thinned too.
+ */
+class Thinning {
+  readonly #keepEvery: number;
+  readonly #counts = new Map<string, number>();
+
+  constructor(keepEvery: number) {
+    this.#keepEvery = keepEvery;
+  }
+
+  /** Whether thinning keeps the record. Only readings are kept; the caller merges gap records instead. */
+  keeps(record: BufferRecord): boolean {
+    if (!isCounted(record)) return false;
+    const { site, device, metrics } = record.reading;
+    const series = `${site}/${device}/${Object.keys(metrics).join()}`;
+    const count = this.#counts.get(series) ?? 0;
+    if (count === 0 && this.#counts.size >= SERIES_MAX) this.#counts.clear();
+    this.#counts.set(series, (count + 1) % this.#keepEvery);
+    return count === 0;
+  }
 }

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { pino } from 'pino';
+import { stringify } from 'yaml';
 import { brokerConfigSchema } from '../../../broker/config/config.ts';
 import { decodeRecord } from '../../../broker/persistence/state/index.ts';
 import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
@@ -8,6 +9,7 @@ import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../..
 import {
   coordinatorIn,
   loadSecrets,
+  loadSettings,
   planMesh,
   readCounts,
   readEngines,
@@ -20,6 +22,7 @@ import {
 } from '../../../core/local-mesh/index.ts';
 import { systemRandom } from '../../../core/random/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
+import { TRIAL_FILE, TRIAL_NOTICE } from '../../../core/trial/index.ts';
 import { lossMark } from '../../../gateway/cluster/audit-log/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
@@ -29,7 +32,6 @@ import type { Logins } from '../../../gateway/jobs/backups/index.ts';
 import type { BackupRecord } from '../archive.ts';
 import { applyRevocations } from '../snapshots/revocations.ts';
 import { restoreSequences } from './sequences.ts';
-import { markTrial } from './trial.ts';
 
 const ONE_NODE = { brokers: 1, gateways: 1, stores: 1 };
 /** Files that stay unencrypted even in an encrypted data folder. */
@@ -118,4 +120,14 @@ async function restoreRetained(dataDir: string, id: string, records: readonly Bu
   } finally {
     await store.close();
   }
+}
+
+/** Marks a restored folder as a trial copy. Removes the engines and folders that it may not use, so that it can start without them. */
+export async function markTrial(dataDir: string): Promise<void> {
+  await writeFileAtomic(join(dataDir, TRIAL_FILE), `${TRIAL_NOTICE}\n`);
+  await saveEngines(dataDir, {});
+  const { file, sections } = loadSettings(dataDir);
+  for (const section of Object.values(sections))
+    for (const key of ['store', 'copies', 'agreement', 'dataDir']) delete Object(section)[key];
+  await writeFileAtomic(file, stringify(sections));
 }

@@ -7,7 +7,9 @@ import {
   parseLineAt,
 } from '../../../core/line-protocol/index.ts';
 import { isView, textField } from '../../../core/protocol/index.ts';
+import { escapeName } from '../../../core/store-client/index.ts';
 import type { BodyRows } from '../body-rows.ts';
+import type { Layout } from '../catalogue/index.ts';
 import {
   type Catalogue,
   type MeasurementRecord,
@@ -18,11 +20,13 @@ import {
 import { toEraTime } from '../era.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { Field, FieldType, FieldValue, WriteOutcome } from '../types.ts';
-import { layoutOf } from './layout.ts';
 import { QuickLines } from './quick-line.ts';
 import { displacedName, resolveType } from './reading-types.ts';
 import { RowLines } from './row-lines.ts';
 import type { SeriesAdmission } from './series-admission.ts';
+
+/** Layouts cached per measurement; the cache is cleared when full. */
+const LAYOUTS_MAX = 256;
 
 export interface IngestLimits {
   fieldsPerMeasurementMax: number;
@@ -238,4 +242,21 @@ function normalize(line: ParsedLine): void {
 
 function invalidTimeField(measurement: string): string {
   return `invalid field name: input field "time" on measurement "${measurement}" is invalid`;
+}
+
+/** The cached field layout of a line, shared by lines with the same fields in the same order. All its fields must exist. */
+function layoutOf(measurement: MeasurementRecord, line: ParsedLine): Layout {
+  const { layouts, fields } = measurement;
+  const signature = JSON.stringify(line.names);
+  let layout = layouts.get(signature);
+  if (layout === undefined) {
+    if (layouts.size >= LAYOUTS_MAX) layouts.clear();
+    layout = {
+      names: line.names.map((name) => Buffer.from(`${escapeName(name)}=`)),
+      types: line.names.map((name) => fields.get(name)?.type as FieldType),
+      places: line.names.map((name) => fields.get(name)?.id as number),
+    };
+    layouts.set(signature, layout);
+  }
+  return layout;
 }

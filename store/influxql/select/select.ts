@@ -7,12 +7,12 @@ import type { ResultSeries, StatementResult } from '../result.ts';
 import { BYTES, rowBytes } from '../sizes.ts';
 import type { FoldRange } from '../vector/index.ts';
 import { tableOf } from './batches.ts';
-import { completeSince } from './expiry.ts';
 import { checkBuckets } from './fill.ts';
-import { optionsOf, type Run, rangeWithin, readingRange } from './options.ts';
+import { type Options, optionsOf, optionsWithin, type Run, rangeWithin, readingRange } from './options.ts';
 import type { Row, Table } from './table.ts';
 import { splitUnits } from './units.ts';
-import { warningsOf } from './warnings.ts';
+import { viewsAt, warningsOf } from './warnings.ts';
+import { windowOf } from './windows.ts';
 
 /** Rows are buffered up to this size, so that a statement can still fail cleanly or be retried. */
 const FIRST_SEND_BYTES = 2 * 1024 * 1024;
@@ -142,4 +142,25 @@ export async function withSelection<T>(
 function columnsOf({ fields, sources }: SelectStatement): number {
   const inner = sources.map((source) => (source.type === 'subquery' ? columnsOf(source.statement) : 0));
   return Math.max(fields.length, ...inner);
+}
+
+/**
+ * The time from which a statement's views still have all the readings that it needs; TIME_MIN_NS if none has expired. A window that has
+ * lost some would show a wrong figure, so it is skipped unless it is the last.
+ */
+async function completeSince(statement: SelectStatement, options: Options, run: Run): Promise<bigint> {
+  const times: bigint[] = [];
+  const range = rangeWithin(readingRange(statement, options), run);
+  const outer = { ...options, ...range };
+  for (const source of statement.sources) {
+    if (source.type === 'subquery')
+      times.push(await completeSince(source.statement, optionsWithin(source.statement, outer, run.context), run));
+    else
+      for (const { view, series } of viewsAt(source, options, run))
+        for (const one of series) times.push((await view.computed.completeSince?.(one, range)) ?? TIME_MIN_NS);
+  }
+  const sinceNs = times.reduce((a, b) => (a > b ? a : b), TIME_MIN_NS);
+  if (sinceNs === TIME_MIN_NS) return sinceNs;
+  const { endNs } = windowOf(options, sinceNs - 1n);
+  return endNs < options.toNs && endNs < run.context.nowNs ? endNs : sinceNs;
 }

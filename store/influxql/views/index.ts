@@ -1,14 +1,13 @@
 import { MEASUREMENTS, ROLLUP_LEVELS, VIEWS } from '../../../core/protocol/index.ts';
 import type { Series } from '../../engine/index.ts';
 import type { Statement } from '../ast.ts';
-import type { Computed, View } from '../computed.ts';
+import type { Computed, Selected, View } from '../computed.ts';
 import type { QueryContext } from '../context.ts';
 import type { Reader } from '../reader.ts';
 import { hasCall } from '../select/index.ts';
 import { matchesKey } from '../show-conditions.ts';
 import { viewsIn } from '../sources.ts';
 import { measurementAt, sensorsOf, type ViewContext } from './catalogue.ts';
-import { caveatsOf } from './caveats.ts';
 import type { Facts } from './sensor-list.ts';
 import { type SeriesOf, seriesOf, tagKeysOf } from './series.ts';
 import { States } from './states.ts';
@@ -86,4 +85,16 @@ function viewOf(name: string, series: Series[], context: ViewContext): View {
       return [...context.warnings, ...(isDamaged ? ['the store is damaged, so points may be missing'] : [])];
     },
   };
+}
+
+/** The warnings that depend on which sensors a statement selects and combines. */
+function caveatsOf({ groups, calls, fromNs }: Selected, { hasExpired }: ViewContext): string[] {
+  const [texts, merged] = [[] as string[], groups.filter(({ length }) => length > 1)];
+  const sensors = groups.flat().map((series) => (series as SeriesOf<Facts>).sensor);
+  if (sensors.some(({ isListed }) => !isListed))
+    texts.push('some devices are not in the sensor list, so their labels, states and some quantities are unknown');
+  if (sensors.some(({ startNs }) => startNs > fromNs)) texts.push('readings from before a change of unit are omitted');
+  if (hasExpired && merged.length > 0 && calls.includes('last'))
+    texts.push('rollups do not say which of several sensors was last; GROUP BY "sensor"');
+  return texts;
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { AHEAD_MS_MAX, DistinctReceiveTimes } from '../../../broker/feed/receive-times.ts';
+import { AHEAD_MS_MAX, DistinctReceiveTimes } from '../../../broker/feed/recorder.ts';
 import { eventually } from '../../support/eventually.ts';
 import { connect, credentials, startBroker } from '../support/harness.ts';
 import { Consumer, stateTopic } from './consumer.ts';

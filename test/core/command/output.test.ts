@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sequenceLines } from '../../../cli/views/accounting-line.ts';
+import { sequenceLines } from '../../../cli/views/status-lines.ts';
 import { count, table } from '../../../core/command/output.ts';
 import { ERROR_CODES, type ErrorCode, exitCodeOf, LatticeError } from '../../../core/errors/index.ts';
 import { accountSchema, type ReadingAccount, sumAccounts } from '../../../core/protocol/index.ts';

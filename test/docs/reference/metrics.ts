@@ -10,7 +10,7 @@ import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/metrics.
 import { fillAlertMetrics } from '../../../gateway/features/alerts/index.ts';
 import { fillEvictionMetrics } from '../../../gateway/features/eviction/feature.ts';
 import { fillSiteMetrics } from '../../../gateway/features/sites/feature.ts';
-import { fillJobMetrics } from '../../../gateway/jobs/scheduler/metrics.ts';
+import { fillJobMetrics } from '../../../gateway/jobs/scheduler/runner.ts';
 import { fillMetrics as fillStoreMetrics } from '../../../store/http/metrics.ts';
 import { code, page, requireNone, table } from './page.ts';
 

@@ -1,15 +1,16 @@
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type FollowedClock, logNote, MqttTime, UdpTime } from '../../../clock-sync/mesh-clock/index.ts';
 import { decodeTimeAnswer, encodeTimeQuestion, type FollowerNote } from '../../../clock-sync/mesh-time/index.ts';
-import { codeOf, messageOf } from '../../../errors/index.ts';
+import { codeOf, errnoOf, LatticeError, messageOf } from '../../../errors/index.ts';
+import { writeFileAtomic } from '../../../files/index.ts';
 import { READING_LIMITS, type TopicKind } from '../../../protocol/index.ts';
 import type { Random } from '../../../random/index.ts';
 import type { Clock, Timer } from '../../../time/index.ts';
 import type { DurableLog } from '../../../wal/index.ts';
 import type { UplinkConfig, UplinkLog } from '../config.ts';
-import { readOsBoots, writeOsBoots } from './os-boots-file.ts';
 import { lastRecordOf } from './record.ts';
-import { type LastRecord, withCurrentBoot } from './time-lines.ts';
+import { type LastRecord, type OsBoot, osBootsSchema, withCurrentBoot } from './time-lines.ts';
 import { Timestamps } from './timestamps.ts';
 
 export interface ShimTime {
@@ -168,4 +169,23 @@ async function lastRecord(readings: ShimTimeDeps['readings']): Promise<LastRecor
   return records
     .map(({ payload }) => lastRecordOf(Buffer.from(payload).toString('utf8')))
     .findLast((last) => last !== undefined);
+}
+
+/** Reads the machine's boot history; empty if the file is missing or damaged. Rejects with DISK_FAILED. */
+async function readOsBoots(path: string): Promise<OsBoot[]> {
+  try {
+    return osBootsSchema.safeParse(JSON.parse(await readFile(path, 'utf8'))).data ?? [];
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT' || error instanceof SyntaxError) return [];
+    throw new LatticeError('DISK_FAILED', `${path}: ${messageOf(error)}.`, { cause: error });
+  }
+}
+
+/** Rejects with DISK_FAILED. */
+async function writeOsBoots(path: string, osBoots: readonly OsBoot[]): Promise<void> {
+  try {
+    await writeFileAtomic(path, `${JSON.stringify(osBoots)}\n`);
+  } catch (error) {
+    throw new LatticeError('DISK_FAILED', `${path}: ${messageOf(error)}.`, { cause: error });
+  }
 }

@@ -1,12 +1,24 @@
-import { fieldName, metricOf, parsePayload, parseValue, payloadText } from '../../../protocol/index.ts';
+import {
+  fieldName,
+  isHeaderKey,
+  isObject,
+  metricOf,
+  parsePayload,
+  parseValue,
+  payloadText,
+} from '../../../protocol/index.ts';
 import type { RoutedMessage } from '../../decoder.ts';
 import type { Report } from '../../fields.ts';
 import { type Field, reportOf } from '../../fields.ts';
 import { stateText } from './config.ts';
 import { type Slot, slotsOf } from './declare.ts';
+import type { Step } from './extract.ts';
 import { extract } from './extract.ts';
 import { setOffTimer } from './off-delay.ts';
-import { unannouncedKeys } from './unannounced.ts';
+
+const KEYS_MAX = 32;
+/** Keys that describe a message or its sender, and hold no reading. */
+const DESCRIPTIVE = /^(?:id|name|model|mac|unit|nodeName|nodeLocation)$/i;
 
 /** Decodes a message on the topic `path`. Returns undefined if no discovery message has announced that topic. */
 export function decodeAnnounced(message: RoutedMessage): Report[] | undefined {
@@ -85,4 +97,16 @@ function availabilityOf({ path, recent }: RoutedMessage, slot: Slot, isOnline: b
   const others = (recent.get<string[]>(slot.device) ?? []).filter((topic) => topic !== path);
   recent.set(slot.device, isOnline ? others : [...others, path]);
   return isOnline && !(slot.needsAll && others.length > 0) ? 'online' : 'offline';
+}
+
+/** The paths in a JSON payload that none of its topic's templates reads. */
+function unannouncedKeys(json: unknown, templates: readonly (readonly Step[])[], depth = 1): string[] {
+  if (!isObject(json) || templates.some((steps) => !['at', 'has'].includes(steps[depth]?.[0] ?? ''))) return [];
+  const byKey = Map.groupBy(templates, (steps) => String(steps[depth]?.[1]));
+  const keys = Object.keys(json).flatMap((key) => {
+    const readers = byKey.get(key);
+    if (readers !== undefined) return unannouncedKeys(json[key], readers, depth + 1).map((rest) => `${key}.${rest}`);
+    return isHeaderKey(key) || DESCRIPTIVE.test(key) ? [] : key;
+  });
+  return keys.slice(0, KEYS_MAX).map(fieldName);
 }

@@ -22,8 +22,7 @@ import { Identities } from '../../identities.ts';
 import { resolveLocalTime } from '../../local-time.ts';
 import { sensorFields } from './sensors.ts';
 import { declareFromDiscovery, declareFromResult, relayState } from './state-text.ts';
-import { zigbeeAddress } from './switching.ts';
-import { declareUnitFromResult, unitInForce } from './units.ts';
+import { commandPrefix, zigbeeAddress } from './switching.ts';
 
 /* https://tasmota.github.io/docs/JSON-Status-Responses/ */
 
@@ -60,6 +59,9 @@ export const TASMOTA_RULES: PayloadRules = {
   ignored: /^(?:mac|TotalStartTime|Uptime|SleepMode|Hostname|IPAddress|B?SSId|Downtime)$/,
   time: { keys: ['Time', 'Epoch'], resolve: resolveLocalTime },
 };
+
+/** Some drivers, such as TuyaMCU, publish a change at once and without its unit, so the device's last stated unit is remembered. */
+const DEFAULTS: Record<string, string> = { TempUnit: 'C', PressureUnit: 'hPa' };
 
 export function decodeTasmota(message: RoutedMessage): Report[] {
   const { key, path, captures, payload, receivedMs } = message;
@@ -167,4 +169,23 @@ function zigbeeReport(report: Report, { Time, Device, Name, Endpoint, ...reading
     return { source, value: isHexadecimal ? Number(value) : value, role: 'counter' };
   });
   return reportOf(report, fields);
+}
+
+/** The unit under a key such as `TempUnit`: the message's own, or else the one that the device last stated. */
+function unitInForce(message: RoutedMessage, json: JsonObject, key: string): string | undefined {
+  const stated = asText(json[key]);
+  const declared = key in DEFAULTS ? message.declaredFor?.(commandPrefix(message)) : undefined;
+  if (stated === undefined) return declared?.get(key);
+  try {
+    declared?.set(key, stated === DEFAULTS[key] ? undefined : stated);
+  } catch {
+    // A message that states its unit is stored even if the decoder state store is full.
+  }
+  return stated;
+}
+
+/** Reads the response to `SetOption8`, which switches to Fahrenheit. */
+function declareUnitFromResult(message: RoutedMessage, json: JsonObject): void {
+  const isOn = relayState(message, '', json['SetOption8'] ?? null, []);
+  if (typeof isOn === 'boolean') unitInForce(message, { TempUnit: isOn ? 'F' : 'C' }, 'TempUnit');
 }

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { rejectionsOf } from '../../../../cli/commands/pub/rejections.ts';
+import { rejectionsOf } from '../../../../cli/commands/pub/pub.ts';
 import { encodeSenml } from '../../../../core/protocol/index.ts';
 import { lattice } from '../../../support/mesh.ts';
 import { PlainBroker } from '../../../support/plain-broker.ts';

@@ -10,7 +10,7 @@ import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
 import { loadSettings, saveEngines } from '../../../../core/local-mesh/index.ts';
 import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { isTrialFolder, TRIAL_NOTICE } from '../../../../core/trial/index.ts';
-import { markTrial } from '../../../../server/backup/restore/trial.ts';
+import { markTrial } from '../../../../server/backup/restore/rebuild.ts';
 import { launchBrowser } from '../../../dashboards/support/browser.ts';
 import { consoleUrlOf, loginLinkOf } from '../../../dashboards/support/session.ts';
 import { mqttLogin } from '../../../server/served-node.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { timeLabels } from '../../../../dashboards/console/web/chart/time-labels.ts';
+import { timeLabels } from '../../../../dashboards/console/web/chart/options.ts';
 
 it.each([
   ['2026-11-01T00:00', 720, 'Nov 2026'],

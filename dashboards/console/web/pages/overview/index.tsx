@@ -4,8 +4,9 @@ import type { Overview } from '../../../model/types.ts';
 import { byTone } from '../../alert-tone.ts';
 import { firingOf, sumOf, useAlerts } from '../../alerts.tsx';
 import { type AttentionItem, AttentionList, alertItem } from '../../components/attention.tsx';
-import { Card, Empty, type Tone } from '../../components/index.ts';
+import { Badge, Card, Empty, type Tone } from '../../components/index.ts';
 import { count } from '../../format.ts';
+import { useIsDisconnected } from '../../live.ts';
 import { useUrl } from '../../router.ts';
 import { useIsOperator, useIsScoped } from '../../session.ts';
 import { useSite } from '../../site.ts';
@@ -16,7 +17,7 @@ import { ADD_DEVICE_URL } from '../devices/urls.ts';
 import { Accounting } from './accounting.tsx';
 import { Faults } from './faults.tsx';
 import { MeshMap } from './map.tsx';
-import { Mechanisms } from './mechanisms.tsx';
+import { MECHANISMS } from './mechanism-text.ts';
 import { Tiles } from './tiles.tsx';
 
 export const OVERVIEW_URL = '/cluster/overview';
@@ -125,3 +126,20 @@ const LINKS: Record<Overview['problems'][number]['subject'], string> = {
   offline: '/devices?show=offline',
   silent: '/devices?show=silent',
 };
+
+function Mechanisms({ overview }: { overview: Overview }) {
+  const isStale = useIsDisconnected();
+  const cards = Object.entries(MECHANISMS).map(([id, describe]) => {
+    const { title, summary, rows } = describe(overview);
+    return (
+      <Card key={id} id={id} title={title} hint={isStale ? 'Unknown: no connection to the console' : summary}>
+        {(isStale ? [] : rows).map(([name, text, tone, detail]) => (
+          <p key={name}>
+            {name} <Badge tone={tone ?? 'idle'}>{text}</Badge> {detail && <span class="hint">{detail}</span>}
+          </p>
+        ))}
+      </Card>
+    );
+  });
+  return <div class="mechanisms">{cards}</div>;
+}

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { hubLines } from '../../../../../cli/views/hub-lines.ts';
+import { hubLines } from '../../../../../cli/views/status-lines.ts';
 import { withoutUrls } from '../../../../../core/errors/index.ts';
 import type { Operation } from '../../../../../core/gateway-client/index.ts';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';

@@ -1,6 +1,6 @@
 import { endianness } from 'node:os';
 import { expect, it } from 'vitest';
-import { connectionsTo } from '../../server/tcp-table.ts';
+import { connectionsTo } from '../../server/floating-address.ts';
 
 const MAPPED = '0000000000000000FFFF0000';
 const TABLE = `  sl  local_address rem_address   st tx_queue rx_queue
