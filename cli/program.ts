@@ -19,7 +19,6 @@ import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
 import { addDecodeCommand } from './commands/decode/command.ts';
 import { addDetectCommand } from './commands/detect/command.ts';
 import { addDeviceCommands } from './commands/device/command.ts';
-import type { Audited } from './commands/device/lock-out.ts';
 import { addDoctorCommand } from './commands/doctor/command.ts';
 import { addDrainCommand } from './commands/drain/command.ts';
 import { addEncryptionCommands } from './commands/encryption/command.ts';
@@ -64,9 +63,6 @@ import { addTraceCommand } from './commands/trace/command.ts';
 import { addUpCommand } from './commands/up/command.ts';
 import { addUserCommands } from './commands/user/command.ts';
 
-const audited: Audited = async (data, act, operation) =>
-  (await import('./clients/audit-log.ts')).auditedOrDeferred(data, act, operation);
-
 const warned = new WeakMap<CommandIo, string>();
 
 /** Prints each warning only once, since a command that polls gets the same warning with each response. */
@@ -95,7 +91,7 @@ export function createProgram(entry: string): Command {
   addServeCommand(program);
   addCredentialsCommand(program);
   addStatusCommand(program);
-  addDeviceCommands(program, audited);
+  addDeviceCommands(program);
   addInputCommands(program);
   addMetricCommands(program);
   addAlertCommands(program);
@@ -109,7 +105,7 @@ export function createProgram(entry: string): Command {
 
   program.commandsGroup('Devices and updates:');
   addSimCommand(program);
-  addFlashCommand(program, audited);
+  addFlashCommand(program);
   addShimCommand(program);
   addModbusCommands(program);
   addShadowCommands(program);
@@ -123,7 +119,7 @@ export function createProgram(entry: string): Command {
   addEnergyCommand(program);
   addQueryCommand(program);
   addStoreCommands(program);
-  addGrafanaCommands(program, audited);
+  addGrafanaCommands(program);
   addDeadLetterCommands(program);
   addGapCommands(program);
   addDetectCommand(program);
@@ -140,7 +136,7 @@ export function createProgram(entry: string): Command {
   addLoginCommands(program);
   addBackupCommands(program);
   addEncryptionCommands(program);
-  addUserCommands(program, audited);
+  addUserCommands(program);
   addSsoCommands(program);
   addCaCommands(program);
   addKeyCommands(program);
@@ -148,7 +144,7 @@ export function createProgram(entry: string): Command {
   addJobsCommands(program);
   addTimeCommands(program);
   addShardsCommands(program);
-  addDrainCommand(program, audited);
+  addDrainCommand(program);
   addChaosCommand(program, entry);
 
   program.commandsGroup('Coordination:');

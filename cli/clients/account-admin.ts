@@ -9,17 +9,8 @@ import {
   readSelected,
   writeAccounts,
 } from '../../core/accounts/index.ts';
-import {
-  type Account,
-  AccountDirectory,
-  type AccountRecord,
-  accountSchema,
-  type Grants,
-  grantsSchema,
-  mergeGrants,
-} from '../../core/auth/index.ts';
+import { type Account, AccountDirectory, type AccountRecord, accountSchema } from '../../core/auth/index.ts';
 import { io } from '../../core/command/io.ts';
-import { TerminalPrompter } from '../../core/command/prompter.ts';
 import { loadConfig } from '../../core/config/index.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { callGateways, checkVersion, gatewayRequest } from '../../core/gateway-client/index.ts';
@@ -194,23 +185,4 @@ function configuredAccounts(dataDir: string, { brokers, nodes }: Endpoints, secr
   const schema = z.object({ accounts: z.array(accountSchema) });
   if (nodes === undefined) return loadConfig(join(dataDir, 'config', `${brokers[0]?.id}.yaml`), schema).accounts;
   return schema.safeParse(readSettings(dataDir)['broker']).data?.accounts ?? accountsOf(secrets);
-}
-
-export function validGrants(...all: Parameters<typeof mergeGrants>): Grants {
-  const grants = mergeGrants(...all);
-  const issue = grantsSchema.safeParse(grants).error?.issues[0];
-  if (issue === undefined) return grants;
-  const [key, index] = issue.path as [keyof Grants, number?];
-  const subject = index === undefined ? 'list:' : `filter ${JSON.stringify(grants[key][index])}`;
-  throw new LatticeError('USAGE', `The ${key} ${subject} ${issue.message}.`);
-}
-
-/** Asks on the terminal unless --yes was given. Throws REFUSED_FOR_SAFETY. */
-export async function confirmRemoval(name: string, yes: boolean): Promise<void> {
-  if (yes) return;
-  const prompter = new TerminalPrompter();
-  const question = `Remove ${name} and close its connections? [y/N] `;
-  const answer = io().stdin.isTTY ? await prompter.ask(question).finally(() => prompter.close()) : '';
-  if (!/^y(es)?$/i.test(answer))
-    throw new LatticeError('REFUSED_FOR_SAFETY', `${name} was not removed; confirm with --yes.`);
 }

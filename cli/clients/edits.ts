@@ -16,13 +16,22 @@ export interface EditOptions {
   dryRun?: boolean;
 }
 
+async function isConfirmed(question: string): Promise<boolean> {
+  if (!io().stdin.isTTY) return false;
+  const prompter = new TerminalPrompter();
+  return /^y(es)?$/i.test(await prompter.ask(`${question} [y/N] `).finally(() => prompter.close()));
+}
+
 /** Asks on the terminal unless --yes was given. Throws REFUSED_FOR_SAFETY. */
 export async function confirm(question: string, yes: boolean): Promise<void> {
-  if (yes) return;
-  const prompter = new TerminalPrompter();
-  const answer = io().stdin.isTTY ? await prompter.ask(`${question} [y/N] `).finally(() => prompter.close()) : '';
-  if (!/^y(es)?$/i.test(answer))
-    throw new LatticeError('REFUSED_FOR_SAFETY', 'Nothing was changed.', { remedy: 'Confirm with --yes.' });
+  if (yes || (await isConfirmed(question))) return;
+  throw new LatticeError('REFUSED_FOR_SAFETY', 'Nothing was changed.', { remedy: 'Confirm with --yes.' });
+}
+
+/** Like `confirm`, for an account. */
+export async function confirmRemoval(name: string, yes: boolean): Promise<void> {
+  if (yes || (await isConfirmed(`Remove ${name} and close its connections?`))) return;
+  throw new LatticeError('REFUSED_FOR_SAFETY', `${name} was not removed; confirm with --yes.`);
 }
 
 /** Shows an edit's progress until it is done, or waits for something that is offline. */

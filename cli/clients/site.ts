@@ -3,7 +3,8 @@ import { join, resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
 import { GatewaysCaller, type HttpTarget } from '../../core/coordination/http/caller.ts';
 import { HttpCoordinator } from '../../core/coordination/http/coordinator.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { type ErrorCode, LatticeError } from '../../core/errors/index.ts';
+import { gatewayRequest } from '../../core/gateway-client/index.ts';
 import { hasCertificates, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { urlForLogin } from '../../core/net/http/plaintext.ts';
 import { hostOf, isLoopback, isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
@@ -11,11 +12,15 @@ import { systemRandom } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { trustCa } from '../../core/tls/index.ts';
 
-/** Selects the gateways of a data folder, or explicit addresses. Credentials come from the environment or the folder. */
-export interface SiteOptions {
+/** The options that `meshOptions` adds to a command. */
+export interface MeshOptions {
   data: string;
-  gateway?: string[] | undefined;
   json: boolean;
+}
+
+/** Selects the gateways of a data folder, or explicit addresses. Credentials come from the environment or the folder. */
+export interface SiteOptions extends MeshOptions {
+  gateway?: string[] | undefined;
 }
 
 export interface Site {
@@ -60,6 +65,21 @@ function targetIn(dataDir: string, gateway: string[] | undefined): HttpTarget {
   const given = hasCertificates(site) ? gateway?.map(remoteTlsUrl) : gateway;
   if (given?.some(isTlsUrl)) trustCa(site.ca ?? '');
   return { gateways: given ?? gateways.map(({ http }) => http), username, password };
+}
+
+/** Errors that mean that no gateway, or no quorum, responded. */
+export const UNAVAILABLE: ReadonlySet<ErrorCode> = new Set([
+  'UNREACHABLE',
+  'COORDINATION_UNAVAILABLE',
+  'COORDINATION_TIMEOUT',
+]);
+
+/** Gives up soon, so that a revocation does not wait for a gateway that hangs. */
+export function responds(gateway: string): Promise<boolean> {
+  return gatewayRequest(`${gateway}/health`, { timeoutMs: 3_000 }).then(
+    (response) => response.arrayBuffer().then(() => true),
+    () => false,
+  );
 }
 
 /** Aborts on SIGINT, SIGTERM or a stdout error, so that a command can exit cleanly. */

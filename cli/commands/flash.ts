@@ -6,7 +6,6 @@ import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
 import { positiveDurationOf } from '../arguments/duration.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 import { isContext } from '../clients/contexts.ts';
-import type { Audited } from './device/lock-out.ts';
 
 /** The options for a card of another site or broker. */
 const FOREIGN = ['siteKeyFile', 'passwordFile'];
@@ -18,7 +17,7 @@ const hexDigest = (text: string): string => {
   return text;
 };
 
-export function addFlashCommand(program: Command, audited: Audited): void {
+export function addFlashCommand(program: Command): void {
   program
     .command('flash')
     .description('write an SD card for a Raspberry Pi sensor node')
@@ -126,7 +125,7 @@ Examples:
         throw new LatticeError('USAGE', '--max-devices and --ttl need --fleet.');
       options.name ??= options.fleet;
       if (options.name === undefined) throw new LatticeError('USAGE', 'The device needs a --name, or use --fleet.');
-      const { lockOut } = await import('./device/lock-out.ts');
+      const { lockOut } = await import('../offline/accounts/lock-out.ts');
       const { ownName } = await import('../clients/device-names.ts');
       const isOneOfSite =
         !isFleet && options.count === 1 && (options.siteKeyFile ?? options.passwordFile) === undefined;
@@ -141,7 +140,7 @@ Examples:
         // A renamed device's new card uses the original name, which its login and topics still have.
         ...(options.reprovision &&
           own !== options.name && { name: own, presentName: options.name, checkNames: async () => {} }),
-        lockOut: (device, issuedSince) => lockOut(device, issuedSince, audited),
+        lockOut,
       };
       const write = (given: FlashOptions): Promise<number> => {
         if (isMounted) return flashing.flashFolder(image, given);

@@ -5,7 +5,7 @@ import { type Clock, delay } from '../time/index.ts';
 import type { AccountEditor } from './editor.ts';
 
 /** Records the details in the audit log, then runs the action. */
-export type Audit = <T>(details: Record<string, string>, action: () => Promise<T>) => Promise<T>;
+export type Audit = <T>(details: Record<string, string | number>, action: () => Promise<T>) => Promise<T>;
 
 type Certificate = { fingerprint: string; expiresAt: string; expiresMs: number };
 

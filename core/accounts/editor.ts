@@ -13,6 +13,9 @@ import type { Clock } from '../time/index.ts';
 import { readRetainedOnce } from './retained.ts';
 import type { AccountSelection } from './selection.ts';
 
+/** More accounts than this are read all at once, since their topics might not fit in one MQTT packet. */
+const SELECTED_MAX = 500;
+
 /** The rules for changing a site's accounts, for commands and gateways. A subclass connects, and loads and saves the records. */
 export abstract class AccountEditor {
   readonly site: string;
@@ -37,14 +40,15 @@ export abstract class AccountEditor {
 
   /** Reads the accounts that a command starts with: the selected ones, or all. */
   async open(selection: AccountSelection | undefined): Promise<void> {
-    this.#selected = selection && new Set(selection.names);
-    await this.read(selection);
+    const isFew = selection && (selection.names?.length ?? 0) <= SELECTED_MAX;
+    this.#selected = isFew ? new Set(selection.names) : undefined;
+    await this.read(isFew ? selection : undefined);
   }
 
   /** Reads further accounts, or all, unless it has them already. Call it before deciding on a change to them. */
   async load(names?: readonly string[]): Promise<void> {
     const selected = this.#selected;
-    const missing = names?.filter((name) => !selected?.has(name));
+    const missing = names && names.length <= SELECTED_MAX ? names.filter((name) => !selected?.has(name)) : undefined;
     if (selected === undefined || missing?.length === 0) return;
     await this.read(missing && { names: missing });
     if (missing === undefined) this.#selected = undefined;

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { LatticeError } from '../errors/index.ts';
 
 const FILTER_BYTES_MAX = 1_024;
 export const GRANT_FILTERS_MAX = 1_000;
@@ -29,6 +30,16 @@ export const NO_GRANTS: Grants = { publish: [], subscribe: [], deny: [] };
 export function mergeGrants(...all: Partial<Record<keyof Grants, readonly string[] | undefined>>[]): Grants {
   const union = (key: keyof Grants): string[] => [...new Set(all.flatMap((grants) => grants[key] ?? []))];
   return { publish: union('publish'), subscribe: union('subscribe'), deny: union('deny') };
+}
+
+/** Merges ACLs. Throws USAGE if the result is invalid. */
+export function validGrants(...all: Parameters<typeof mergeGrants>): Grants {
+  const grants = mergeGrants(...all);
+  const issue = grantsSchema.safeParse(grants).error?.issues[0];
+  if (issue === undefined) return grants;
+  const [key, index] = issue.path as [keyof Grants, number?];
+  const subject = index === undefined ? 'list:' : `filter ${JSON.stringify(grants[key][index])}`;
+  throw new LatticeError('USAGE', `The ${key} ${subject} ${issue.message}.`);
 }
 
 export function filtersOverlap(a: string, b: string): boolean {

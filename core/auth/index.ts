@@ -46,6 +46,7 @@ export {
   grantsSchema,
   mergeGrants,
   NO_GRANTS,
+  validGrants,
 } from './grants.ts';
 export { issuedPassword, issueOf } from './issued-passwords.ts';
 export { type Authority, hasIssuerLeft, type Issuer, issuerOf, issuerSchema, isVoid, tokenIdOf } from './issuer.ts';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { shellQuote } from '../command/shell-quote.ts';
 import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
 import { hasLock, readProtectedFileSync, writeProtectedFile } from '../files/index.ts';
-import { bracketed, hostOf, hostPort, isLoopback, remoteTlsUrl, withHost } from '../net/index.ts';
+import { bracketed, hostOf, hostPort, isLoopback, remoteTlsUrl, tlsUrl, withHost } from '../net/index.ts';
 import { outputOf } from '../store-client/index.ts';
 import { trustCa } from '../tls/index.ts';
 import { storeEndpointSchema } from './store-endpoint.ts';
@@ -85,6 +85,15 @@ export function deviceBrokerUrls({
   return [...floating, ...brokers].map(
     ({ host, port, isRemote }) => `${scheme}://${hostPort(isRemote ? host : (deviceHosts?.[0] ?? host), port)}`,
   );
+}
+
+/** The brokers' addresses and CA, as printed with a login. */
+export function brokerAddresses(endpoints: Parameters<typeof deviceBrokerUrls>[0] & Pick<Endpoints, 'ca'>) {
+  const { ca } = endpoints;
+  const urls = deviceBrokerUrls(endpoints);
+  const url = urls[0] as string;
+  const [host, port] = [hostOf(url), Number(new URL(url).port)];
+  return { url, urls, host, port, ...(ca !== undefined && { tlsUrl: tlsUrl(url), tlsUrls: urls.map(tlsUrl), ca }) };
 }
 
 /** The same brokers' URLs for MQTT over WebSocket. */

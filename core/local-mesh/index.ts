@@ -13,6 +13,7 @@ export { COORDINATOR_DRIVERS, COORDINATORS, type CoordinatorDriver, coordinatorI
 export { DEMO_HISTORY_MARK, demoCreatedMs } from './demo-history.ts';
 export {
   apiUrls,
+  brokerAddresses,
   commandBrokerUrl,
   consoleOrigin,
   deviceBrokerUrls,

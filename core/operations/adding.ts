@@ -1,3 +1,4 @@
+import { ACL_BYTES_MAX, customAclSchema, dryRunQuery } from './accounts.ts';
 import { z } from 'zod';
 import { UPLOAD_MB_MAX } from '../data-files/form.ts';
 import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../data-files/options.ts';
@@ -16,7 +17,17 @@ const pollRequest = z.strictObject({
   everyMs: z.number().optional().describe('Default: 10 s.'),
   node: text.describe('The only gateway that polls it.'),
 });
-const polled = { ...ofDevice, access: 'admin', isSelfAudited: true, body: pollRequest } as const;
+const polled = {
+  ...ofDevice,
+  access: 'admin',
+  isSelfAudited: true,
+  bodyLimit: 2 * ACL_BYTES_MAX,
+  body: pollRequest,
+} as const;
+const saved = z.object({
+  revision: z.number().describe('A poll with the new settings reports a higher `revision`.'),
+  moved: z.array(z.string()).describe('The other devices at that address, whose node has changed too.'),
+});
 
 export const POLLING = {
   preview: operation('POST /devices/:site/:device/polling/preview', 'Read a device once, without adding it.', {
@@ -28,7 +39,24 @@ export const POLLING = {
       problems: z.array(z.string()),
     }),
   }),
-  add: operation('POST /devices/:site/:device/polling', 'Add a polled device.', { ...polled, audit: 'device.add' }),
+  add: operation('POST /devices/:site/:device/polling', 'Add a polled device.', {
+    ...polled,
+    audit: 'device.add',
+    query: dryRunQuery,
+    body: pollRequest.extend({ acl: customAclSchema }),
+    response: saved,
+  }),
+  set: operation('POST /devices/:site/:device/poll-settings', 'Change how a device is polled. Absent settings stay.', {
+    params: ofDevice.params,
+    access: 'admin',
+    audit: 'device.set',
+    isSelfAudited: true,
+    bodyLimit: polled.bodyLimit,
+    body: pollRequest
+      .extend({ map: pollRequest.shape.map.unwrap(), headers: pollRequest.shape.headers.unwrap() })
+      .partial(),
+    response: saved,
+  }),
 };
 
 const ofMetric = { device: z.string(), metric: z.string() };

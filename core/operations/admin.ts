@@ -1,9 +1,9 @@
-import { createPublicKey } from 'node:crypto';
 import { z } from 'zod';
 import { accountRecordSchema, accountSchema } from '../auth/index.ts';
 import { hashSchema, manifestSchema, releaseSchema } from '../device/artifacts/manifest.ts';
 import { operation } from '../gateway-client/index.ts';
 import { isMeshName } from '../protocol/index.ts';
+import { certificateRequestSchema } from './accounts.ts';
 
 const GRACE_MS_MAX = 365 * 86_400_000;
 const access = 'admin';
@@ -67,12 +67,7 @@ export const ADMIN = {
     {
       access,
       audit: 'device.certificate',
-      body: z.strictObject({
-        device,
-        issue: z.int().min(0).max(999_999_999_999),
-        publicKey: z.string().max(1_024).refine(isP256, 'must be an ECDSA P-256 public key, as PEM'),
-        validDays: z.int().min(1).max(36_500),
-      }),
+      body: certificateRequestSchema.extend({ device, issue: z.int().min(0).max(999_999_999_999) }),
       response: z.object({ cert: z.string() }),
     },
   ),
@@ -126,11 +121,3 @@ export const ADMIN = {
     responseType: 'application/x-ndjson',
   }),
 };
-
-function isP256(pem: string): boolean {
-  try {
-    return createPublicKey(pem).asymmetricKeyDetails?.namedCurve === 'prime256v1';
-  } catch {
-    return false;
-  }
-}

@@ -1,14 +1,17 @@
 import { z } from 'zod';
 import { logPageSchema } from '../device/calls/log-page.ts';
 import { objectOf, operation } from '../gateway-client/index.ts';
-import {
-  CONVENTIONS,
-  type Convention,
-  explanationSchema,
-  HTTP_KIND_NAMES,
-  type HttpKindName,
-} from '../inputs/index.ts';
+import { CONVENTIONS, explanationSchema } from '../inputs/index.ts';
 import * as protocol from '../protocol/index.ts';
+import {
+  ACL_BYTES_MAX,
+  ACL_CHANGE,
+  certificateRequestSchema,
+  credentialsSchema,
+  customAclSchema,
+  deviceKindSchema,
+  dryRunQuery,
+} from './accounts.ts';
 import {
   type DeviceSnapshot,
   deviceFilterSchema,
@@ -25,28 +28,10 @@ export const meshName = z
 export const ofDevice = { console: true, params: z.object({ site: meshName, device: meshName }) } as const;
 const change = { console: true, isSelfAudited: true } as const;
 const ofAccount = { ...change, access: 'admin' } as const;
-const kind = z.strictObject({
-  kind: z.enum(CONVENTIONS).optional().describe("The firmware. Default: Lattice's own topics."),
-});
+const certificate = certificateRequestSchema
+  .optional()
+  .describe('Also issue a client certificate. Not through the console.');
 const { method, params, id } = protocol.deviceCommandSchema.shape;
-
-/** The login and setup instructions that a gateway returns when a device is added, or its password is rotated. */
-export interface Credentials {
-  device: string;
-  username: string;
-  password: string;
-  urls: string[];
-  topic?: string;
-  /** The secret that authenticates the device's uploads to `urls`. Set only for a device that uses HTTP instead of MQTT. */
-  token?: string;
-  ca?: string;
-  kind?: Convention | HttpKindName;
-  /** Where in the device's own interface the user enters the settings. */
-  place: string;
-  settings: string;
-  notes: string[];
-  isLoopback: boolean;
-}
 
 export interface Battery extends protocol.DeviceLabel, Pick<DeviceSnapshot, 'device' | 'lastSeenMs'> {
   metric: string;
@@ -111,6 +96,7 @@ export const DEVICES = {
     audit: 'device.set',
     body: z.strictObject({
       label: protocol.deviceLabelSchema.shape.label.unwrap().min(1, 'must not be empty'),
+      kind: deviceKindSchema.optional().describe('Refuse a name that this firmware cannot have.'),
       dryRun: z.boolean().default(false).describe('Only derive the name.'),
     }),
     response: z.object({ device: z.string() }),
@@ -118,31 +104,48 @@ export const DEVICES = {
   add: operation('POST /devices/:site/:device', "Add a device, and return its login and its firmware's settings.", {
     ...ofAccount,
     audit: 'device.add',
-    response: objectOf<Credentials>(),
+    bodyLimit: ACL_BYTES_MAX,
+    response: credentialsSchema,
     body: z.strictObject({
-      kind: z
-        .enum([...CONVENTIONS, ...HTTP_KIND_NAMES])
+      kind: deviceKindSchema
         .optional()
         .describe("The firmware, or the sender of HTTP requests. Default: Lattice's own topics."),
+      acl: customAclSchema,
+      certificate,
     }),
+  }),
+  acl: operation('POST /devices/:site/:device/acl', "Change a device's ACL, and return it.", {
+    ...ACL_CHANGE,
+    audit: 'device.acl',
   }),
   remove: operation('DELETE /devices/:site/:device', "Revoke a device's access and clear its live state.", {
     ...ofAccount,
     audit: 'device.remove',
+    query: dryRunQuery,
     response: z.object({ site: z.string(), device: z.string(), isRemoved: z.boolean() }),
   }),
   removeSimulated: operation('POST /simulated-devices/remove', 'Remove the devices that `lattice sim` left behind.', {
     ...ofAccount,
     audit: 'device.remove',
     timeoutMs: 600_000,
-    body: z.strictObject({ dryRun: z.boolean().default(false).describe('Only list them.') }),
+    body: z.strictObject({
+      dryRun: z.boolean().default(false).describe('Only list them.'),
+      stopped: z
+        .array(meshName)
+        .optional()
+        .describe('Only these, by their own names, whether or not they count as running.'),
+    }),
+    bodyLimit: 8 * 1024 * 1024,
     response: z.object({ site: z.string(), devices: z.array(z.string()), running: z.int().optional() }),
   }),
   rotate: operation('POST /devices/:site/:device/rotate', 'Issue a new password and revoke the earlier ones.', {
     ...ofAccount,
     audit: 'device.rotate',
-    body: kind,
-    response: objectOf<Credentials>(),
+    body: z.strictObject({
+      kind: z.enum(CONVENTIONS).optional().describe("The firmware. Default: Lattice's own topics."),
+      certificate,
+    }),
+    response: credentialsSchema,
   }),
   call: operation('POST /devices/:site/:device/call', 'Call a method and return its result.', {
     ...change,

@@ -1,18 +1,32 @@
+import { X509Certificate } from 'node:crypto';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { Input } from '../../core/gateway-client/index.ts';
+import type { Output } from '../../core/gateway-client/index.ts';
 import { siteDirOf } from '../../core/local-mesh/index.ts';
 import type { ADMIN } from '../../core/operations/admin.ts';
 import { DAY_MS } from '../../core/time/units.ts';
-import { issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
+import { fingerprintOf, issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
+
+export interface DeviceCertificate {
+  cert: string;
+  fingerprint: string;
+  expiresAt: string;
+  expiresMs: number;
+}
 
 /** Throws USAGE, CONFIG_UNREADABLE. */
 export async function issueDeviceCertificate(
   meshDir: string | undefined,
-  { device, issue, publicKey, validDays }: Input<typeof ADMIN.deviceCertificate, 'body'>,
+  { device, issue, publicKey, validDays }: Output<typeof ADMIN.deviceCertificate, 'body'>,
   nowMs: number,
-): Promise<{ cert: string }> {
+): Promise<DeviceCertificate> {
   if (meshDir === undefined) throw new LatticeError('USAGE', 'A site with hand-written configurations has no CA.');
   const subject = { unit: 'devices', name: device, issue, publicKey, notAfterMs: nowMs + validDays * DAY_MS } as const;
   const { cert } = await issueCertificate({ ...readSiteAuthority(siteDirOf(meshDir)), ...subject });
-  return { cert };
+  const { validToDate } = new X509Certificate(cert);
+  return {
+    cert,
+    fingerprint: fingerprintOf(cert),
+    expiresAt: validToDate.toISOString(),
+    expiresMs: validToDate.getTime(),
+  };
 }

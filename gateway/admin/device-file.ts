@@ -33,7 +33,7 @@ const keyOf = (heading: string): string =>
     .toLowerCase()
     .replace(/[\s-]+/g, '_');
 
-export const deviceFileError = ({ report }: TextFile, reason: string, line?: number): LatticeError =>
+const deviceFileError = ({ report }: TextFile, reason: string, line?: number): LatticeError =>
   new LatticeError('FILE_INVALID', report.error(reason, line).message, { remedy: 'See docs/device-import.md.' });
 
 const rankOf = (heading: string): number => DEVICE_HEADINGS.indexOf(keyOf(heading));

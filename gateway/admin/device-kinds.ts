@@ -45,21 +45,11 @@ export function kindOfAccount(name: string, record: AccountRecord | undefined): 
   return CONVENTIONS.find(isGranted) ?? 'lattice';
 }
 
-/** The MQTT settings to enter in a firmware: as bare lines (`settings`), and with instructions (`text`). */
-export function kindSetup(
-  kind: Convention,
-  login: Login,
-): { settings: string; text: string; place: string; notes: string[] } {
+/** The MQTT settings to enter in a firmware, with instructions. */
+export function kindSetup(kind: Convention, login: Login): { settings: string; place: string; notes: string[] } {
   const { place, settings, isHub } = descriptorOf(kind);
   const lines = settings({ ...login, address: hostPort(login.host, login.port) });
-  const naming = isHub ? `\n\nIts devices appear as ${login.username}.NAME.` : '';
-  const tls = login.isTls
-    ? '\n\nThis mesh accepts only TLS: also turn it on in the firmware, and give it the CA if it takes one.'
-    : '';
-  return {
-    settings: lines.join('\n'),
-    text: `${place}:\n\n  ${lines.join('\n  ')}${naming}${tls}`,
-    place,
-    notes: [naming.trim(), tls.trim()].filter(Boolean),
-  };
+  const naming = isHub ? [`Its devices appear as ${login.username}.NAME.`] : [];
+  const tls = 'This mesh accepts only TLS: also turn it on in the firmware, and give it the CA if it takes one.';
+  return { settings: lines.join('\n'), place, notes: login.isTls ? [...naming, tls] : naming };
 }

@@ -1,6 +1,6 @@
 import type { Convention } from '../../core/inputs/index.ts';
-import { deviceBrokerUrls, type SiteDescription } from '../../core/local-mesh/index.ts';
-import { hostOf, tlsUrl } from '../../core/net/index.ts';
+import { brokerAddresses, type SiteDescription } from '../../core/local-mesh/index.ts';
+import { publishCommand } from '../../core/operations/accounts.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { kindSetup } from './device-kinds.ts';
 
@@ -8,15 +8,6 @@ export type DeviceEndpoints = Pick<
   SiteDescription,
   'site' | 'ca' | 'tlsRequired' | 'brokers' | 'deviceHosts' | 'floatingAddress'
 >;
-
-/** The brokers' addresses and CA, as printed with a login. */
-export function brokerAddresses(endpoints: DeviceEndpoints) {
-  const { ca } = endpoints;
-  const urls = deviceBrokerUrls(endpoints);
-  const url = urls[0] as string;
-  const [host, port] = [hostOf(url), Number(new URL(url).port)];
-  return { url, urls, host, port, ...(ca !== undefined && { tlsUrl: tlsUrl(url), tlsUrls: urls.map(tlsUrl), ca }) };
-}
 
 export function deviceSettings(
   endpoints: DeviceEndpoints,
@@ -26,10 +17,9 @@ export function deviceSettings(
   const addresses = brokerAddresses(endpoints);
   const { host, port } = addresses;
   const topic = meshTopic(site, device, 'state');
-  return {
-    connection: { site, device, username: device, password, topic, ...addresses },
-    setup: kind && kindSetup(kind, { host, port, username: device, password, isTls: tlsRequired }),
-    publishCommand: (login = `${tlsRequired ? '--cafile ca.crt ' : ''}-u ${device} -P ${password}`): string =>
-      `mosquitto_pub -h ${host} -p ${port} ${login} -q 1 -t ${topic} -m '{"temperature":21.5}'`,
-  };
+  const login = `${tlsRequired ? '--cafile ca.crt ' : ''}-u ${device} -P ${password}`;
+  const setup = kind
+    ? kindSetup(kind, { host, port, username: device, password, isTls: tlsRequired })
+    : { place: 'Publish a reading', settings: publishCommand({ host, port, topic }, login), notes: [] };
+  return { site, device, username: device, password, topic, ...addresses, kind, ...setup };
 }

@@ -5,10 +5,11 @@ import { callDevice } from '../../core/device/calls/index.ts';
 import type { Clock } from '../../core/time/index.ts';
 import { type AccountSite, withBrokers } from './accounts.ts';
 
-class BrokerAccounts extends AccountEditor {
-  readonly #keys: AccountSite;
+/** The accounts as the given brokers have them. The clients must be logged in with `adminAccount`. */
+export class BrokerAccounts extends AccountEditor {
+  readonly #keys: Omit<AccountSite, 'brokers'>;
 
-  constructor(site: AccountSite, clients: MqttClient[], clock: Clock) {
+  constructor(site: Omit<AccountSite, 'brokers'>, clients: MqttClient[], clock: Clock) {
     super(site.site, clock);
     this.#keys = site;
     this.clients = clients;

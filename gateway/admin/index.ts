@@ -1,18 +1,20 @@
 export { changeAccount, listAccounts, listKeyUse, withBrokers } from './accounts.ts';
+export { auditedGrants, changeAcl } from './acl.ts';
 export { type BuiltInChange, shareBuiltInUser } from './built-in-users.ts';
 export { adminConfigSchema } from './config.ts';
 export { describeSite } from './describe.ts';
-export { issueDeviceCertificate } from './device-certificates.ts';
+export { type DeviceCertificate, issueDeviceCertificate } from './device-certificates.ts';
 export { readDeviceFile } from './device-file.ts';
 export { grantsOfRow, kindGrants, kindOfAccount } from './device-kinds.ts';
 export { changeLabel, LABELS, LABELS_PREFIX, readLabels, type WritesOfMove, withChange } from './device-labels.ts';
-export { brokerAddresses, deviceSettings } from './device-settings.ts';
+export { deviceSettings } from './device-settings.ts';
 export { callThroughBroker, editDevices } from './devices.ts';
 export { httpSettings } from './http-settings.ts';
 export { summarizeKeys } from './key-status.ts';
 export { changeLabels } from './label-batches.ts';
 export { LabelMirror } from './label-mirror.ts';
 export { tagOf, writeLabelPoints } from './label-points.ts';
+export { accessOf, lockOutDevices, namesMatching, type Revocation, removeDevices } from './revocations.ts';
 export { releaseFor } from './site-keys.ts';
 export {
   type BackupSource,
@@ -22,3 +24,4 @@ export {
   snapshotRecordSchema,
   snapshotSite,
 } from './snapshot.ts';
+export { passwordHolder, removeUser, setPassword, userOf } from './users.ts';

@@ -72,7 +72,9 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
   route(ADMIN.devicePassword, ({ body: { device, issue } }) => ({
     password: issue === undefined ? derivedPassword(siteKey, 'device', device) : issuedPassword(siteKey, device, issue),
   }));
-  route(ADMIN.deviceCertificate, ({ body }) => admin.issueDeviceCertificate(meshDir, body, clock.wallMs()));
+  route(ADMIN.deviceCertificate, async ({ body }) => ({
+    cert: (await admin.issueDeviceCertificate(meshDir, body, clock.wallMs())).cert,
+  }));
   route(ADMIN.sign, ({ body }) => signRelease(body.manifest, body.chunks, siteArtifactKey(siteKey)));
   route(ADMIN.accounts, ({ query }) => admin.listAccounts(accountSite(), (query.names ?? query.groups) && query));
   route(ADMIN.writeAccount, ({ body }, { socket }) => {

@@ -49,3 +49,9 @@ export function assertConsole({ delegation }: FastifyRequest): void {
   if (delegation?.username !== 'console')
     throw new LatticeError('REFUSED_FOR_SAFETY', 'Only the console itself may do this.');
 }
+
+/** Refuses the fields that only a direct caller may set, such as an ACL, so that a compromised console gains nothing by them. */
+export function assertDirect({ delegation }: FastifyRequest, fields: Record<string, unknown>): void {
+  const [given] = Object.entries(fields).find(([, value]) => value !== undefined) ?? [];
+  if (delegation && given) throw new LatticeError('REFUSED_FOR_SAFETY', `${given} cannot be set through the console.`);
+}

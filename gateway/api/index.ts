@@ -3,7 +3,7 @@ export { adminAccess } from './admin-access.ts';
 export { actorOf, auditedRequest, auditLogOf } from './audit.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
 export { confirmedRequest, confirmOperator } from './confirm-operator.ts';
-export { assertConsole } from './delegation.ts';
+export { assertConsole, assertDirect } from './delegation.ts';
 export { RequestAudit } from './request-audit.ts';
 export { type Route, router } from './router.ts';
 export { type ApiOptions, createApi } from './server.ts';

@@ -54,8 +54,10 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
 /** Every route but /health needs HTTP Basic. */
 export function createApi(options: ApiOptions): FastifyInstance {
   const { query: runQuery, trace, fleet, shadows, delivery, keys } = options;
+  // An imported user's name can be longer than the default limit of a path's parameter.
+  const routerOptions = { maxParamLength: 256 };
   // Force-closes connections on shutdown, so that a watch client that has stopped reading cannot block it.
-  const app = Fastify({ logger: false, bodyLimit: 64 * 1024, forceCloseConnections: true });
+  const app = Fastify({ logger: false, bodyLimit: 64 * 1024, forceCloseConnections: true, routerOptions });
   announceProtocol(app);
   const route = router(app);
   const metrics = metricsPage(async (registry) => {

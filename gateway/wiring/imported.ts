@@ -1,3 +1,5 @@
+import type { AccountDirectory } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
 import { isProbe } from '../../core/protocol/index.ts';
 import { waitAtMost } from '../../core/time/index.ts';
 import { storedDevices } from '../history/index.ts';
@@ -21,4 +23,21 @@ export async function importedAmong(
   return stored.filter(
     (name) => names?.includes(name) !== false && isOpen(name) && devices.nameOf(devices.ownName(name)) === name,
   );
+}
+
+/** Throws ACCOUNT_NOT_FOUND unless a device with a login, a lock-out or readings goes by this name, or has it as its own. */
+export async function assertDevice(
+  site: Site,
+  { users, records, lockOuts }: AccountDirectory,
+  name: string,
+): Promise<void> {
+  const own = site.devices.ownName(name);
+  const [record, device] = [records.get(own), site.devices.nameOf(own)];
+  const entry = site.devices.entry(device);
+  // A removed device's entry lasts a moment longer than its account.
+  const isKnown = record
+    ? !record.isRemoved || (entry?.lastSeenMs ?? 0) > record.updatedMs
+    : entry || lockOuts.has(own);
+  if (!users.has(own) && (isKnown || (await importedAmong(site, [device])).length > 0)) return;
+  throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no device named ${JSON.stringify(device)}.`);
 }

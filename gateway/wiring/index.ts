@@ -6,7 +6,7 @@ export type { Feature, Finding, Running } from './feature.ts';
 export { holdsFloatingAddress } from './floating.ts';
 export { checkGatewayFormats } from './formats.ts';
 export { listen } from './http.ts';
-export { importedAmong } from './imported.ts';
+export { assertDevice, importedAmong } from './imported.ts';
 export { noteLateWrite } from './late-writes.ts';
 export { type OnDemand, onDemand } from './on-demand.ts';
 export { Readings } from './readings.ts';

@@ -24,26 +24,19 @@ export const USERS_OF_PARTS: readonly string[] = [
   'cli/commands/backup/take/',
   'cli/commands/decode/',
   'cli/commands/detect/detect.ts',
+  // Plans a change of a Pi's shim as `flash` does, since a user's own key must not sign what the site has planned.
+  'cli/commands/device/setup.ts',
 ];
 
 /** Still to be converted. */
 const PENDING = new Set([
   'cli/clients/account-admin.ts',
-  'cli/clients/audit-log.ts',
   'cli/clients/floating-address.ts',
-  'cli/clients/saved-passwords.ts',
-  'cli/commands/device/accounts.ts',
-  'cli/commands/device/certificate.ts',
-  'cli/commands/device/credentials.ts',
-  'cli/commands/device/import.ts',
-  'cli/commands/device/pi.ts',
-  'cli/commands/device/setup.ts',
   'cli/commands/key/holders.ts',
   'cli/commands/key/reset.ts',
   'cli/commands/key/rotate.ts',
   'cli/commands/node/nodes.ts',
   'cli/commands/node/only-copies.ts',
-  'cli/commands/user/users.ts',
 ]);
 
 /** Whether the command line or the console imports the internals of a part. */

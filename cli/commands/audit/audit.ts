@@ -7,9 +7,9 @@ import { io } from '../../../core/command/io.ts';
 import { table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { SITE } from '../../../core/operations/site.ts';
-import { flushDeferredAudit, revokeAuthor } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
+import { flushDeferredAudit, revokeAuthor } from '../../offline/audit-log.ts';
 
 /** Time to first byte, after which the next gateway is tried. */
 const ANSWER_WITHIN_MS = 3_000;

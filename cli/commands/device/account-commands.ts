@@ -7,7 +7,6 @@ import { defineAcl, withGrants } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { batteryLimit, whereOption } from '../../arguments/where.ts';
 import { addDeviceImportCommand, attributeOption, isBulk, loginsOption, withSelector } from './bulk-options.ts';
-import type { Audited } from './lock-out.ts';
 import { hasPollOptions, withPolling, withSetup } from './poll-options.ts';
 
 function withCertificate(command: Command): Command {
@@ -20,7 +19,7 @@ function withCertificate(command: Command): Command {
     );
 }
 
-export function addDeviceAccountCommands(device: Command, audited: Audited): void {
+export function addDeviceAccountCommands(device: Command): void {
   const add = withCertificate(withGrants(meshOptions(device.command('add <name>'))))
     .description('create MQTT credentials or an upload URL for a device, or poll it')
     .details(`
@@ -59,13 +58,11 @@ Examples:
       return (await import('./pi.ts')).addPi(name, options);
     }
     if (options.sensors !== undefined) throw new LatticeError('USAGE', '--sensors needs --kind pi.');
-    if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('add', name, options, audited);
-    return (await import('./accounts.ts')).deviceAdd(name, options, audited);
+    if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('add', name, options);
+    return (await import('./accounts.ts')).deviceAdd(name, options);
   });
   addDeviceImportCommand(device);
-  defineAcl(device, 'plug').run(async (options, name) =>
-    (await import('./accounts.ts')).deviceAcl(name, options, audited),
-  );
+  defineAcl(device, 'plug').run(async (options, name) => (await import('./accounts.ts')).deviceAcl(name, options));
   meshOptions(device.command('list'))
     .description('list registered devices and those that have published')
     .option('--site <name>', 'a site whose readings arrive over a bridge (default: this site)')
@@ -142,7 +139,7 @@ Examples:
       );
     if (setup.hasPiOptions(options) || (hasPollOptions(options) && (await setup.isPi(name, options))))
       return setup.setPi(name, { ...options, ...repeated });
-    if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('set', name, options, audited);
+    if (hasPollOptions(options)) return (await import('./polled.ts')).savePolled('set', name, options);
     return (await import('./labels.ts')).deviceSet(name, options);
   });
   withSelector(withCertificate(meshOptions(device.command('rotate [name]'))))
@@ -158,7 +155,7 @@ Examples:
     .addOption(loginsOption().conflicts(['certificate', 'validDays', 'out']))
     .run(async (options, name) => {
       if (!isBulk(name, options) && options.logins === undefined)
-        return (await import('./accounts.ts')).deviceRotate(name, options, audited);
+        return (await import('./accounts.ts')).deviceRotate(name, options);
       if (options.certificate || (options.validDays ?? options.out) !== undefined)
         throw new LatticeError(
           'USAGE',
@@ -185,7 +182,7 @@ Examples:
       if (options.deleteHistory && !options.simulated)
         throw new LatticeError('USAGE', '--delete-history needs --simulated; see `lattice data delete`.');
       if (options.simulated) return (await import('./simulated.ts')).removeSimulated(options);
-      if (isBulk(name, options)) return (await import('./bulk-access.ts')).removeMatching(name, options, audited);
-      return (await import('./accounts.ts')).deviceRemove(name, options, audited);
+      if (isBulk(name, options)) return (await import('./bulk-access.ts')).removeMatching(name, options);
+      return (await import('./accounts.ts')).deviceRemove(name, options);
     });
 }

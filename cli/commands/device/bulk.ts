@@ -4,16 +4,16 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { BATCH_ROWS_MAX } from '../../../core/operations/device-batches.text.ts';
 import { DEVICE_BATCHES } from '../../../core/operations/device-batches.ts';
 import { chunksOf } from '../../../core/structures/index.ts';
-import type { AccountOptions } from '../../clients/account-admin.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { confirm } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { selectedDevices } from '../../clients/selection.ts';
+import type { MeshOptions } from '../../clients/site.ts';
 import { progressLines } from '../../views/progress-lines.ts';
 import { type SetOptions, settingsIn } from './labels.ts';
 import { withLoginFile } from './login-file.ts';
 
-export type BulkOptions = AccountOptions & { where?: string[] | undefined; yes: boolean };
+export type BulkOptions = MeshOptions & { where?: string[] | undefined; yes: boolean };
 
 /** Terms of one key are alternatives, so a name beside `--where name=…` would widen the selection. */
 export function termsOf(pattern: string | undefined, { where = [] }: BulkOptions): string[] {
@@ -35,9 +35,7 @@ export async function setMatching(pattern: string | undefined, options: BulkOpti
   const progress = progressLines('Changed');
   let updated = 0;
   for (const [at, batch] of chunksOf(devices, BATCH_ROWS_MAX).entries()) {
-    const rows = batch.map((device) => ({ ...change, device, kind: 'none' as const }));
-    const { outcomes } = await callSite(options, DEVICE_BATCHES.apply, { body: { rows } });
-    updated += outcomes.filter(({ action }) => action === 'update').length;
+    updated += (await callSite(options, DEVICE_BATCHES.set, { body: { devices: batch, change } })).updated;
     progress(at * BATCH_ROWS_MAX + batch.length, devices.length);
   }
   return printResult(

@@ -4,12 +4,11 @@ import type { Command } from '../../arguments/lattice-command.ts';
 import { addSwitchCommand } from '../automation/command.ts';
 import { addDeviceAccountCommands } from './account-commands.ts';
 import { isBulk, withSelector } from './bulk-options.ts';
-import type { Audited } from './lock-out.ts';
 import { addDeviceMoveCommands } from './move-commands.ts';
 
-export function addDeviceCommands(program: Command, audited: Audited): void {
+export function addDeviceCommands(program: Command): void {
   const device = program.command('device').description('add, inspect, call and remove devices');
-  addDeviceAccountCommands(device, audited);
+  addDeviceAccountCommands(device);
   addDeviceMoveCommands(device);
   addSwitchCommand(device);
   connectionOptions(device.command('call <device> <method> [arguments]'))
@@ -71,8 +70,8 @@ Examples:
   $ lattice device lock-out kitchen --undo
   $ lattice device lock-out --where 'location=Store 07'`)
     .run(async (options, name) => {
-      if (isBulk(name, options)) return (await import('./bulk-access.ts')).lockOutMatching(name, options, audited);
-      const { deviceLockOut } = await import('./lock-out.ts');
-      return deviceLockOut(name, options, audited);
+      if (isBulk(name, options)) return (await import('./bulk-access.ts')).lockOutMatching(name, options);
+      const { deviceLockOut } = await import('../../offline/accounts/lock-out.ts');
+      return deviceLockOut(name, options);
     });
 }

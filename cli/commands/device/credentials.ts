@@ -1,90 +1,74 @@
+import { resolve } from 'node:path';
+import { printResult } from '../../../core/command/output.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { type Convention, type HttpKindName, isHttpKind } from '../../../core/inputs/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
-import { isLoopback } from '../../../core/net/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { type Credentials, publishCommand } from '../../../core/operations/accounts.ts';
 import { reservationAdvice } from '../../../core/operations/settings.text.ts';
-import { deviceSettings } from '../../../gateway/admin/device-settings.ts';
-import { httpSettings } from '../../../gateway/admin/http-settings.ts';
-import type { DeviceCertificate } from './certificate.ts';
-import { certificateFileNames } from './certificate-files.ts';
-
-export interface DeviceCredentials {
-  device: string;
-  password: string;
-  certificate: DeviceCertificate | undefined;
-  kind?: Convention | HttpKindName | undefined;
-}
+import type { MeshOptions } from '../../clients/site.ts';
+import { type CertificateRequest, certificateFileNames, writeCertificateFiles } from './certificate.ts';
 
 const LOOPBACK_NOTE = 'Only this machine can connect. For devices on the LAN, restart the mesh with --listen 0.0.0.0.';
 
-export function describeCredentials(
-  endpoints: Endpoints,
+const indented = (text: string): string => text.replace(/^/gm, '  ');
+
+/** Prints a device's new login, and saves its certificate if one was requested. */
+export async function printCredentials(
+  { data, json }: MeshOptions,
   headline: string,
-  { device, password, certificate, kind }: DeviceCredentials,
-): { json: unknown; text: string } {
-  if (isHttpKind(kind)) return describeUpload(endpoints, headline, httpSettings(endpoints, { device, password, kind }));
-  const { ca, tlsRequired = false } = endpoints;
-  const { connection, setup, publishCommand } = deviceSettings(endpoints, { device, password, kind });
-  const { urls, tlsUrls = [], host, topic } = connection;
-  const files = certificate && (certificate.files ?? certificateFileNames(device));
-  const json = {
-    ...connection,
-    ...(certificate && { certificate: certificate.cert, key: certificate.key, expiresAt: certificate.expiresAt }),
-    ...certificate?.files,
-    ...(setup && { kind, settings: setup.settings }),
-  };
-  const rows = {
-    Broker: urls.join('   '),
-    'With TLS': ca === undefined || tlsRequired ? undefined : tlsUrls.join('   '),
-    CA: ca && (files?.caFile ?? `${pasteableCommand(endpoints.dataDir)('ca export')} > ca.crt`),
-    Certificate: certificate && `${files?.certFile}, valid until ${certificate.expiresAt.slice(0, 10)}`,
-    Key: files?.keyFile,
-    Username: device,
-    Password: certificate ? `${password} (not needed with the certificate)` : password,
-    'Client id': 'any',
-    Topic: setup ? undefined : topic,
-  };
+  credentials: Credentials,
+  wanted: CertificateRequest | undefined,
+): Promise<number> {
+  const endpoints = loadEndpoints(resolve(data));
+  const { place, notes, isLoopback, acl, wasRemoved, isPolled, certificate, kind, settings, ...connection } =
+    credentials;
+  const pem = wanted && certificate && { cert: certificate.cert, key: wanted.key, ca: connection.ca ?? '' };
+  if (pem && wanted.files) await writeCertificateFiles(wanted.files, pem);
+  const files = wanted && (wanted.files ?? certificateFileNames(connection.device));
   const login =
     files &&
     `--cafile ${shellQuote(files.caFile)} --cert ${shellQuote(files.certFile)} --key ${shellQuote(files.keyFile)}`;
+  const saved =
+    pem && files && !wanted.files
+      ? { [files.certFile]: pem.cert, [files.keyFile]: pem.key, [files.caFile]: pem.ca }
+      : {};
+  const { device, token, path, urls } = connection;
   const paragraphs = [
     headline,
-    Object.entries(rows)
-      .flatMap(([label, value]) => (value === undefined ? [] : [`  ${label.padEnd(12)}${value}`]))
-      .join('\n'),
-    ...(certificate && files && !certificate.files
-      ? [
-          `Save as ${files.certFile}:\n${certificate.cert.trim()}`,
-          `Save as ${files.keyFile}:\n${certificate.key.trim()}`,
-          `Save as ${files.caFile}:\n${certificate.ca.trim()}`,
-        ]
-      : []),
-    setup?.text ?? `Publish a reading:\n\n  ${publishCommand(login)}`,
-    ...addressNotes(endpoints, host),
-  ];
-  return { json, text: paragraphs.join('\n\n') };
-}
-
-function describeUpload(
-  endpoints: Endpoints,
-  headline: string,
-  upload: ReturnType<typeof httpSettings>,
-): { json: unknown; text: string } {
-  const { place, notes, ...json } = upload;
-  const paragraphs = [
-    headline,
-    `  URL  ${upload.urls.join('\n       ')}`,
+    token ? `  URL  ${urls.join('\n       ')}` : loginRows(endpoints, credentials, files),
+    ...Object.entries(saved).map(([file, text]) => `Save as ${file}:\n${text.trim()}`),
     `${place}:`,
-    upload.settings.replace(/^/gm, '  '),
+    indented(login && !kind ? publishCommand(credentials, login) : settings),
     ...notes,
-    `Anyone with the ${upload.path ? 'URL' : 'token'} can send as this device. \`lattice device rotate ${upload.device}\` replaces it.`,
-    ...addressNotes(endpoints, upload.host),
+    token &&
+      `Anyone with the ${path ? 'URL' : 'token'} can send as this device. \`lattice device rotate ${device}\` replaces it.`,
+    isLoopback ? LOOPBACK_NOTE : endpoints.dhcp && reservationAdvice(endpoints.dhcp),
   ];
-  return { json, text: paragraphs.join('\n\n') };
+  const result = {
+    ...connection,
+    ...(pem && { certificate: pem.cert, key: pem.key, expiresAt: certificate.expiresAt, ...wanted.files }),
+    ...(kind && { kind, settings }),
+  };
+  return printResult(json, result, paragraphs.filter(Boolean).join('\n\n'));
 }
 
-function addressNotes({ dhcp }: Endpoints, host: string): string[] {
-  if (isLoopback(host)) return [LOOPBACK_NOTE];
-  return dhcp ? [reservationAdvice(dhcp)] : [];
+function loginRows(
+  { tlsRequired, dataDir }: Endpoints,
+  { urls, tlsUrls = [], ca, certificate, username, password, kind, topic }: Credentials,
+  files: CertificateRequest['files'],
+): string {
+  const rows = {
+    Broker: urls.join('   '),
+    'With TLS': ca === undefined || tlsRequired ? undefined : tlsUrls.join('   '),
+    CA: ca && (files?.caFile ?? `${pasteableCommand(dataDir)('ca export')} > ca.crt`),
+    Certificate: certificate && `${files?.certFile}, valid until ${certificate.expiresAt.slice(0, 10)}`,
+    Key: files?.keyFile,
+    Username: username,
+    Password: certificate ? `${password} (not needed with the certificate)` : password,
+    'Client id': 'any',
+    Topic: kind ? undefined : topic,
+  };
+  return Object.entries(rows)
+    .flatMap(([label, value]) => (value === undefined ? [] : [`  ${label.padEnd(12)}${value}`]))
+    .join('\n');
 }

@@ -1,6 +1,9 @@
+import { readFile } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { io } from '../../../core/command/io.ts';
 import { count, oneLine, printResult, table } from '../../../core/command/output.ts';
-import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
+import { FileReport, printWarning } from '../../../core/data-files/index.ts';
+import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
   applyFile,
   BATCH_ROWS_MAX,
@@ -9,19 +12,21 @@ import {
   type SendBatch,
   totalsText,
 } from '../../../core/operations/device-batches.text.ts';
-import { DEVICE_BATCHES, type DeviceLogin } from '../../../core/operations/device-batches.ts';
-import { deviceFileError, readDeviceFile } from '../../../gateway/admin/device-file.ts';
-import type { AccountOptions } from '../../clients/account-admin.ts';
+import { DEVICE_BATCHES, DEVICE_FILE_MB_MAX, type DeviceLogin } from '../../../core/operations/device-batches.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import type { MeshOptions } from '../../clients/site.ts';
 import { progressLines } from '../../views/progress-lines.ts';
 import { withLoginFile } from './login-file.ts';
 
-type ImportOptions = AccountOptions & { dryRun: boolean; logins?: string; encoding?: string };
+type ImportOptions = MeshOptions & { dryRun: boolean; logins?: string; encoding?: string };
 
 export async function deviceImport(path: string, options: ImportOptions): Promise<number> {
   const { dryRun, json, encoding } = options;
-  const source = openTextFile(path, { encoding, unreadable: 'USAGE' });
-  const file = await readDeviceFile(source);
+  const name = path === '-' ? 'standard input' : path;
+  const contentBase64 = (await bytesOf(path, name)).toString('base64');
+  const file = await callSite(options, DEVICE_BATCHES.read, {
+    body: { name: name.slice(-256), contentBase64, encoding },
+  });
   for (const warning of file.warnings) printWarning(warning);
   const send: SendBatch = (body) => callSite(options, DEVICE_BATCHES.apply, { body });
   const { outcomes, ...summary } = await previewFile(file, send, progressLines('Compared'));
@@ -31,10 +36,10 @@ export async function deviceImport(path: string, options: ImportOptions): Promis
   if (problems.length > 0) {
     if (json) printResult(json, result, '');
     for (const { line, message } of problems) io().stderr.write(`Line ${line}: ${oneLine(message, 600)}\n`);
-    throw deviceFileError(
-      source,
-      `${count(problems.length)} bad ${problems.length === 1 ? 'row' : 'rows'}; nothing was changed`,
-    );
+    const rows = `${count(problems.length)} bad ${problems.length === 1 ? 'row' : 'rows'}`;
+    throw new LatticeError('FILE_INVALID', new FileReport(path).error(`${rows}; nothing was changed`).message, {
+      remedy: 'See docs/device-import.md.',
+    });
   }
   if (dryRun) {
     const rows = devices.map((each) => [each.device, each.action, changesText(each)]);
@@ -55,4 +60,12 @@ export async function deviceImport(path: string, options: ImportOptions): Promis
     : apply((logins) => withLoginFile(options.logins, (save) => save(logins))));
   const logins = loginsFile ? ` The new logins are in ${loginsFile}.` : '';
   return printResult(json, { ...result, loginsFile }, totalsText(summary, false, count) + logins);
+}
+
+async function bytesOf(path: string, name: string): Promise<Buffer> {
+  const bytes = await (path === '-' ? buffer(io().stdin) : readFile(path)).catch((cause: unknown) => {
+    throw new LatticeError('USAGE', `${name}: ${messageOf(cause)}.`, { cause });
+  });
+  if (bytes.length <= DEVICE_FILE_MB_MAX * 1_000_000) return bytes;
+  throw new LatticeError('FILE_INVALID', `${name} has over ${DEVICE_FILE_MB_MAX} MB.`, { remedy: 'Split it.' });
 }

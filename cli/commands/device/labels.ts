@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { assertName } from '../../../core/accounts/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways, type Input } from '../../../core/gateway-client/index.ts';
 import { spanText } from '../../../core/liveness/words.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
@@ -18,10 +18,11 @@ import {
   secretText,
 } from '../../../core/protocol/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
-import type { AccountOptions } from '../../clients/account-admin.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import type { MeshOptions } from '../../clients/site.ts';
 
-export type SetOptions = AccountOptions & DeviceLabel & { silentAfter?: string; attribute?: Record<string, string> };
+export type SetOptions = MeshOptions & DeviceLabel & { silentAfter?: string; attribute?: Record<string, string> };
 
 export const hasSettings = ({ label, location, silentAfter, attribute }: SetOptions): boolean =>
   (label ?? location ?? silentAfter ?? attribute) !== undefined;
@@ -30,18 +31,15 @@ export const hasSettings = ({ label, location, silentAfter, attribute }: SetOpti
  * Returns the name for a new device: `text` itself, or if `text` is a display label such as "Cold room", a name derived from it. `check`
  * may throw to reject a derived name. It runs before the name is reserved, so that a rejected name stays free.
  */
-export async function newName(endpoints: Endpoints, text: string, check: (device: string) => unknown): Promise<string> {
-  if (!isLabel(text)) {
-    // Accounts are kept by the brokers, so a device can be added while no gateway responds.
-    const call = { params: { site: endpoints.site, device: text }, query: { isNew: 'true' } } as const;
-    const asked = endpoints.gateways.map((at) => callGateways(endpoints, DEVICES.name, { at, ...call }));
-    await Promise.any(asked).catch(({ errors }: AggregateError) => {
-      for (const error of errors) if (codeOf(error) === 'ACCOUNT_EXISTS') throw error;
-    });
-    return text;
-  }
-  const reserve = (dryRun: boolean) => callGateways(endpoints, DEVICES.reserve, { body: { label: text, dryRun } });
-  check((await reserve(true)).device);
+export async function newName(
+  options: MeshOptions,
+  text: string,
+  kind?: Input<typeof DEVICES.reserve, 'body'>['kind'],
+  check?: (device: string) => Promise<unknown>,
+): Promise<string> {
+  if (!isLabel(text)) return text;
+  const reserve = (dryRun: boolean) => callSite(options, DEVICES.reserve, { body: { label: text, kind, dryRun } });
+  await check?.((await reserve(true)).device);
   return (await reserve(false)).device;
 }
 

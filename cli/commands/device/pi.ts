@@ -5,15 +5,15 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { PI } from '../../../core/operations/pi.ts';
 import { reservationAdvice } from '../../../core/operations/settings.text.ts';
-import { overlaysOf } from '../../../firmware-shim/flash/plan/sensors.ts';
-import type { AccountOptions } from '../../clients/account-admin.ts';
+import type { MeshOptions } from '../../clients/site.ts';
 import { newName } from './labels.ts';
 
-export async function addPi(given: string, options: AccountOptions & { sensors?: string }): Promise<number> {
+export async function addPi(given: string, options: MeshOptions & { sensors?: string }): Promise<number> {
   const sensors = options.sensors?.split(',').map((each) => each.trim());
-  overlaysOf(sensors ?? []);
   const endpoints = loadEndpoints(resolve(options.data));
-  const device = await newName(endpoints, given, assertName);
+  const device = await newName(options, given, undefined, () =>
+    callGateways(endpoints, PI.sensors, { query: { check: sensors?.join() } }),
+  );
   assertName(device);
   const added = await callGateways(endpoints, PI.line, { params: { site: endpoints.site, device }, body: { sensors } });
   const lines = [

@@ -1,14 +1,15 @@
 import type { MqttClient } from 'mqtt';
-import { addDevice, assertName } from '../../../core/accounts/index.ts';
 import type { Grants } from '../../../core/auth/index.ts';
+import { validGrants } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
-import { oneLine, table } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
-import { decodePoll, type Polling } from '../../../core/polling/index.ts';
-import { auditDetails, type PollOptions, pollingOf } from '../../../core/polling/settings.ts';
-import { isLabel } from '../../../core/protocol/devices/device-labels.ts';
+import { oneLine, printResult, table } from '../../../core/command/output.ts';
+import { factsOf, LatticeError } from '../../../core/errors/index.ts';
+import type { Input } from '../../../core/gateway-client/index.ts';
+import { loadMap, SHIPPED_MAPS } from '../../../core/modbus/index.ts';
+import { POLLING } from '../../../core/operations/adding.ts';
+import { decodePoll } from '../../../core/polling/index.ts';
+import type { PollOptions } from '../../../core/polling/settings.ts';
 import {
   deviceMetaSchema,
   meshTopic,
@@ -17,19 +18,18 @@ import {
   valuesOf,
 } from '../../../core/protocol/index.ts';
 import { systemClock, waitAtMost } from '../../../core/time/index.ts';
-import { AccountAdmin, validGrants } from '../../clients/account-admin.ts';
 import { ownName } from '../../clients/device-names.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 import { connectClient, subscribe } from '../../clients/mqtt.ts';
 import { pollingText } from '../../views/polling.ts';
 import { valueRows } from '../../views/value-rows.ts';
-import { hasSettings, newName, type SetOptions, setLabel } from './labels.ts';
-import { assertDevice } from './list.ts';
-import type { Audited } from './lock-out.ts';
+import { paramsOf } from './accounts.ts';
+import { hasSettings, newName, type SetOptions, setLabel, settingsIn } from './labels.ts';
 
 /** Enough for an election and a request's timeout. */
 const FIRST_POLL_MS_MAX = 20_000;
 
-type Options = SetOptions & PollOptions & Partial<Grants> & { kind?: string; certificate?: boolean };
+type Options = SetOptions & PollOptions & Partial<Grants> & { map?: string; kind?: string; certificate?: boolean };
 
 /** The outcome of the first poll with new settings. `poll` is undefined if no gateway reported one in time. */
 interface FirstPoll {
@@ -41,81 +41,81 @@ interface FirstPoll {
  * Adds a polled device or changes its settings, and prints its first poll. The settings are kept if that fails, as the device may
  * not be wired yet.
  */
-export async function savePolled(
-  verb: 'add' | 'set',
-  given: string,
-  options: Options,
-  audited: Audited,
-): Promise<number> {
-  if (verb === 'set' || !isLabel(given)) assertName(given);
+export async function savePolled(verb: 'add' | 'set', given: string, options: Options): Promise<number> {
   if (options.kind !== undefined || options.certificate)
     throw new LatticeError('USAGE', 'A polled device does not log in, so it takes neither --kind nor --certificate.');
-  return AccountAdmin.run(
-    options,
-    async (admin) => {
-      const { site, directory } = admin;
-      const device = await newName(admin.endpoints, given, (name) => [
-        pollingOf(admin, name, options),
-        validGrants(options),
-      ]);
-      const own = await ownName(options, device, verb === 'add');
-      await admin.load([device, own]);
-      if (verb === 'add') admin.assertAvailable(device);
-      else await assertDevice(admin, device);
-      const record = directory.records.get(own);
-      if (verb === 'set' && (record?.isRemoved !== false || directory.isRevoked(own, record.issue)))
-        throw new LatticeError('USAGE', `${device} has no account, or is locked out: see \`lattice device list\`.`);
-      const { polling, moved } = pollingOf(admin, own, options);
-      const labels = hasSettings(options) ? await setLabel(device, options) : {};
-      const audit = <T>(act: string, name: string, poll: Polling, action: () => Promise<T>): Promise<T> =>
-        audited(options.data, { act, details: { site, device: name, ...auditDetails(poll, options) } }, action);
-      const change = (name: string, poll: Polling): Promise<unknown> =>
-        audit(DEVICES.label.audit, name, poll, () => admin.write(name, { role: 'device', isRemoved: false, poll }));
-      const client = await connectClient(options);
-      try {
-        const firstPoll = await watch(client, site, own, directory.updatedMs(own));
-        if (verb === 'set') await change(own, polling);
-        else
-          await addDevice(admin, device, {
-            acl: validGrants(options),
-            ownName: own,
-            poll: polling,
-            audit: (_, action) => audit(DEVICES.add.audit, device, polling, action),
-          });
-        for (const [name, poll] of moved) await change(name, poll);
-        if (io().stderr.isTTY) io().stderr.write('Waiting for the first poll…\n');
-        const { poll, reading } = await firstPoll();
-        const headline = `${verb === 'add' ? 'Added the device' : 'Changed'} ${device}.`;
-        const others = moved.length > 0 ? ` Its node also polls ${moved.map(([name]) => name).join(', ')}.` : '';
-        return {
-          json: { ...labels, site, device, poll, metrics: reading && valuesOf(reading) },
-          text: `${headline}${others} ${resultText(device, { poll, reading })}`,
-        };
-      } finally {
-        client.end(true);
-      }
-    },
-    { groups: ['polled'] },
-  );
+  const [body, acl] = [requestOf(options), validGrants(options)];
+  if (hasSettings(options)) settingsIn(options);
+  const save = (device: string, dryRun = false) => {
+    const [params, { kind, url = '' }] = [paramsOf(options, device), body];
+    if (verb === 'set') return callSite(options, POLLING.set, { params, body }).catch(withoutField);
+    if (kind === undefined) throw new LatticeError('USAGE', 'The device is not polled. Give --modbus or --poll.');
+    const call = { params, query: { dryRun: String(dryRun) }, body: { ...body, kind, url, acl } };
+    return callSite(options, POLLING.add, call).catch(withoutField);
+  };
+  if (verb === 'add' && body.kind === 'modbus' && body.map === undefined)
+    throw new LatticeError('USAGE', '--modbus needs --map, a shipped map or a YAML file.');
+  const name = verb === 'add' ? await newName(options, given, undefined, (derived) => save(derived, true)) : given;
+  const { site, device } = paramsOf(options, name);
+  const own = verb === 'add' ? device : await ownName(options, device);
+  const client = await connectClient(options);
+  try {
+    const firstPoll = await watch(client, site, own);
+    const { revision, moved } = await save(device);
+    const labels = hasSettings(options) ? await setLabel(device, options) : {};
+    if (io().stderr.isTTY) io().stderr.write('Waiting for the first poll…\n');
+    const { poll, reading } = await firstPoll(revision);
+    const headline = `${verb === 'add' ? 'Added the device' : 'Changed'} ${device}.`;
+    const others = moved.length > 0 ? ` Its node also polls ${moved.join(', ')}.` : '';
+    const json = { ...labels, site, device, poll, metrics: reading && valuesOf(reading) };
+    return printResult(options.json, json, `${headline}${others} ${resultText(device, { poll, reading })}`);
+  } finally {
+    client.end(true);
+  }
+}
+
+/** Reads the map's file, since a gateway takes no path. Throws USAGE, and the errors of loadMap. */
+function requestOf({ modbus, poll, map, header, every, node }: Options): Input<typeof POLLING.set, 'body'> {
+  if (poll !== undefined && map !== undefined) throw new LatticeError('USAGE', '--map needs --modbus.');
+  if (modbus !== undefined && header !== undefined) throw new LatticeError('USAGE', '--header needs --poll.');
+  const textOf = (name: string): string =>
+    Object.hasOwn(SHIPPED_MAPS, name.toLowerCase()) ? name.toLowerCase() : JSON.stringify(loadMap(name));
+  const kind = modbus !== undefined ? 'modbus' : poll !== undefined ? 'http' : undefined;
+  return {
+    kind,
+    url: modbus ?? poll,
+    map: map === undefined ? map : textOf(map),
+    headers: header,
+    everyMs: every,
+    node,
+  };
+}
+
+/** The gateway begins a fault with the request's field, which is not the option's name. */
+function withoutField(error: unknown): never {
+  const fault = factsOf(error).facts?.values?.['fault'];
+  throw typeof fault === 'string' ? new LatticeError('USAGE', fault, { cause: error }) : error;
 }
 
 /** Subscribes, and returns a function that waits for a poll under an account record newer than `revision`. */
-async function watch(client: MqttClient, site: string, device: string, revision: number) {
+async function watch(client: MqttClient, site: string, device: string) {
   const [stateTopic, metaTopic] = [meshTopic(site, device, 'state'), meshTopic(site, device, 'meta')];
   const reported = Promise.withResolvers<void>();
-  let [poll, payload]: [PollState?, Buffer?] = [];
+  const polls: { poll: PollState; payload: Buffer | undefined }[] = [];
+  let [latest, revision]: [Buffer | undefined, number] = [undefined, Number.POSITIVE_INFINITY];
+  const first = () => polls.find(({ poll }) => poll.revision > revision);
   client.on('message', (topic, message) => {
-    if (poll !== undefined) return;
     // A gateway publishes a poll's values before its outcome.
-    if (topic === stateTopic) payload = message;
-    const state = topic === metaTopic ? tryParseJson(message, deviceMetaSchema)?.poll : undefined;
-    if (state === undefined || state.revision <= revision) return;
-    poll = state;
-    reported.resolve();
+    if (topic === stateTopic) latest = message;
+    const poll = topic === metaTopic ? tryParseJson(message, deviceMetaSchema)?.poll : undefined;
+    if (poll) polls.push({ poll, payload: latest });
+    if (first()) reported.resolve();
   });
   await subscribe(client, [stateTopic, metaTopic], 1);
-  return async (): Promise<FirstPoll> => {
-    await waitAtMost(systemClock, FIRST_POLL_MS_MAX, reported.promise);
+  return async (saved: number): Promise<FirstPoll> => {
+    revision = saved;
+    if (!first()) await waitAtMost(systemClock, FIRST_POLL_MS_MAX, reported.promise);
+    const { poll, payload } = first() ?? {};
     if (poll === undefined || poll.state === 'failed' || payload === undefined) return { poll, reading: undefined };
     return { poll, reading: decodePoll(payload, systemClock.wallMs(), poll.timeZone).at(-1) };
   };

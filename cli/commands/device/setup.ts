@@ -30,7 +30,6 @@ type Options = SetOptions &
 export const hasPiOptions = (options: Options): boolean =>
   [...CHANGES, 'inputs' as const, 'reboot' as const, 'key' as const].some((name) => options[name] !== undefined);
 
-/** False if no gateway responds: a polled device can be changed without one. */
 export async function isPi(device: string, { data }: SetOptions): Promise<boolean> {
   const endpoints = loadEndpoints(resolve(data));
   const params = { site: endpoints.site, device };

@@ -1,8 +1,7 @@
 import { meshOptions } from '../../../core/command/options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
-import type { Audited } from '../device/lock-out.ts';
 
-export function addDrainCommand(program: Command, audited: Audited): void {
+export function addDrainCommand(program: Command): void {
   meshOptions(program.command('drain <broker>'))
     .description('move clients off a broker for maintenance')
     .option('--undo', 'accept clients again', false)
@@ -20,6 +19,7 @@ Examples:
     .run(async (options, broker) => {
       const { drain } = await import('./drain.ts');
       const act = { act: options.undo ? 'broker.undrain' : 'broker.drain', details: { broker } };
-      return audited(options.data, act, () => drain({ ...options, broker }));
+      const { auditedOrDeferred } = await import('../../offline/audit-log.ts');
+      return auditedOrDeferred(options.data, act, () => drain({ ...options, broker }));
     });
 }

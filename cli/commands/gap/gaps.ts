@@ -6,9 +6,9 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { acknowledgeStoreGap, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import type { DeliveryGap } from '../../../core/protocol/index.ts';
-import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { printJson } from '../../clients/site.ts';
 import { acceptStoreDamage } from '../../clients/store-damage.ts';
+import { auditedOrDeferred } from '../../offline/audit-log.ts';
 import { fullStatus, type MeshStatus } from '../../offline/status/status.ts';
 import { acknowledgeNodeDamage, DAMAGE_GAP, nodeDamage } from './damage.ts';
 

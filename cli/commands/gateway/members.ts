@@ -6,8 +6,8 @@ import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
-import { audited } from '../../clients/audit-log.ts';
 import { DEPS, openSite, printJson, type Site, type SiteOptions } from '../../clients/site.ts';
+import { audited } from '../../offline/audit-log.ts';
 import { bestConsensusStatus, consensusText } from '../../views/cluster-table.ts';
 
 /** Allows for a full snapshot transfer to a learner, and an election. */

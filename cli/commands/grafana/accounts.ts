@@ -1,10 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
-import { generatePassword, hashPassword } from '../../../core/auth/index.ts';
+import { generatePassword } from '../../../core/auth/index.ts';
 import { tryParseJson } from '../../../core/bytes/index.ts';
 import { oneLine, printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../core/local-mesh/index.ts';
+import { USERS } from '../../../core/operations/users.ts';
 import {
   HttpClient,
   type HttpRequest,
@@ -15,9 +16,8 @@ import {
   unreachableAt,
 } from '../../../core/store-client/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { AccountAdmin } from '../../clients/account-admin.ts';
 import { isContext } from '../../clients/contexts.ts';
-import type { Audited } from '../device/lock-out.ts';
+import { callSite } from '../../clients/gateway-api.ts';
 import type { StoreOptions } from './data-source.ts';
 
 export interface Login {
@@ -44,17 +44,15 @@ const TIMEOUT_MS = 10_000;
 
 export async function withAccounts(
   options: StoreOptions,
-  { endpoints, audited }: { endpoints: Endpoints; audited: Audited },
+  endpoints: Endpoints,
   command: (accounts: Accounts) => Promise<Result>,
 ): Promise<number> {
-  if (options.storeUsername === undefined && outputOf(endpoints.store).isEmbedded)
-    return AccountAdmin.run(options, (admin) => command(siteAccounts(admin, options.data, audited)), {
-      groups: ['users'],
-    });
   const accounts =
-    options.storeUsername === undefined
-      ? await externalAccounts(endpoints, options.data)
-      : givenAccount(options.storeUsername);
+    options.storeUsername !== undefined
+      ? givenAccount(options.storeUsername)
+      : await (outputOf(endpoints.store).isEmbedded
+          ? siteAccounts(options)
+          : externalAccounts(endpoints, options.data));
   const { json, text } = await command(accounts);
   return printResult(options.json, json, text);
 }
@@ -65,16 +63,16 @@ function generatedLogin(previous: string | undefined, isAvailable: (username: st
   return { username: isOwn ? previous : `grafana-${randomBytes(4).toString('hex')}`, password: generatePassword() };
 }
 
-function siteAccounts(admin: AccountAdmin, data: string, audited: Audited): Accounts {
-  const isSuitable = (username: string): boolean => admin.directory.users.get(username)?.role === 'reader';
+async function siteAccounts(options: StoreOptions): Promise<Accounts> {
+  const users = await callSite(options, USERS.list, { query: { invited: 'false' } });
+  const isSuitable = (name: string): boolean =>
+    users.some(({ username, role }) => username === name && role === 'reader');
   return {
     isSuitable,
     next: (previous) => generatedLogin(previous, isSuitable),
     async save({ username, password }) {
-      await admin.load([username]);
-      const act = { act: isSuitable(username) ? 'user.passwd' : 'user.add', details: { username, role: 'reader' } };
-      const passwordHash = await hashPassword(password);
-      await audited(data, act, () => admin.write(username, { role: 'reader', passwordHash, isRemoved: false }));
+      if (isSuitable(username)) await callSite(options, USERS.reset, { params: { username }, body: { password } });
+      else await callSite(options, USERS.add, { body: { username, role: 'reader', password } });
     },
   };
 }

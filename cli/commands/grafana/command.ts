@@ -1,7 +1,6 @@
 import { Option } from 'commander';
 import { meshOptions } from '../../../core/command/options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
-import type { Audited } from '../device/lock-out.ts';
 
 function withStoreOptions(command: Command): Command {
   return command
@@ -13,7 +12,7 @@ function withStoreOptions(command: Command): Command {
     );
 }
 
-export function addGrafanaCommands(program: Command, audited: Audited): void {
+export function addGrafanaCommands(program: Command): void {
   const grafana = program.command('grafana').description('set up Grafana with a data source and dashboards');
   const push = meshOptions(grafana.command('push'))
     .description('create or update the data source and dashboards in a running Grafana')
@@ -30,7 +29,7 @@ Examples:
     )
     .addOption(new Option('--token <token>', 'service account token').env('GRAFANA_TOKEN').makeOptionMandatory())
     .option('--name <name>', 'use a separate data source with this name, as for a second site');
-  withStoreOptions(push).run(async (options) => (await import('./push.ts')).grafanaPush(options, audited));
+  withStoreOptions(push).run(async (options) => (await import('./push.ts')).grafanaPush(options));
   withStoreOptions(meshOptions(grafana.command('export <dir>')))
     .description('write provisioning files, dashboards and a Docker Compose file')
     .details(`
@@ -39,5 +38,5 @@ Creates a read-only account for Grafana. Passwords go to grafana.env, which only
 Examples:
   $ lattice grafana export grafana && docker compose --project-directory grafana up -d
   $ lattice grafana export grafana --store-url http://192.168.1.10:8086`)
-    .run(async (options, dir) => (await import('./export.ts')).grafanaExport(dir, options, audited));
+    .run(async (options, dir) => (await import('./export.ts')).grafanaExport(dir, options));
 }

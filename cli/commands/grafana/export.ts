@@ -16,7 +16,6 @@ import {
   setOf,
   storeUrlsOf,
 } from '../../../dashboards/grafana/index.ts';
-import type { Audited } from '../device/lock-out.ts';
 import { type Accounts, type Login, queryStatus, withAccounts } from './accounts.ts';
 import { accessTo, givenStoreUrl, homePath, type StoreAccess, type StoreOptions, settingsOf } from './data-source.ts';
 
@@ -40,7 +39,7 @@ const PACKAGE_STEPS = [
   'systemctl restart grafana-server',
 ];
 
-export async function grafanaExport(path: string, options: StoreOptions, audited: Audited): Promise<number> {
+export async function grafanaExport(path: string, options: StoreOptions): Promise<number> {
   const dir = resolve(path);
   const endpoints = loadEndpoints(resolve(options.data));
   const language = languageOf(endpoints);
@@ -53,7 +52,7 @@ export async function grafanaExport(path: string, options: StoreOptions, audited
       ? resolve(options.storeCa)
       : (options.storeCa ?? kept['LATTICE_EXPORT_STORE_CA']);
   const access = accessTo(endpoints, given ?? (storeUrlsOf(endpoints)[0] as string), storeCa);
-  return withAccounts(options, { endpoints, audited }, async (accounts) => {
+  return withAccounts(options, endpoints, async (accounts) => {
     const { login, isNew } = await loginOf(endpoints, accounts, last);
     const environment = environmentFile({
       GF_SECURITY_ADMIN_PASSWORD: last['GF_SECURITY_ADMIN_PASSWORD'] ?? generatePassword(),

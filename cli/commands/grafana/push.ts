@@ -7,7 +7,6 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { dashboardsOf, FOLDER_TITLE, languageOf, panelFault, setOf } from '../../../dashboards/grafana/index.ts';
-import type { Audited } from '../device/lock-out.ts';
 import { withAccounts } from './accounts.ts';
 import { GrafanaApi } from './api.ts';
 import { homePath, type StoreOptions } from './data-source.ts';
@@ -26,13 +25,13 @@ const dashboardSchema = z.object({
   meta: z.object({ provisioned: z.boolean().optional(), folderUid: z.string().optional() }),
 });
 
-export async function grafanaPush(options: PushOptions, audited: Audited): Promise<number> {
+export async function grafanaPush(options: PushOptions): Promise<number> {
   const grafana = new GrafanaApi(options.url, options.token);
   if (options.name !== undefined && !/^[^\p{Cc}]{1,100}$/u.test(options.name))
     throw new LatticeError('USAGE', '--name is one line of 1 to 100 characters.');
   const endpoints = loadEndpoints(resolve(options.data));
   const language = languageOf(endpoints);
-  return withAccounts(options, { endpoints, audited }, async (accounts) => {
+  return withAccounts(options, endpoints, async (accounts) => {
     const { fault, ...dataSource } = await pushDataSource({ grafana, endpoints, accounts, options });
     const set = (await readsInfluxDb(grafana)) ? language : setOf(endpoints);
     const dashboards = await pushDashboards(grafana, dashboardsOf(set));

@@ -10,8 +10,8 @@ import { adminAccount } from '../../../gateway/admin/accounts.ts';
 import { hasUntrackedGrants } from '../../../migrations/accounts.ts';
 import { parseGrace } from '../../arguments/duration.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
-import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { confirm, type EditOptions } from '../../clients/edits.ts';
+import { auditedOrDeferred } from '../../offline/audit-log.ts';
 import { type Exposure, exposuresOf } from './exposure.ts';
 import { awaitHolders, keyHolders } from './holders.ts';
 

@@ -4,8 +4,8 @@ import { printResult } from '../../../core/command/output.ts';
 import { updateKeys } from '../../../core/local-mesh/index.ts';
 import { keyPinOf } from '../../../core/net/links/index.ts';
 import { generateKeys, generateRsaKey } from '../../../core/tls/index.ts';
-import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { confirm } from '../../clients/edits.ts';
+import { auditedOrDeferred } from '../../offline/audit-log.ts';
 
 const WARNING = `Warning: a device that pins the server's key, such as Tasmota with SetOption132 1, cannot reconnect until it has the new one.
 Unused lines for adding a Pi stop working.

@@ -8,9 +8,9 @@ import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import { summarizeKeys } from '../../../gateway/admin/key-status.ts';
-import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { printJson } from '../../clients/site.ts';
+import { auditedOrDeferred } from '../../offline/audit-log.ts';
 import { awaitHolders, keyHolders } from './holders.ts';
 import { summaryLines } from './status.ts';
 

@@ -11,9 +11,9 @@ import { unreachableFinding } from '../../../server/one-way-peers.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { upgradeFindings } from '../../../server/site-network.ts';
 import { decodeToken, isLocalToken } from '../../../server/tokens.ts';
-import { auditedOrDeferred } from '../../clients/audit-log.ts';
 import { holderWarning, isHeldOnce } from '../../clients/floating-address.ts';
 import { printJson } from '../../clients/site.ts';
+import { auditedOrDeferred } from '../../offline/audit-log.ts';
 
 interface Options {
   data: string;

@@ -109,7 +109,7 @@ export class ConsoleNodes implements NodeAdmin {
     if (this.#isFlushing) return;
     this.#isFlushing = true;
     try {
-      const { flushDeferredAudit } = await import('../../clients/audit-log.ts');
+      const { flushDeferredAudit } = await import('../../offline/audit-log.ts');
       const { openSite } = await import('../../clients/site.ts');
       await flushDeferredAudit(openSite({ data: this.#node.setup.dataDir, json: false }));
     } catch (error) {

@@ -9,7 +9,7 @@ import { gapText } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import type { OfflineNode } from '../../../server/messages.ts';
-import { auditedOrDeferred } from '../../clients/audit-log.ts';
+import { auditedOrDeferred } from '../../offline/audit-log.ts';
 import { meshStatus } from '../../offline/status/status.ts';
 
 const SETTLE_MS_MAX = 60_000;

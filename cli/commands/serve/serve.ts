@@ -101,7 +101,7 @@ async function runNode(
   if (runningTrial()) await confineTrial(dataDir, node.endpoints());
   restorer.onStaged = () => ended.resolve(undefined);
   const audited: Audited = async (act, action) =>
-    (await import('../../clients/audit-log.ts')).auditedOrDeferred(dataDir, act, action);
+    (await import('../../offline/audit-log.ts')).auditedOrDeferred(dataDir, act, action);
   const api = await startNodeApi(node, audited);
   node.parts.services = { restorer, nodeAdmin: new ConsoleNodes(node, api.admission, audited) };
   const stopped = new AbortController();

@@ -8,8 +8,8 @@ import { delay } from '../../../core/time/index.ts';
 import { DIALECTS } from '../../../device-sim/firmware/index.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
-import { audited } from '../../clients/audit-log.ts';
 import { openSite } from '../../clients/site.ts';
+import { audited } from '../../offline/audit-log.ts';
 import { devicesOf } from '../device/list.ts';
 
 /** The topic filters that find a batch's retained messages must fit in one MQTT packet. */

@@ -5,7 +5,7 @@ import { readPassword } from '../../../core/command/prompter.ts';
 import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { groupsText, newestFirst } from '../../../core/operations/sso.text.ts';
 import { SSO, type SsoLogin, type SsoView } from '../../../core/operations/sso.ts';
-import { confirmRemoval } from '../../clients/account-admin.ts';
+import { confirmRemoval } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { type ScopeOptions, scopeOf } from '../user/scope.ts';
 

@@ -2,7 +2,6 @@ import { Option } from 'commander';
 import { meshOptions } from '../../../core/command/options.ts';
 import { defineAcl, withGrants, withScope, yesOption } from '../../arguments/account-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
-import type { Audited } from '../device/lock-out.ts';
 
 const ROLES = ['reader', 'staff', 'operator', 'client'];
 const BRIDGE = "another broker's bridge uses this login: its devices get no prefix, unless a local one has the name";
@@ -18,7 +17,7 @@ function withPassword(command: Command): Command {
     .option('--all-urls', 'also print the CA and the MQTT, WebSocket and HTTP API addresses, for your own program');
 }
 
-export function addUserCommands(program: Command, audited: Audited): void {
+export function addUserCommands(program: Command): void {
   const user = program.command('user').description('manage user and integration accounts');
   withPassword(withGrants(withScope(meshOptions(user.command('add <name>')))))
     .description('create a user')
@@ -36,7 +35,7 @@ Examples:
   $ lattice user add display --subscribe 'tele/+/SENSOR'`)
     .option('--bridge', BRIDGE)
     .addOption(new Option('--role <role>', 'reader by default, or client with --subscribe').choices(ROLES))
-    .run(async (options, name) => (await import('./users.ts')).userAdd(name, options, audited));
+    .run(async (options, name) => (await import('./users.ts')).userAdd(name, options));
   withScope(meshOptions(user.command('set <name>')))
     .description("change a user's role, or the devices that the user sees")
     .details(`
@@ -50,7 +49,7 @@ Examples:
     .option('--bridge', BRIDGE)
     .option('--no-bridge', 'undo --bridge')
     .addOption(new Option('--role <role>', 'the new role').choices(ROLES))
-    .run(async (options, name) => (await import('./users.ts')).userSet(name, options, audited));
+    .run(async (options, name) => (await import('./users.ts')).userSet(name, options));
   withScope(meshOptions(user.command('invite <name>')))
     .description('print a link with which a person chooses a password')
     .details(`
@@ -75,10 +74,8 @@ Examples:
     .option('--acl <file>', 'the acl_file (default: allow every topic except control topics)')
     .option('--skip-existing', 'skip names that are in use, instead of failing', false)
     .option('--dry-run', 'show the result without changing anything', false)
-    .run(async (options, file) => (await import('./import.ts')).userImport(file, options, audited));
-  defineAcl(user, 'node-red').run(async (options, name) =>
-    (await import('./users.ts')).userAcl(name, options, audited),
-  );
+    .run(async (options, file) => (await import('./import.ts')).userImport(file, options));
+  defineAcl(user, 'node-red').run(async (options, name) => (await import('./users.ts')).userAcl(name, options));
   user
     .command('hash')
     .description('hash a password for `accounts` in a hand-written configuration')
@@ -95,7 +92,7 @@ On a node, it needs only the data folder, so it also restores a lost login of \`
 
 Example:
   $ lattice user passwd operator`)
-    .run(async (options, name) => (await import('./users.ts')).userPasswd(name, options, audited));
+    .run(async (options, name) => (await import('./users.ts')).userPasswd(name, options));
   meshOptions(user.command('recovery-code'))
     .description('print a code with which you can replace your forgotten password')
     .details(`
@@ -108,5 +105,5 @@ Example:
     .description('delete a user and close its connections')
     .details('\nExample:\n  $ lattice user remove grafana --yes')
     .addOption(yesOption())
-    .run(async (options, name) => (await import('./users.ts')).userRemove(name, options, audited));
+    .run(async (options, name) => (await import('./users.ts')).userRemove(name, options));
 }

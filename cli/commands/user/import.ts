@@ -1,65 +1,45 @@
 import { readFile } from 'node:fs/promises';
 import { stringify } from 'yaml';
-import { type Grants, isReservedName, NO_GRANTS } from '../../../core/auth/index.ts';
+import { type Grants, NO_GRANTS, validGrants } from '../../../core/auth/index.ts';
 import { decodeText } from '../../../core/bytes/index.ts';
-import { io } from '../../../core/command/io.ts';
+import { printResult } from '../../../core/command/output.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { AccountAdmin, type AccountOptions, validGrants } from '../../clients/account-admin.ts';
+import { USERS } from '../../../core/operations/users.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import type { MeshOptions } from '../../clients/site.ts';
 import { grantLines } from '../device/acl.ts';
-import { deviceNames } from '../device/list.ts';
-import type { Audited } from '../device/lock-out.ts';
 import { combine, type MosquittoAcl, parseAclFile, parsePasswordFile } from './mosquitto-files.ts';
 
-interface ImportOptions extends AccountOptions {
+interface ImportOptions extends MeshOptions {
   acl?: string;
   skipExisting: boolean;
   dryRun: boolean;
 }
 
-/** The ACL that Mosquitto gives every user when it has no `acl_file`. */
-const UNRESTRICTED: Grants = { publish: ['#'], subscribe: ['#', '$SYS/broker/#'], deny: [] };
-const PROGRESS_USERS = 100;
-
-export async function userImport(file: string, options: ImportOptions, audited: Audited): Promise<number> {
+export async function userImport(file: string, options: ImportOptions): Promise<number> {
   const hashes = parsePasswordFile(await read(file), file);
   const aclFile = options.acl === undefined ? undefined : parseAclFile(await read(options.acl), options.acl);
-  return AccountAdmin.run(options, async (admin) => {
-    const skipped = await takenNames(admin, [...hashes.keys()], options.skipExisting);
-    const warnings = [
-      ...skipped.map((name) => `${name} was skipped: the name is in use.`),
-      ...(aclFile
-        ? fileWarnings(aclFile, hashes)
-        : ['Without --acl, new users may use every topic except control topics.']),
-    ];
-    const users = [...hashes.keys()]
-      .filter((username) => !skipped.includes(username))
-      .map((username) => ({
-        username,
-        role: 'client' as const,
-        acl: aclFile
-          ? grantsOf(aclFile, username, warnings)
-          : (admin.directory.records.get(username)?.acl ?? UNRESTRICTED),
-      }));
-    const write = async (): Promise<void> => {
-      for (const [done, { username, role, acl }] of users.entries()) {
-        if (done > 0 && done % PROGRESS_USERS === 0) io().stderr.write(`${done} of ${users.length} users\n`);
-        await admin.write(username, {
-          role,
-          acl,
-          passwordHash: hashes.get(username),
-          isImported: true,
-          isRemoved: false,
-        });
-      }
-    };
-    if (!options.dryRun) await audited(options.data, { act: 'user.import', details: { users: users.length } }, write);
-    const lines = [
-      ...users.map(({ username, acl }) => `${username}${grantLines(acl)}`),
-      `\n${options.dryRun ? 'Would import' : 'Imported'} ${users.length} of ${hashes.size} users with the role client.`,
-      ...warnings,
-    ];
-    return { json: { users, skipped, warnings, isDryRun: options.dryRun }, text: lines.join('\n') };
-  });
+  const cautions = new Map<string, string[]>();
+  const given = [...hashes].map(([username, passwordHash]) => ({
+    username,
+    passwordHash,
+    acl: aclFile && grantsOf(aclFile, username, cautions.getOrInsert(username, [])),
+  }));
+  const { skipExisting, dryRun } = options;
+  const { users, skipped } = await callSite(options, USERS.import, { body: { users: given, skipExisting, dryRun } });
+  const warnings = [
+    ...skipped.map((name) => `${name} was skipped: the name is in use.`),
+    ...(aclFile
+      ? fileWarnings(aclFile, hashes)
+      : ['Without --acl, new users may use every topic except control topics.']),
+    ...users.flatMap(({ username }) => cautions.get(username) ?? []),
+  ];
+  const lines = [
+    ...users.map(({ username, acl }) => `${username}${grantLines(acl)}`),
+    `\n${dryRun ? 'Would import' : 'Imported'} ${users.length} of ${hashes.size} users with the role client.`,
+    ...warnings,
+  ];
+  return printResult(options.json, { users, skipped, warnings, isDryRun: dryRun }, lines.join('\n'));
 }
 
 function read(file: string): Promise<string> {
@@ -68,18 +48,6 @@ function read(file: string): Promise<string> {
     .catch((cause: unknown) => {
       throw new LatticeError('CONFIG_UNREADABLE', `Cannot read ${file}: ${messageOf(cause)}`, { cause });
     });
-}
-
-/** The names already in use, other than by an earlier import (which is replaced). Throws ACCOUNT_EXISTS unless `maySkip`. */
-async function takenNames(admin: AccountAdmin, names: string[], maySkip: boolean): Promise<string[]> {
-  const { users, records } = admin.directory;
-  const devices = await deviceNames(admin);
-  const taken = names.filter(
-    (name) => !records.get(name)?.isImported && (isReservedName(name) || users.has(name) || devices.has(name)),
-  );
-  if (taken.length === 0 || maySkip) return taken;
-  const remedy = 'Nothing was imported; --skip-existing imports the others.';
-  throw new LatticeError('ACCOUNT_EXISTS', `These names are in use: ${taken.join(', ')}. ${remedy}`);
 }
 
 function grantsOf({ users, patterns }: MosquittoAcl, username: string, warnings: string[]): Grants {

@@ -6,10 +6,10 @@ import { linkBase } from '../../../core/net/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import { USERS } from '../../../core/operations/users.ts';
-import type { AccountOptions } from '../../clients/account-admin.ts';
+import type { MeshOptions } from '../../clients/site.ts';
 import { accessText, type ScopeOptions, scopeOf, warnOfLocations } from './scope.ts';
 
-type Options = AccountOptions & ScopeOptions & { role: 'operator' | 'staff' | 'reader'; withdraw?: boolean };
+type Options = MeshOptions & ScopeOptions & { role: 'operator' | 'staff' | 'reader'; withdraw?: boolean };
 
 export async function userInvite(username: string, options: Options): Promise<number> {
   const endpoints = loadEndpoints(resolve(options.data));

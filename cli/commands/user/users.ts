@@ -1,218 +1,170 @@
 import { resolve } from 'node:path';
 import { assertName } from '../../../core/accounts/index.ts';
 import {
-  type Account,
   type Grants,
-  generatePassword,
   hashPassword,
   mayChangeSite,
-  scopeText,
+  type Scope,
+  validGrants,
   validPassword,
 } from '../../../core/auth/index.ts';
 import { io } from '../../../core/command/io.ts';
-import { table } from '../../../core/command/output.ts';
+import { printResult, table } from '../../../core/command/output.ts';
 import { readPassword } from '../../../core/command/prompter.ts';
+import { printWarning } from '../../../core/data-files/index.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { apiUrls, type Endpoints, hasCertificates, webSocketUrls } from '../../../core/local-mesh/index.ts';
+import {
+  apiUrls,
+  brokerAddresses,
+  type Endpoints,
+  hasCertificates,
+  loadEndpoints,
+  saveEndpoints,
+  webSocketUrls,
+} from '../../../core/local-mesh/index.ts';
 import { hostOf, isLoopback, tlsUrl } from '../../../core/net/index.ts';
-import { brokerAddresses } from '../../../gateway/admin/device-settings.ts';
-import { AccountAdmin, type AccountOptions, confirmRemoval, validGrants } from '../../clients/account-admin.ts';
-import { savePasswordAhead, updateSavedPasswords } from '../../clients/saved-passwords.ts';
-import { type AclOptions, auditedGrants, changeAcl, grantLines } from '../device/acl.ts';
-import { isDevice } from '../device/list.ts';
-import type { Audited } from '../device/lock-out.ts';
+import { type ListedUser, USERS } from '../../../core/operations/users.ts';
+import { isContext } from '../../clients/contexts.ts';
+import { confirmRemoval } from '../../clients/edits.ts';
+import { callSite } from '../../clients/gateway-api.ts';
+import type { MeshOptions } from '../../clients/site.ts';
+import { hasSiteKey, orOffline } from '../../offline/accounts/fallback.ts';
+import { type AclOptions, aclChange, grantLines, printAcl } from '../device/acl.ts';
 import { accessText, type ScopeOptions, scopeOf, warnOfLocations } from './scope.ts';
 
-interface PasswordOptions extends AccountOptions {
+interface PasswordOptions extends MeshOptions {
   password?: string | undefined;
   passwordStdin: boolean;
   allUrls?: boolean;
 }
 
-type User = Pick<Account, 'username' | 'role' | 'scope'>;
+type User = { username: string; role: ListedUser['role']; scope?: Scope | undefined };
 
 const OPERATOR_ADVICE =
   "An operator may have kept the site's secrets, as in a backup. To replace them, run on a node: lattice key reset";
 
-export function userAdd(
+export async function userAdd(
   username: string,
   options: PasswordOptions & ScopeOptions & Partial<Pick<User, 'role'> & Grants> & { bridge?: boolean },
-  audited: Audited,
 ): Promise<number> {
-  const acl = validGrants(options);
-  const scope = scopeOf(options);
-  // With --subscribe the default role is `client`, since a `reader` can subscribe to everything anyway.
-  const { role = acl.subscribe.length > 0 ? 'client' : 'reader' } = options;
-  return AccountAdmin.run(
+  const [acl, scope] = [validGrants(options), scopeOf(options)];
+  assertName(username);
+  await warnOfLocations(loadEndpoints(resolve(options.data)), scope);
+  const body = {
+    username,
+    role: options.role,
+    scope,
+    acl,
+    bridge: options.bridge,
+    password: await chosenPassword(options),
+  };
+  const { role, password } = await callSite(options, USERS.add, { body });
+  const user = { username, role, scope };
+  return printLogin(
     options,
-    async (admin) => {
-      admin.assertAvailable(username);
-      if (await isDevice(admin, username))
-        throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
-      await warnOfLocations(admin.endpoints, scope);
-      return setPassword(admin, 'user.add', { username, role, acl, ...(scope && { scope }) }, options, audited);
-    },
-    { names: [username] },
+    `Added the user ${username} (${accessText(user)}).${grantLines(acl)}`,
+    user,
+    body.password ? undefined : password,
   );
 }
 
-export function userSet(
+export async function userSet(
   username: string,
-  options: AccountOptions & ScopeOptions & Partial<Pick<User, 'role'>> & { allDevices?: boolean; bridge?: boolean },
-  audited: Audited,
+  options: MeshOptions & ScopeOptions & Partial<Pick<User, 'role'>> & { allDevices?: boolean; bridge?: boolean },
 ): Promise<number> {
-  const [given, { bridge }] = [scopeOf(options), options];
-  if (!(given || options.role || options.allDevices || bridge !== undefined))
+  const [scope, { role, bridge, allDevices }] = [scopeOf(options), options];
+  if (!(scope || role || allDevices || bridge !== undefined))
     throw new LatticeError('USAGE', 'Give --role, --location, --device, --site, --all-devices or --bridge.');
-  return AccountAdmin.run(
-    options,
-    async (admin) => {
-      const before = admin.directory.users.get(userOf(admin, username).username) as Account;
-      const [role, passwordHash] = [options.role ?? before.role, before.passwordHash];
-      const scope = options.allDevices ? undefined : (given ?? before.scope);
-      if (username === admin.endpoints.username)
-        throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}.`);
-      if (admin.directory.records.get(username)?.['sso'])
-        throw new LatticeError('USAGE', `The groups of ${username} decide this at each login; see \`lattice sso\`.`);
-      if (scope && !given && role !== 'staff' && role !== 'reader')
-        throw new LatticeError(
-          'USAGE',
-          `The role ${role} cannot be limited to ${scopeText(scope)}. Add --all-devices.`,
+  if (username === loadEndpoints(resolve(options.data)).username)
+    throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}.`);
+  const body = { role, scope, bridge, keepScope: !allDevices };
+  const user = await callSite(options, USERS.set, { params: paramsOf(username), body });
+  await warnOfLocations(loadEndpoints(resolve(options.data)), scope);
+  return printResult(options.json, user, `Changed the user ${username} (${accessText(user)}).`);
+}
+
+export async function userPasswd(username: string, options: PasswordOptions): Promise<number> {
+  const [{ data }, params, chosen] = [options, paramsOf(username), await chosenPassword(options)];
+  // The commands log in as `operator`, so a node replaces that password without the login.
+  const { password, role, missed } =
+    username === 'operator' && hasSiteKey(data)
+      ? await (await import('../../offline/accounts/revoke.ts')).resetPassword(data, username, chosen)
+      : await orOffline(
+          options,
+          () => callSite(options, USERS.reset, { params, body: { password: chosen } }),
+          ({ resetPassword }) => resetPassword(data, username, chosen),
         );
-      await warnOfLocations(admin.endpoints, given);
-      const sinceMs = admin.directory.records.get(username)?.bridgeSinceMs;
-      const bridgeSinceMs = bridge === false ? undefined : (sinceMs ?? (bridge && Math.round(admin.clock.wallMs())));
-      const naming = bridge !== undefined && { isUnprefixed: bridge };
-      const details = {
-        username,
-        role,
-        scope: scopeText(scope),
-        ...(bridge !== undefined && { bridge: String(bridge) }),
-      };
-      await audited(options.data, { act: 'user.set', details }, () =>
-        admin.write(username, { role, scope, passwordHash, bridgeSinceMs, isRemoved: false, ...naming }),
-      );
-      return {
-        json: { username, role, scope },
-        text: `Changed the user ${username} (${accessText({ role, scope })}).`,
-      };
-    },
-    { names: [username] },
-  );
+  const saved = loadEndpoints(resolve(data));
+  if (isContext(data) && saved.username === username) await saveEndpoints(resolve(data), { ...saved, password });
+  for (const id of missed)
+    printWarning(`${id} did not save the new password for commands on its machine. It gets it when it is online.`);
+  return printLogin(options, `Changed the password of ${username}.`, { username, role }, chosen ? undefined : password);
 }
 
-export function userPasswd(username: string, options: PasswordOptions, audited: Audited): Promise<number> {
-  return AccountAdmin.run(
+export async function userAcl(username: string, options: AclOptions): Promise<number> {
+  return printAcl(
     options,
-    (admin) => {
-      // Also restores an `operator` whose account record was removed or demoted through the API.
-      const user =
-        username === 'operator' && admin.directory.records.has(username)
-          ? ({ username, role: username } as const)
-          : userOf(admin, username);
-      return setPassword(admin, 'user.passwd', user, options, audited);
-    },
-    { names: [username] },
+    await callSite(options, USERS.acl, { params: paramsOf(username), body: aclChange(options) }),
   );
 }
 
-export function userAcl(username: string, options: AclOptions, audited: Audited): Promise<number> {
-  return AccountAdmin.run(options, (admin) => changeAcl(admin, userOf(admin, username).username, options, audited), {
-    names: [username],
-  });
+export async function userList(options: MeshOptions): Promise<number> {
+  const listed = await callSite(options, USERS.list, { query: { invited: 'false' } });
+  const users = listed.map(({ username, role, scope }) => ({ username, role, scope }));
+  const rows = users.map((user) => [user.username, accessText(user)]);
+  return printResult(options.json, users, table(['USER', 'ROLE'], rows));
 }
 
-export function userList(options: AccountOptions): Promise<number> {
-  return AccountAdmin.run(
-    options,
-    async ({ directory }) => {
-      const users = [...directory.users.values()].map(({ username, role, scope }) => ({ username, role, scope }));
-      users.sort((a, b) => a.username.localeCompare(b.username));
-      const rows = users.map((user) => [user.username, accessText(user)]);
-      return { json: users, text: table(['USER', 'ROLE'], rows) };
-    },
-    { groups: ['users'] },
-  );
+export async function userRemove(username: string, options: MeshOptions & { yes: boolean }): Promise<number> {
+  if (username === loadEndpoints(resolve(options.data)).username || username === 'operator') {
+    const instead = `To revoke its password, run: lattice user passwd ${username}.`;
+    throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}. ${instead}`);
+  }
+  const remove = (dryRun: boolean) =>
+    orOffline(
+      options,
+      () => callSite(options, USERS.remove, { params: paramsOf(username), query: { dryRun: String(dryRun) } }),
+      ({ removeUser }) => removeUser(options.data, username, dryRun),
+    );
+  if (!options.yes) await remove(true);
+  await confirmRemoval(username, options.yes);
+  const { role } = await remove(false);
+  const advice = role === 'operator' ? ` Their board links and contacts have stopped working.\n${OPERATOR_ADVICE}` : '';
+  return printResult(options.json, { username, isRemoved: true }, `Removed the user ${username}.${advice}`);
 }
 
-export function userRemove(
-  username: string,
-  options: AccountOptions & { yes: boolean },
-  audited: Audited,
-): Promise<number> {
-  return AccountAdmin.run(
-    options,
-    async (admin) => {
-      const user = userOf(admin, username);
-      if (username === admin.endpoints.username || username === 'operator') {
-        const instead = `To revoke its password, run: lattice user passwd ${username}.`;
-        throw new LatticeError('REFUSED_FOR_SAFETY', `The lattice commands log in as ${username}. ${instead}`);
-      }
-      await confirmRemoval(username, options.yes);
-      await audited(options.data, { act: 'user.remove', details: user }, async () => {
-        await admin.write(username, { role: user.role, passwordHash: undefined, isRemoved: true });
-        await updateSavedPasswords(resolve(options.data), username, { isRemoved: true });
-      });
-      const advice =
-        user.role === 'operator' ? ` Their board links and contacts have stopped working.\n${OPERATOR_ADVICE}` : '';
-      return { json: { username, isRemoved: true }, text: `Removed the user ${username}.${advice}` };
-    },
-    { names: [username] },
-  );
+/** An imported user's name may have any character. Throws USAGE for one that cannot be part of a URL. */
+function paramsOf(username: string): { username: string } {
+  if (/^\.{0,2}$|^.{257}/su.test(username)) assertName(username);
+  return { username };
 }
 
-function userOf({ directory }: AccountAdmin, username: string): Omit<User, 'scope'> {
-  // Validates only unknown names, since an imported user's name may contain any character.
-  if (!directory.users.has(username)) assertName(username);
-  const role = directory.users.get(username)?.role;
-  if (role === undefined) throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no user named ${username}.`);
-  return { username, role };
+async function chosenPassword({ password, passwordStdin }: PasswordOptions): Promise<string | undefined> {
+  const chosen = passwordStdin ? await readPassword() : password;
+  return chosen === undefined ? undefined : validPassword(chosen);
 }
 
-async function setPassword(
-  admin: AccountAdmin,
-  act: 'user.add' | 'user.passwd',
-  { acl, ...user }: User & { acl?: Grants },
-  options: PasswordOptions & { bridge?: boolean },
-  audited: Audited,
-): Promise<{ json: unknown; text: string }> {
-  const { username, role, scope } = user;
-  if (admin.directory.records.get(username)?.['sso'])
-    throw new LatticeError('USAGE', `${username} logs in through single sign-on, and has no password here.`);
-  const chosen = options.passwordStdin ? await readPassword() : options.password;
-  const password = validPassword(chosen ?? generatePassword());
-  const passwordHash = await hashPassword(password);
-  const details = { username, role, ...(scope && { scope: scopeText(scope) }), ...(acl && auditedGrants(acl)) };
-  const added = acl && { acl, bridgeSinceMs: options.bridge ? 0 : undefined, isUnprefixed: options.bridge };
-  const change = { role, passwordHash, isRemoved: false, ...added, ...(scope && { scope }) };
-  await audited(options.data, { act, details }, async () => {
-    const dataDir = resolve(options.data);
-    await savePasswordAhead(dataDir, username, {
-      password,
-      passwordHash,
-      updatedMs: admin.directory.updatedMs(username) + 1,
-    });
-    const { updatedMs } = await admin.write(username, change);
-    await updateSavedPasswords(dataDir, username, { password, passwordHash, updatedMs });
-  });
-  const text = acl
-    ? `Added the user ${username} (${accessText(user)}).${grantLines(acl)}`
-    : `Changed the password of ${username}.`;
-  const isRemote = brokerAddresses(admin.endpoints).urls.some((each) => !isLoopback(hostOf(each)));
-  const isTls = mayChangeSite(user) && isRemote && hasCertificates(admin.endpoints);
-  const site = isTls ? { ...admin.endpoints, tlsRequired: true } : admin.endpoints;
+/** `password` is undefined if the user chose it. */
+function printLogin(options: PasswordOptions, headline: string, user: User, password: string | undefined): number {
+  const endpoints = loadEndpoints(resolve(options.data));
+  const isRemote = brokerAddresses(endpoints).urls.some((each) => !isLoopback(hostOf(each)));
+  const isTls = mayChangeSite(user) && isRemote && hasCertificates(endpoints);
+  const site = isTls ? { ...endpoints, tlsRequired: true } : endpoints;
   const all = options.allUrls ? allUrlsOf(site) : undefined;
   const { url, ca } = brokerAddresses(site);
-  const json = { ...user, ...(chosen === undefined && { password }), url, ...(isTls && { ca }), ...all };
   const lines = [
-    text,
-    chosen === undefined && `Password: ${password}`,
+    headline,
+    password && `Password: ${password}`,
     all && `MQTT: ${url}`,
     all?.wsUrl && `WebSocket: ${all.wsUrl}`,
     all && `HTTP API: ${all.apiUrl}`,
     isTls && 'From another machine, this user needs TLS. For programs, `lattice ca export` prints the CA.',
   ];
-  return { json, text: lines.filter(Boolean).join('\n') };
+  return printResult(
+    options.json,
+    { ...user, password, url, ...(isTls && { ca }), ...all },
+    lines.filter(Boolean).join('\n'),
+  );
 }
 
 /** Printed only on request, since a CA would switch a program's own `url` to TLS. */

@@ -1,9 +1,12 @@
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { type AccountEditor, rotateDevices, untilIssue } from '../../../core/accounts/index.ts';
 import { type AccountChange, issuedPassword } from '../../../core/auth/index.ts';
 import { FileReport, openTextFile } from '../../../core/data-files/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Output } from '../../../core/gateway-client/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
+import { brokerAddresses } from '../../../core/local-mesh/index.ts';
+import { BATCH_ROWS_MAX } from '../../../core/operations/device-batches.text.ts';
 import { DEVICE_BATCHES, type DeviceLogin, type RowKind } from '../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import {
@@ -15,7 +18,6 @@ import {
 } from '../../../core/protocol/index.ts';
 import { chunksOf } from '../../../core/structures/index.ts';
 import {
-  brokerAddresses,
   changeLabels,
   editDevices,
   httpSettings,
@@ -28,6 +30,7 @@ import { actorOf, auditedRequest, auditLogOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { Collection } from '../../collections/index.ts';
 import type { Site } from '../../wiring/index.ts';
+import { selected } from './account-routes.ts';
 import { filterDevices } from './filter.ts';
 import { underKnownNames } from './known-names.ts';
 import { planRow, type RowPlan } from './row-plan.ts';
@@ -86,12 +89,16 @@ export function batchRoutes(
     return { rows };
   });
 
-  route(DEVICE_BATCHES.read, ({ body: { name, contentBase64, encoding } }) => {
-    const [bytes, report] = [Buffer.from(contentBase64, 'base64'), new FileReport(name, 'form')];
+  route(DEVICE_BATCHES.read, ({ body: { name, contentBase64, encoding } }, { delegation }) => {
+    const [bytes, report] = [Buffer.from(contentBase64, 'base64'), new FileReport(name, delegation ? 'form' : 'flag')];
     return readDeviceFile(openTextFile(name, { bytes, encoding, report, unreadable: 'FILE_INVALID' }));
   });
 
-  route(DEVICE_BATCHES.apply, async ({ body: { dryRun, loginsOnly, ...body }, user }, request) => {
+  const applyRows = async (
+    { dryRun, loginsOnly, ...body }: Output<typeof DEVICE_BATCHES.apply, 'body'>,
+    user: string,
+    request: FastifyRequest,
+  ) => {
     const rows = underKnownNames(parts, body.rows);
     const names = rows.map(({ device }) => device);
     const leftOut = rows.map(({ attributes = {} }) => {
@@ -160,6 +167,20 @@ export function batchRoutes(
     if (rows.every(({ kind }) => kind === 'none')) return apply();
     assertAdmin(request);
     return editDevices(accountSite(), clock, apply, accountsOf(names));
+  };
+  route(DEVICE_BATCHES.apply, ({ body, user }, request) => applyRows(body, user, request));
+
+  route(DEVICE_BATCHES.set, async ({ body: { change, ...selection }, user }, request) => {
+    const [secret] = secretAttributes(change.attributes);
+    if (secret !== undefined) throw new LatticeError('USAGE', `${secretText(secret)}.`);
+    const names = await selected(parts, selection);
+    let updated = 0;
+    for (const batch of chunksOf(names, BATCH_ROWS_MAX)) {
+      const rows = batch.map((device) => ({ ...change, device, kind: 'none' as const }));
+      const { outcomes } = await applyRows({ rows, dryRun: false, loginsOnly: false }, user, request);
+      updated += outcomes.filter(({ action }) => action === 'update').length;
+    }
+    return { site, devices: names, updated };
   });
 
   route(DEVICE_BATCHES.rotate, ({ body }, request) =>

@@ -7,9 +7,10 @@ import { type WritesOfMove, writeLabelPoints } from '../../admin/index.ts';
 import { actorOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { own } from '../../devices/registry/quantity.ts';
-import { type Feature, importedAmong, type Running, type Site, TypedLimits } from '../../wiring/index.ts';
+import { assertDevice, type Feature, importedAmong, type Running, type Site, TypedLimits } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
 import { listBatteries } from '../alerts/index.ts';
+import { accountRoutes } from './account-routes.ts';
 import { batchRoutes } from './batch-routes.ts';
 import { assertNoTwin } from './known-names.ts';
 import { warnOfNames } from './name-warnings.ts';
@@ -73,13 +74,13 @@ function start(parts: Site): Running {
           }
         }
       };
+      accountRoutes(app, parts);
       batchRoutes(app, parts, writesOfMove, checkLimits);
       deviceRoutes(
         app,
         admin,
-        async (device) => devices.entry(device) !== undefined || (await importedAmong(parts, [device])).length > 0,
+        (directory, own) => assertDevice(parts, directory, own),
         fleet.names,
-        devices.entries,
         writesOfMove,
         devices.labels,
       );

@@ -1,8 +1,9 @@
 import type { AccountEditor } from '../../../core/accounts/index.ts';
 import { isReservedName } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Output } from '../../../core/gateway-client/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { editDevices, LABELS } from '../../admin/index.ts';
+import { editDevices, kindGrants, LABELS } from '../../admin/index.ts';
 import { adminAccess } from '../../api/admin-access.ts';
 import { auditLogOf } from '../../api/audit.ts';
 import { Collection } from '../../collections/index.ts';
@@ -31,7 +32,11 @@ export function stemOf(label: string): string {
  * Derives an unused device name from a label, so that a new device inherits no history, login or location. Saving the label reserves the
  * name against a concurrent request. Throws ACCOUNT_EXISTS if a device has the label, and the errors of the stores.
  */
-export async function reserveName(site: Site, { label, dryRun }: { label: string; dryRun: boolean }, actor: object) {
+export async function reserveName(
+  site: Site,
+  { label, kind, dryRun }: Output<typeof DEVICES.reserve, 'body'>,
+  actor: object,
+) {
   const { config, admin, devices, fleet } = site;
   const { accountSite } = adminAccess(config);
   const labels = new Collection(LABELS, auditLogOf(admin));
@@ -56,6 +61,7 @@ export async function reserveName(site: Site, { label, dryRun }: { label: string
     const isUsed = async ({ directory }: AccountEditor): Promise<boolean> =>
       directory.records.has(device) || directory.lockOuts.has(device) || directory.namesIn(`${device}.`).length > 0;
     if (taken.has(device) || (await editDevices(accountSite(), admin.clock, isUsed, { names: [device] }))) continue;
+    if (kind) kindGrants(kind, device);
     if (dryRun) return { device };
     try {
       await labels.change(device, undefined, (known, draft) => {

@@ -54,7 +54,12 @@ function start(site: Site): Running {
     routes(app) {
       const route = router(app, adminAccess(config));
       const previews = quotasOf(app).of('previews of polled devices', PREVIEWS_MAX);
-      route(POLLING.add, async (input, request) => (await import('./routes.ts')).add(site, input, request));
+      route(POLLING.add, async (input, request) =>
+        (await import('./routes.ts')).save(site, { ...input, ...input.query, isNew: true }, request),
+      );
+      route(POLLING.set, async (input, request) =>
+        (await import('./routes.ts')).save(site, { ...input, isNew: false }, request),
+      );
       route(POLLING.preview, async (input, request) => {
         const [{ preview }] = await Promise.all([import('./routes.ts'), load()]);
         if (service === undefined || !previews.take(input.user))

@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import { type AccountEditor, type Audit, addDevice } from '../../../core/accounts/index.ts';
-import { mergeGrants } from '../../../core/auth/index.ts';
+import { type Grants, mergeGrants } from '../../../core/auth/index.ts';
 import { parseConfig } from '../../../core/config/index.ts';
 import { invalidField, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
@@ -9,37 +9,71 @@ import type { POLLING } from '../../../core/operations/adding.ts';
 import { decodePoll, parsePolling, stateEncoder } from '../../../core/polling/index.ts';
 import { auditDetails, type PollOptions, pollingOf } from '../../../core/polling/settings.ts';
 import { valuesOf } from '../../../core/protocol/index.ts';
-import { editDevices } from '../../admin/index.ts';
-import { adminAccess, auditedRequest } from '../../api/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import { auditedGrants, editDevices } from '../../admin/index.ts';
+import { adminAccess, assertDirect, auditedRequest } from '../../api/index.ts';
+import { assertDevice, type Site } from '../../wiring/index.ts';
 import type { PollingService } from './service.ts';
 
-type Input = { [Part in 'params' | 'body']: Output<typeof POLLING.add, Part> };
+type Params = Output<typeof POLLING.add, 'params'>;
+type Settings = Output<typeof POLLING.set, 'body'>;
+type Input = { params: Params; body: Settings };
 
-export function add(site: Site, input: Input, request: FastifyRequest) {
-  const { device } = input.params;
-  return editDevices(
-    adminAccess(site.config).accountSite(),
-    site.admin.clock,
-    async (editor) => {
-      const { polling, moved } = settingsOf(site, editor, input);
-      const details = { ...input.params, ...auditDetails(polling, {}), moved: moved.map(([name]) => name) };
-      const audit: Audit = (_, action) => auditedRequest(site.admin, request, details, action);
-      await addDevice(editor, device, { acl: mergeGrants({}), poll: polling, audit });
-      for (const [name, poll] of moved) await editor.write(name, { role: 'device', isRemoved: false, poll });
-    },
-    { names: [device], groups: ['polled'] },
-  );
+/** Adds a polled device, or changes its settings. */
+export function save(
+  site: Site,
+  {
+    params,
+    body: { acl, ...body },
+    isNew,
+    dryRun,
+  }: Input & { body: { acl?: Grants | undefined }; isNew: boolean; dryRun?: boolean | undefined },
+  request: FastifyRequest,
+): Promise<Output<typeof POLLING.add, 'response'>> {
+  assertDirect(request, { acl });
+  const own = site.devices.ownName(site.devices.inPath(params));
+  const edit = async (editor: AccountEditor) => {
+    const { directory } = editor;
+    if (isNew) assertNew(editor, params.device, own);
+    else {
+      await assertDevice(site, directory, params.device);
+      const record = directory.records.get(own);
+      if (record?.isRemoved !== false || directory.isRevoked(own, record.issue))
+        throw new LatticeError(
+          'USAGE',
+          `${params.device} has no account, or is locked out: see \`lattice device list\`.`,
+        );
+    }
+    const { polling: poll, moved } = settingsOf(site, editor, own, body);
+    const result = { revision: directory.updatedMs(own), moved: moved.map(([name]) => name) };
+    if (dryRun) return result;
+    const shipped = body.kind !== 'http' && body.map && Object.hasOwn(SHIPPED_MAPS, body.map) ? { map: body.map } : {};
+    const details = { ...params, ...auditDetails(poll, shipped), ...auditedGrants(acl), moved: result.moved };
+    const audit: Audit = (_, action) => site.requestAudit.change(request, details, action);
+    if (isNew) await addDevice(editor, own, { acl: mergeGrants(acl ?? {}), poll, audit });
+    else await audit({}, () => editor.write(own, { role: 'device', isRemoved: false, poll }));
+    for (const [name, poll] of moved) await editor.write(name, { role: 'device', isRemoved: false, poll });
+    return result;
+  };
+  const selection = { names: [params.device, own], groups: ['polled'] } as const;
+  return editDevices(adminAccess(site.config).accountSite(), site.admin.clock, edit, selection);
+}
+
+/** Throws USAGE, ACCOUNT_EXISTS. */
+function assertNew(editor: AccountEditor, device: string, own: string): void {
+  editor.assertAvailable(device);
+  if (own !== device) throw new LatticeError('ACCOUNT_EXISTS', `${own} has been renamed to ${device}.`);
 }
 
 /** Polls a device once to test its settings. This is audited, since it makes the gateway connect to an address that the caller chooses. */
 export async function preview(site: Site, input: Input, request: FastifyRequest, service: PollingService) {
   const { config, admin, clock, decoding } = site;
   const accounts = adminAccess(config).accountSite();
-  const { polling } = await editDevices(accounts, admin.clock, async (editor) => settingsOf(site, editor, input), {
-    names: [input.params.device],
-    groups: ['polled'],
-  });
+  const device = site.devices.inPath(input.params);
+  const check = async (editor: AccountEditor) => {
+    assertNew(editor, device, site.devices.ownName(device));
+    return settingsOf(site, editor, device, input.body);
+  };
+  const { polling } = await editDevices(accounts, admin.clock, check, { names: [device], groups: ['polled'] });
   const { poller, settings, node = config.id } = parsePolling(polling);
   if (node !== config.id) throw invalidField('USAGE', 'node', `Choose ${node}, which reads this address.`);
   const details = { ...input.params, ...auditDetails(polling, {}) };
@@ -51,31 +85,24 @@ export async function preview(site: Site, input: Input, request: FastifyRequest,
   return { metrics: reading ? valuesOf(reading) : {}, units: reading?.units, problems: [...poll.errors, ...issues] };
 }
 
-/** Builds a new device's polling settings. Throws ACCOUNT_EXISTS, or USAGE with a message that starts with the invalid field's name. */
-function settingsOf({ config, devices }: Site, editor: AccountEditor, { params, body }: Input) {
-  const device = devices.inPath(params);
-  editor.assertAvailable(params.device);
-  // Refuses a name that is in use, since the two devices would share one history. The console generates the name from the label that the
-  // user enters, so the user would not notice the clash.
-  if (devices.ownName(device) !== device || devices.entry(device))
-    throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${params.device}.`);
-  const gateways = [
-    config,
-    ...adminAccess(config)
-      .describe()
-      .gateways.filter(({ id }) => id !== config.id),
-  ];
+/** Applies a request to a device's polling settings. Throws USAGE with a message that starts with the invalid field's name. */
+function settingsOf({ config }: Site, editor: AccountEditor, device: string, body: Settings) {
+  const { gateways: all, nodes } = adminAccess(config).describe();
+  const gateways = [config, ...all.filter(({ id }) => id !== config.id)];
   const options: PollOptions = {};
   const apply = (key: string, more: PollOptions) =>
-    under(key, () => pollingOf({ ...editor, endpoints: { gateways } }, device, Object.assign(options, more)));
+    under(key, () => pollingOf({ ...editor, endpoints: { gateways, nodes } }, device, Object.assign(options, more)));
   // `body.map` is the name of a built-in Modbus register map, or the text of a custom one. The text is parsed here, since `pollingOf` would
   // treat any string other than a built-in name as a file path.
-  const mapOf = () =>
-    Object.hasOwn(SHIPPED_MAPS, body.map)
-      ? body.map
-      : parseConfig(body.map, registerMapSchema, 'The map', 'USAGE', { withLines: true });
-  apply('url', body.kind === 'http' ? { poll: body.url } : { modbus: body.url, map: under('map', mapOf) });
-  if (body.kind === 'http') apply('headers', { header: body.headers });
+  const mapOf = (text: string) =>
+    Object.hasOwn(SHIPPED_MAPS, text)
+      ? text
+      : parseConfig(text, registerMapSchema, 'The map', 'USAGE', { withLines: true });
+  const { kind, url, map, headers } = body;
+  if (kind === undefined && url !== undefined) throw invalidField('USAGE', 'url', 'A new address needs `kind`.');
+  if (map !== undefined && kind !== 'http') options.map = under('map', () => mapOf(map));
+  apply('url', url === undefined ? {} : kind === 'http' ? { poll: url } : { modbus: url });
+  if (headers !== undefined && kind !== 'modbus') apply('headers', { header: headers });
   if (body.everyMs !== undefined) apply('everyMs', { every: body.everyMs });
   return apply('node', body.node ? { node: body.node } : {});
 }

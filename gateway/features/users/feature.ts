@@ -1,13 +1,29 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { AccountEditor } from '../../../core/accounts/index.ts';
+import type { AccountEditor, Audit } from '../../../core/accounts/index.ts';
 import * as auth from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints, saveBuiltInUser, updateBuiltInUser } from '../../../core/local-mesh/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
-import { type BuiltInChange, editDevices, shareBuiltInUser } from '../../admin/index.ts';
-import { adminAccess, assertConsole, auditedRequest, confirmedRequest, router, writeBack } from '../../api/index.ts';
+import {
+  auditedGrants,
+  changeAcl,
+  editDevices,
+  passwordHolder,
+  removeUser,
+  setPassword,
+  userOf,
+} from '../../admin/index.ts';
+import {
+  adminAccess,
+  assertConsole,
+  assertDirect,
+  auditedRequest,
+  confirmedRequest,
+  router,
+  writeBack,
+} from '../../api/index.ts';
 import type { Feature, Site } from '../../wiring/index.ts';
 import { SESSIONS, sinceRestore, storeSessions } from './console-sessions.ts';
+import { importUsers } from './import.ts';
 import { INVITATIONS, invitations } from './invitations.ts';
 import { RECOVERY_CODES, recoveryCodes } from './recovery-codes.ts';
 
@@ -20,10 +36,9 @@ export const users: Feature = {
   }),
 };
 
-function serve(
-  app: FastifyInstance,
-  { config, admin, clock, cluster, collections, devices, authenticator }: Site,
-): void {
+function serve(app: FastifyInstance, site: Site): void {
+  const { config, admin, clock, cluster, collections, devices, authenticator } = site;
+  const meshDir = config.admin?.meshDir;
   const { assertAdmin, accountSite } = adminAccess(config);
   const route = router(app, {
     assertAdmin(request) {
@@ -39,6 +54,13 @@ function serve(
     invitations(collections.of(INVITATIONS), clock, { keys: config, directory });
   const codes = ({ directory }: Pick<AccountEditor, 'directory'>) =>
     recoveryCodes(collections.of(RECOVERY_CODES), clock, directory);
+  const withUser = <T>(username: string, work: (editor: AccountEditor) => Promise<T>): Promise<T> =>
+    editDevices(accountSite(), admin.clock, work, { names: [username], groups: ['users'] });
+  /** Revoking or changing a login must not wait for a quorum. */
+  const auditOf =
+    (request: FastifyRequest): Audit =>
+    (details, action) =>
+      site.requestAudit.change(request, details, action);
   /**
    * Runs an audited edit of the accounts. They are read only just before `work` runs, so that a change made during a slow earlier step,
    * such as password hashing, is not overwritten.
@@ -46,51 +68,53 @@ function serve(
   const edit = <T>(request: FastifyRequest, user: Partial<ListedUser>, work: (editor: AccountEditor) => Promise<T>) => {
     const { username = '', role, scope } = user;
     const details = { username, ...(role && { role, scope: auth.scopeText(scope) }) };
-    return auditedRequest(admin, request, details, () =>
-      editDevices(accountSite(), admin.clock, work, { names: [username], groups: ['users'] }),
-    );
+    return auditedRequest(admin, request, details, () => withUser(username, work));
   };
+  const isDevice = (name: string): boolean =>
+    (devices.entry(name) ?? devices.entry(devices.nameOf(name))) !== undefined || devices.hasLogin(name);
   const assertNew = (editor: AccountEditor, { username, role, scope }: ListedUser): ListedUser => {
     editor.assertAvailable(username);
-    if (devices.entry(username) ?? devices.entry(devices.nameOf(username)))
-      throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
+    if (isDevice(username)) throw new LatticeError('ACCOUNT_EXISTS', `There is a device named ${username}.`);
     auth.changedRecord(username, undefined, { role, scope, isRemoved: false, updatedMs: 0 });
     return { username, role, scope };
   };
-  const saveBuiltIn = async (username: string, change: BuiltInChange): Promise<string[]> => {
-    const meshDir = config.admin?.meshDir;
-    if (meshDir === undefined) return [];
-    await updateBuiltInUser(meshDir, username, change);
-    return shareBuiltInUser(loadEndpoints(meshDir), username, change);
-  };
   type Check = (editor: AccountEditor) => ListedUser | Promise<ListedUser>;
-  const passwordEdit = async (request: FastifyRequest, password: string, check: Check) => {
+  const secretOf = async (request: FastifyRequest, password = auth.generatePassword()) => {
     const passwordHash = await auth.hashPassword(auth.validPassword(password));
     // Lets this response finish even if the caller changes their own password, which would otherwise close the connection.
     authenticator.openLogins.release(request.socket);
-    return async (editor: AccountEditor) => {
-      const { username, role, scope, isSso } = await check(editor);
-      if (isSso) refuse(`${username} logs in through single sign-on, and has no password here.`);
-      const ahead = { password, passwordHash, updatedMs: editor.directory.updatedMs(username) + 1 };
-      if (config.admin?.meshDir !== undefined) await saveBuiltInUser(config.admin.meshDir, username, ahead);
-      const { updatedMs } = await editor.write(username, { role, scope, passwordHash, isRemoved: false });
-      return { updatedMs, missed: await saveBuiltIn(username, { password, passwordHash, updatedMs }) };
-    };
+    return { password, passwordHash };
   };
-  const setPassword = async (request: FastifyRequest, user: Partial<ListedUser>, password: string, check: Check) =>
+  const passwordEdit = async (request: FastifyRequest, password: string, check: Check) => {
+    const secret = await secretOf(request, password);
+    return async (editor: AccountEditor) => setPassword(editor, meshDir, await check(editor), secret);
+  };
+  const choosePassword = async (request: FastifyRequest, user: Partial<ListedUser>, password: string, check: Check) =>
     edit(request, user, await passwordEdit(request, password, check));
-  const generate = async (request: FastifyRequest, user: Partial<ListedUser>, check: Check) => {
-    const password = auth.generatePassword();
-    return { ...(await setPassword(request, user, password, check)), password };
+  /** Sets a user's password for an operator. `check` runs again after the audit entry is written, since that can take a while. */
+  const issue = async (
+    request: FastifyRequest,
+    body: { username: string; password?: string | undefined },
+    check: Check,
+    more?: Partial<auth.AccountChange>,
+  ) => {
+    const { username } = body;
+    const secret = await secretOf(request, body.password);
+    const { role, scope } = await withUser(username, async (editor) => check(editor));
+    const details = { username, role, ...(more && { scope: auth.scopeText(scope), ...auditedGrants(more.acl) }) };
+    const written = await auditOf(request)(details, () =>
+      withUser(username, async (editor) => setPassword(editor, meshDir, await check(editor), secret, more)),
+    );
+    return { ...written, password: secret.password, role };
   };
 
-  const list = () =>
+  const list = (withInvited = true) =>
     editDevices(
       accountSite(),
       clock,
       async (editor) => {
         const all = [...editor.directory.users.keys()].map((username) => userOf(editor, username));
-        all.push(...(await invited(editor).list()));
+        if (withInvited) all.push(...(await invited(editor).list()));
         return all.sort((a, b) => a.username.localeCompare(b.username));
       },
       { groups: ['users'] },
@@ -102,26 +126,60 @@ function serve(
     bodyOf: (body, { isSso }, stored) =>
       isSso && !stored?.isSso ? refuse('isSso: this user is added by logging in through single sign-on.') : body,
   });
-  route(USERS.list, list);
-  route(USERS.add, ({ body }, request) => generate(request, body, (editor) => assertNew(editor, body)), listed);
-  route(USERS.reset, ({ params }, request) => generate(request, params, (editor) => userOf(editor, params.username)));
+  route(USERS.list, ({ query }) => list(query.invited));
+  route(
+    USERS.add,
+    ({ body }, request) => {
+      const { username, scope, password, acl, bridge } = body;
+      // A `reader` can subscribe to everything anyway.
+      const { role = acl?.subscribe.length ? 'client' : 'reader' } = body;
+      assertDirect(request, { password, acl, bridge, role: role === 'client' || undefined });
+      const more = { acl: auth.mergeGrants(acl ?? {}), bridgeSinceMs: bridge ? 0 : undefined, isUnprefixed: bridge };
+      return issue(request, body, (editor) => assertNew(editor, { username, role, scope }), more);
+    },
+    listed,
+  );
+  route(USERS.reset, ({ params: { username }, body: { password } }, request) => {
+    assertDirect(request, { password });
+    return issue(request, { username, password }, (editor) => passwordHolder(editor, username));
+  });
   route(
     USERS.set,
-    ({ params: { username }, body: { role, scope } }, request) =>
-      edit(request, { username, role, scope }, async (editor) => {
-        if (userOf(editor, username).isSso) refuse(`The groups of ${username} at the sign-on provider decide this.`);
-        const passwordHash = editor.directory.users.get(username)?.passwordHash;
-        await editor.write(username, { role, scope, passwordHash, isRemoved: false });
+    ({ params: { username }, body }, request) =>
+      withUser(username, async (editor) => {
+        const [before, { bridge }] = [userOf(editor, username), body];
+        assertDirect(request, { bridge, role: body.role === 'client' || undefined });
+        if (before.isSso) refuse(`The groups of ${username} at the sign-on provider decide this.`);
+        const { role = before.role, scope = body.keepScope ? before.scope : undefined } = body;
+        if (scope && !body.scope && role !== 'staff' && role !== 'reader')
+          throw new LatticeError(
+            'USAGE',
+            `The role ${role} cannot be limited to ${auth.scopeText(scope)}. Add --all-devices.`,
+          );
+        const { users, records } = editor.directory;
+        const sinceMs = bridge ? (records.get(username)?.bridgeSinceMs ?? Math.round(admin.clock.wallMs())) : undefined;
+        const naming = bridge !== undefined && { isUnprefixed: bridge, bridgeSinceMs: sinceMs };
+        const details = { username, role, scope: auth.scopeText(scope), ...(naming && { bridge: String(bridge) }) };
+        const change = { role, scope, passwordHash: users.get(username)?.passwordHash, isRemoved: false, ...naming };
+        await auditOf(request)(details, () => editor.write(username, change));
+        return { username, role, scope };
       }),
     listed,
   );
-  route(USERS.remove, ({ params: { username }, user }, request) => {
+  route(USERS.acl, ({ params: { username }, body }, request) =>
+    withUser(username, (editor) => changeAcl(editor, userOf(editor, username).username, body, auditOf(request))),
+  );
+  route(USERS.remove, ({ params: { username }, query: { dryRun }, user }, request) => {
     if (username === 'operator' || username === user) refuse('You cannot remove yourself or the user operator.');
-    return edit(request, { username }, async (editor) => {
-      await editor.write(username, { role: userOf(editor, username).role, passwordHash: undefined, isRemoved: true });
-      await saveBuiltIn(username, { isRemoved: true });
+    return withUser(username, async (editor) => {
+      const { role } = userOf(editor, username);
+      if (!dryRun) await auditOf(request)({ username, role }, () => removeUser(editor, meshDir, username));
+      return { role };
     });
   });
+  route(USERS.import, ({ body }, request) =>
+    editDevices(accountSite(), admin.clock, (editor) => importUsers(editor, body, isDevice, auditOf(request)), {}),
+  );
   route(
     USERS.invite,
     ({ body, user }, request) => edit(request, body, (editor) => invited(editor).create(assertNew(editor, body), user)),
@@ -134,7 +192,7 @@ function serve(
     assertConsole(request);
     // Checks the code here as well as in the edit, so that a wrong code causes no password hashing and no audit entry.
     const { user } = await invited(authenticator).find(username, code);
-    return setPassword(request, user, password, async (editor) => {
+    return choosePassword(request, user, password, async (editor) => {
       assertNew(editor, user);
       await (await invited(editor).find(username, code)).take();
       return user;
@@ -146,7 +204,7 @@ function serve(
     const { outcome } = await authenticator.login({ address: request.ip, username, password: current });
     if (outcome === 'throttled') throw new LatticeError('QUOTA_EXCEEDED', 'Too many attempts. Wait half a minute.');
     if (outcome === 'wrong' || checkedHash === undefined) refuse('The current password is incorrect.');
-    return setPassword(request, { username }, password, (editor) => {
+    return choosePassword(request, { username }, password, (editor) => {
       if (editor.directory.users.get(username)?.passwordHash !== checkedHash) refuse('The password has just changed.');
       return userOf(editor, username);
     });
@@ -154,7 +212,7 @@ function serve(
   ownRoute(USERS.addOwn, async ({ body: { username, password, current }, user: caller }, request) => {
     const user = { username, role: 'operator' } as const;
     const check: Check = (editor) => assertNew(editor, user);
-    if (caller !== auth.LOGIN_LINK_USER) return setPassword(request, user, password, check);
+    if (caller !== auth.LOGIN_LINK_USER) return choosePassword(request, user, password, check);
     // The caller used the console's login link, which needs no account. That is not enough to add an operator, so they must also give the
     // password of the account named `operator`.
     const add = async () =>
@@ -175,7 +233,7 @@ function serve(
   ownRoute(USERS.recover, async ({ body: { code, password } }, request) => {
     assertConsole(request);
     const username = await codes(authenticator).userOf(code);
-    const written = await setPassword(request, { username }, password, async (editor) => {
+    const written = await choosePassword(request, { username }, password, async (editor) => {
       await codes(editor).claim(username, code);
       return userOf(editor, username);
     });
@@ -190,12 +248,6 @@ function serve(
     const sessions = await sinceRestore(body.sessions, cluster.agreement.coordinator, clock.wallMs());
     return storeSessions(collections.of(SESSIONS), { ...body, sessions });
   });
-}
-
-function userOf({ directory }: AccountEditor, username: string): ListedUser {
-  const { role, scope } = directory.users.get(username) ?? {};
-  if (role === undefined) throw new LatticeError('ACCOUNT_NOT_FOUND', `There is no user named ${username}.`);
-  return { username, role, scope, isSso: directory.records.get(username)?.['sso'] !== undefined };
 }
 
 function refuse(reason: string): never {

@@ -22,6 +22,8 @@ POST /shards/weights/:gateway operator console fleet.shards.weight
 GET /users admin console
 POST /users admin console user.add
 POST /users/:username admin console user.set
+POST /users/:username/acl admin user.acl
+POST /user-imports admin user.import
 POST /users/:username/password admin console user.passwd
 DELETE /users/:username admin console user.remove
 POST /invitations admin console user.invite
@@ -69,6 +71,7 @@ POST /devices/:site/:device admin console device.add
 DELETE /devices/:site/:device admin console device.remove
 POST /devices/:site/:device/polling/preview admin console device.preview
 POST /devices/:site/:device/polling admin console device.add
+POST /devices/:site/:device/poll-settings admin device.set
 POST /devices/:site/:device/install-line admin console device.install-line
 GET /devices/:site/:device/setup reader console
 POST /devices/:site/:device/setup admin console device.setup
@@ -83,6 +86,7 @@ POST /enrolments/:id/approve admin console enrolment.approve
 POST /enrolments/:id/reject admin console enrolment.reject
 POST /data/import operator console data.import
 POST /simulated-devices/remove admin console device.remove
+POST /devices/:site/:device/acl admin device.acl
 POST /devices/:site/:device/rotate admin console device.rotate
 POST /devices/:site/:device/call operator console device.call
 GET /devices/:site/:device/logs operator console
@@ -91,6 +95,9 @@ POST /device-names admin console device.set
 GET /device-rows reader console
 POST /device-rows operator console device.add
 POST /device-rows/read operator console
+POST /device-selection/label operator console device.set
+POST /device-selection/remove admin console device.remove
+POST /device-selection/lock-out admin device.lock-out
 POST /device-passwords admin console device.rotate
 GET /device-alarms reader console
 GET /device-batteries reader console

@@ -17,7 +17,7 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { lockOut } from '../../../cli/commands/device/lock-out.ts';
+import { lockOut } from '../../../cli/offline/accounts/lock-out.ts';
 import { issueOf } from '../../../core/auth/index.ts';
 import { exitCodeOf } from '../../../core/errors/index.ts';
 import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';

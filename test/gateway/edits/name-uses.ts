@@ -238,6 +238,13 @@ export const USES: Use[] = [
     in: 'GET /v1/admin/accounts',
     ...native,
   },
+  { run: `POST ${DEVICE}/acl {"subscribe":["$tag"]}`, shows: '"username":"$own".*$tag', ...native },
+  { run: `POST ${DEVICE}/poll-settings {}`, shows: 'not polled|has no account', ...native },
+  ...['label {"change":{},', 'remove {"dryRun":true,', 'lock-out {"dryRun":true,'].map((start) => ({
+    run: `POST /device-selection/${start}"devices":["$name"]}`,
+    shows: '"devices":\\["$name"',
+    ...native,
+  })),
   { run: 'device rotate $name --json', shows: '"username":"$own"', ...native },
   { run: `POST ${DEVICE}/rotate {}`, shows: '"username":"$own"', ...native },
   {

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
-import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
+import type { Credentials } from '../../../../../core/operations/accounts.ts';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { type DeviceParams, gateway } from '../../api.ts';
 import { Dialog, FormDialog, Menu, UsedBy } from '../../components/index.ts';

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { type Credentials, DEVICES } from '../../../../../core/operations/devices.ts';
+import type { Credentials } from '../../../../../core/operations/accounts.ts';
+import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { type InstallLine, PI } from '../../../../../core/operations/pi.ts';
 import type { DeviceList } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';

@@ -1,5 +1,5 @@
 import type { Convention, HttpKindName } from '../../../../../core/inputs/index.ts';
-import type { Credentials } from '../../../../../core/operations/devices.ts';
+import type { Credentials } from '../../../../../core/operations/accounts.ts';
 import { CodeBlock, CopyFields, SelectField } from '../../components/index.ts';
 
 export type Kind = Convention | HttpKindName | '';

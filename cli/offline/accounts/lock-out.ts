@@ -6,18 +6,11 @@ import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { type DeviceAccess, meshFilter, meshTopic } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { ownName } from '../../clients/device-names.ts';
-import { connectClient, subscribe } from '../../clients/mqtt.ts';
-import { pub } from '../pub/pub.ts';
+import { connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
+import { auditedOrDeferred } from '../audit-log.ts';
 
 /** How long to wait for a health message from another site. Nodes publish one every 5 s. */
 const HEALTH_TIMEOUT_MS = 7_000;
-
-/** Runs an operation and records it in the audit log; see cli/clients/audit-log.ts. */
-export type Audited = <T>(
-  data: string,
-  act: { act: string; details: Record<string, string | number> },
-  operation: () => Promise<T>,
-) => Promise<T>;
 
 export interface DeviceOfMesh {
   data: string;
@@ -26,10 +19,10 @@ export interface DeviceOfMesh {
 }
 
 /** Makes all brokers disconnect the device and refuse its credentials issued before `issuedSince` (Unix seconds). */
-export async function lockOut({ data, site, device }: DeviceOfMesh, issuedSince: number, audited: Audited) {
+export async function lockOut({ data, site, device }: DeviceOfMesh, issuedSince: number) {
   const access: DeviceAccess = { issuedSince };
   const act = { act: 'device.lock-out', details: { site, device, issuedSince } };
-  await audited(data, act, () => publishAccess({ data, site, device }, JSON.stringify(access)));
+  await auditedOrDeferred(data, act, () => publishAccess({ data, site, device }, JSON.stringify(access)));
 }
 
 export interface LockOutOptions {
@@ -42,15 +35,15 @@ export interface LockOutOptions {
   json: boolean;
 }
 
-export async function deviceLockOut(device: string, options: LockOutOptions, audited: Audited): Promise<number> {
+export async function deviceLockOut(device: string, options: LockOutOptions): Promise<number> {
   const { data, undo, json, site = loadEndpoints(resolve(data)).site } = options;
   // The next second, so that a card flashed just now is locked out too.
   const { issuedSince = Math.floor(systemClock.wallMs() / 1_000) + 1 } = options;
   const target = { data, site, device: await ownName(options, device) };
   if (undo) {
-    await audited(data, { act: 'device.let-in', details: { site, device } }, () => publishAccess(target, ''));
+    await auditedOrDeferred(data, { act: 'device.let-in', details: { site, device } }, () => publishAccess(target, ''));
   } else {
-    await lockOut(target, issuedSince, audited);
+    await lockOut(target, issuedSince);
   }
   if (site !== loadEndpoints(resolve(data)).site) {
     const remedy = otherSiteAdvice(site, `\`lattice device lock-out ${device}${undo ? ' --undo' : ''}\``);
@@ -76,5 +69,12 @@ async function hearsSite(data: string, site: string): Promise<boolean> {
 }
 
 async function publishAccess({ data, site, device }: DeviceOfMesh, message: string): Promise<void> {
-  await pub({ data, topic: meshTopic(site, device, 'access'), message, qos: 1, retain: true });
+  const client = await connectClient({ data });
+  const topic = meshTopic(site, device, 'access');
+  // In MQTT 3.1.1, a broker can refuse a publish only by closing the connection.
+  const refused = connectionLost(client).catch((cause: unknown) => {
+    throw new LatticeError('PUBLISH_REFUSED', `The broker closed the connection on a publish to ${topic}.`, { cause });
+  });
+  await Promise.race([client.publishAsync(topic, message, { qos: 1, retain: true }), refused]);
+  await client.endAsync();
 }

@@ -3,7 +3,7 @@ import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { createSigningKey, loadOrCreateSigningKey } from '../../core/auth/index.ts';
 import { io } from '../../core/command/io.ts';
-import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
 import { auditEntry, callGateways } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
@@ -18,14 +18,7 @@ import {
   enrolAuthor,
   revokeAuditAuthor,
 } from '../../gateway/cluster/audit-log/index.ts';
-import { openSite, type Site } from './site.ts';
-
-/** Errors that mean that no gateway, or no quorum, responded. */
-const UNAVAILABLE: ReadonlySet<ErrorCode> = new Set([
-  'UNREACHABLE',
-  'COORDINATION_UNAVAILABLE',
-  'COORDINATION_TIMEOUT',
-]);
+import { openSite, responds, type Site, UNAVAILABLE } from '../clients/site.ts';
 
 /** These restore the login of `operator`. On a node, they therefore log in with the site key instead. */
 const RECOVERY_ACTS: ReadonlySet<string> = new Set(['user.passwd', 'key.reset']);
@@ -76,9 +69,9 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
 
 /** Fails fast with UNREACHABLE if every gateway is down, so that a revocation does not wait for the coordinator's retries. */
 async function assertAnyOnline({ target }: Site): Promise<void> {
-  const signal = AbortSignal.timeout(3_000);
-  await Promise.any(target.gateways.map((url) => fetch(`${url}/health`, { signal }))).catch((cause: unknown) => {
-    throw new LatticeError('UNREACHABLE', 'No gateway responded.', { cause });
+  const asked = target.gateways.map(async (url) => (await responds(url)) || Promise.reject());
+  await Promise.any(asked).catch(() => {
+    throw new LatticeError('UNREACHABLE', 'No gateway responded.');
   });
 }
 

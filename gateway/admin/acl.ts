@@ -1,0 +1,35 @@
+import type { AccountEditor, Audit } from '../../core/accounts/index.ts';
+import { type Grants, NO_GRANTS, validGrants } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/errors/index.ts';
+
+const AUDITED_CHARS_MAX = 200;
+
+/** Adds and removes entries of a device's or user's ACL. Audits only a real change, since a request without one shows the ACL. */
+export async function changeAcl(
+  editor: AccountEditor,
+  username: string,
+  { revoke, clear, ...added }: Grants & { revoke: string[]; clear: boolean },
+  audit: Audit,
+): Promise<{ username: string; role: string; acl: Grants }> {
+  const { role = 'device', passwordHash } = editor.directory.users.get(username) ?? {};
+  const before = editor.directory.records.get(username)?.acl ?? NO_GRANTS;
+  const unknown = revoke.find((filter) => !Object.values(before).flat().includes(filter));
+  if (unknown !== undefined)
+    throw new LatticeError(
+      'USAGE',
+      `The ACL of ${username} has no entry ${unknown}. To restrict its role, use --deny.`,
+    );
+  const kept = (key: keyof Grants): string[] => before[key].filter((filter) => !clear && !revoke.includes(filter));
+  const acl = validGrants({ publish: kept('publish'), subscribe: kept('subscribe'), deny: kept('deny') }, added);
+  if (JSON.stringify(acl) !== JSON.stringify(before))
+    await audit({ username, ...auditedGrants(acl) }, () =>
+      editor.write(username, { role, passwordHash, isRemoved: false, acl }),
+    );
+  return { username, role, acl };
+}
+
+/** The non-empty lists, shortened to fit an audit event. */
+export function auditedGrants(grants: Grants = NO_GRANTS): Record<string, string> {
+  const lists = Object.entries(grants).filter(([, filters]) => filters.length > 0);
+  return Object.fromEntries(lists.map(([key, filters]) => [key, filters.join(' ').slice(0, AUDITED_CHARS_MAX)]));
+}
