@@ -17,31 +17,36 @@ export const certificateRequestSchema = z.strictObject({
 });
 
 /** The login and setup instructions of a device that was added, or whose password was rotated. */
-export const credentialsSchema = z.object({
-  site: z.string(),
-  device: z.string().describe('The name in its login and topics.'),
-  username: z.string(),
-  password: z.string(),
-  topic: z.string().optional(),
-  url: z.string(),
-  urls: z.array(z.string()),
-  host: z.string(),
-  port: z.int(),
-  tlsUrl: z.string().optional(),
-  tlsUrls: z.array(z.string()).optional(),
-  ca: z.string().optional(),
-  path: z.string().optional().describe('For a device that uses HTTP: the path in `urls`.'),
-  token: z.string().optional().describe('For a device that uses HTTP: the secret that authenticates its uploads.'),
-  kind: deviceKindSchema.optional(),
-  place: z.string().describe("Where in the device's own interface the user enters the settings."),
-  settings: z.string(),
-  notes: z.array(z.string()),
-  isLoopback: z.boolean(),
-  certificate: z.object({ cert: z.string(), expiresAt: z.string() }).optional(),
-  acl: grantsSchema.optional().describe("A new device's ACL."),
-  wasRemoved: z.boolean().optional().describe('Whether a removed device had the name, and may have left it a history.'),
-  isPolled: z.boolean().optional().describe('Whether only the site needs the password.'),
-});
+export const credentialsSchema = z
+  .object({
+    site: z.string(),
+    device: z.string().describe('The name in its login and topics.'),
+    username: z.string(),
+    password: z.string(),
+    topic: z.string().optional(),
+    url: z.string(),
+    urls: z.array(z.string()),
+    host: z.string(),
+    port: z.int(),
+    tlsUrl: z.string().optional(),
+    tlsUrls: z.array(z.string()).optional(),
+    ca: z.string().optional(),
+    path: z.string().optional().describe('For a device that uses HTTP: the path in `urls`.'),
+    token: z.string().optional().describe('For a device that uses HTTP: the secret that authenticates its uploads.'),
+    kind: deviceKindSchema.optional(),
+    place: z.string().describe("Where in the device's own interface the user enters the settings."),
+    settings: z.string(),
+    notes: z.array(z.string()),
+    isLoopback: z.boolean(),
+    certificate: z.object({ cert: z.string(), expiresAt: z.string() }).optional(),
+    acl: grantsSchema.optional().describe("A new device's ACL."),
+    wasRemoved: z
+      .boolean()
+      .optional()
+      .describe('Whether a removed device had the name, and may have left it a history.'),
+    isPolled: z.boolean().optional().describe('Whether only the site needs the password.'),
+  })
+  .meta({ id: 'Credentials' });
 export type Credentials = z.infer<typeof credentialsSchema>;
 
 /** A command that publishes a first reading. `login` has its options for logging in. */
