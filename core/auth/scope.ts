@@ -11,11 +11,13 @@ const patternOf = (what: string) =>
  * The devices that a user may see: this site's devices that are in one of `locations` or whose current name matches `devices`, and all
  * devices of connected sites that match `sites`. The schema is strict, so that a node denies a login rather than ignore an unknown key.
  */
-export const scopeSchema = z.strictObject({
-  locations: listOf(deviceLabelSchema.shape.location.unwrap().min(1, 'must not be empty')).default([]),
-  devices: listOf(patternOf('device')).default([]),
-  sites: listOf(patternOf('site')).exactOptional(),
-});
+export const scopeSchema = z
+  .strictObject({
+    locations: listOf(deviceLabelSchema.shape.location.unwrap().min(1, 'must not be empty')).default([]),
+    devices: listOf(patternOf('device')).default([]),
+    sites: listOf(patternOf('site')).exactOptional(),
+  })
+  .meta({ id: 'Scope' });
 export type Scope = z.infer<typeof scopeSchema>;
 
 /**

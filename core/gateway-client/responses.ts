@@ -1,6 +1,13 @@
 import { z } from 'zod';
 import { tryParseJson } from '../bytes/index.ts';
-import { ERROR_CODES, type ErrorCode, LatticeError } from '../errors/index.ts';
+import { ERROR_CODES, type ErrorCode, type ErrorFacts, LatticeError } from '../errors/index.ts';
+
+const text = z.string();
+const factsSchema: z.ZodType<ErrorFacts> = z.object({
+  fields: z.array(text).exactOptional().describe('The request keys that the user should change.'),
+  values: z.record(text, z.union([text, z.number(), z.boolean()])).exactOptional(),
+  parts: z.array(z.union([text, z.object({ option: text }), z.object({ advice: text })])).exactOptional(),
+});
 
 /** A code of core/errors, its general meaning, and what happened in this case. */
 export const errorSchema = z.object({
@@ -8,7 +15,7 @@ export const errorSchema = z.object({
   what: z.string().optional(),
   detail: z.string().optional(),
   remedy: z.string().optional(),
-  facts: z.looseObject({}).optional(),
+  facts: factsSchema.optional().catch(undefined),
 });
 
 /** The error that a response body describes, or undefined if it has no known code. */

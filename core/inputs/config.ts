@@ -76,7 +76,8 @@ export const ruleSchema = z
       const missing = placeholdersOf(rule[key] ?? '').find((name) => !placeholdersOf(rule.topic).includes(name));
       if (missing !== undefined) fault(key, `the topic has no capture {${missing}}`);
     }
-  });
+  })
+  .meta({ id: 'InputRule' });
 export type InputRule = z.output<typeof ruleSchema>;
 
 export const inputsSchema = z

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { bracketed, hostOf, isLoopback, isWildcard, tlsUrl } from '../net/index.ts';
+import { anyJson } from '../protocol/index.ts';
 import { outputOf } from '../store-client/index.ts';
 import { type Endpoints, endpointsSchema, hasCertificates } from './endpoints.ts';
 
@@ -25,7 +26,12 @@ export const siteDescriptionSchema = endpointsSchema
     store: store.omit({ pid: true }),
     stores: z.array(stores.unwrap().element.omit({ pid: true })).optional(),
     /** The sections of settings.yaml that commands need to decode readings as the site does. */
-    settings: z.record(z.string(), z.unknown()),
+    settings: z.object({
+      inputs: z.record(z.string(), anyJson).optional().describe('As in settings.yaml.'),
+      gateway: z
+        .object({ timeZone: z.string().optional(), trustedAccounts: z.array(z.string()).optional() })
+        .optional(),
+    }),
     gateway: z.string(),
     /** The console's address for a browser on another machine. A hand-written site has none. */
     consoleUrl: z.string().optional(),

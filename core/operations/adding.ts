@@ -1,22 +1,24 @@
-import { ACL_BYTES_MAX, customAclSchema, dryRunQuery } from './accounts.ts';
 import { z } from 'zod';
 import { UPLOAD_MB_MAX } from '../data-files/form.ts';
 import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../data-files/options.ts';
 import { operation } from '../gateway-client/index.ts';
 import { NUMBER_KINDS } from '../protocol/devices/number-kinds.ts';
+import { ACL_BYTES_MAX, customAclSchema, dryRunQuery } from './accounts.ts';
 import { ofDevice } from './devices.ts';
 
 const text = z.string().max(256).optional();
 const list = z.array(z.string().max(256)).max(256).optional();
 
-const pollRequest = z.strictObject({
-  kind: z.enum(['modbus', 'http']),
-  url: z.string().max(2_048),
-  map: z.string().default('').describe("For Modbus: a shipped map's name, or a map as YAML. Never a path."),
-  headers: z.array(z.string()).default([]).describe('For HTTP: each as `NAME: VALUE`.'),
-  everyMs: z.number().optional().describe('Default: 10 s.'),
-  node: text.describe('The only gateway that polls it.'),
-});
+const pollRequest = z
+  .strictObject({
+    kind: z.enum(['modbus', 'http']),
+    url: z.string().max(2_048),
+    map: z.string().default('').describe("For Modbus: a shipped map's name, or a map as YAML. Never a path."),
+    headers: z.array(z.string()).default([]).describe('For HTTP: each as `NAME: VALUE`.'),
+    everyMs: z.number().optional().describe('Default: 10 s.'),
+    node: text.describe('The only gateway that polls it.'),
+  })
+  .meta({ id: 'PollRequest' });
 const polled = {
   ...ofDevice,
   access: 'admin',

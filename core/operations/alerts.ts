@@ -9,6 +9,7 @@ import { ruleLimits } from './limits.ts';
 import { pageQuery } from './totals.ts';
 
 const change = { console: true, isSelfAudited: true, response: rules.alertRuleSchema } as const;
+const emptyResponse = z.strictObject({}).meta({ id: 'Empty' });
 const ofRule = { ...change, params: z.object({ name: rules.alertNameSchema }) };
 const answer = { ...ofRule, staff: true, scope: 'filter' } as const;
 const forStaff = { console: true, access: 'operator', staff: true, scope: 'open' } as const;
@@ -98,7 +99,7 @@ export const ALERTS = {
     ...ofRule,
     query: revisionQuery,
     audit: 'alert.remove',
-    response: z.object({}),
+    response: emptyResponse,
   }),
   silence: operation('POST /alerts/rules/:name/silence', "Pause a rule's notifications.", {
     ...answer,
@@ -163,7 +164,7 @@ export const ALERTS = {
     ...ofRule,
     query: revisionQuery,
     audit: 'alert.contact.remove',
-    response: z.object({}),
+    response: emptyResponse,
   }),
   test: operation('POST /alerts/rules/:name/test', 'Send a test notification.', {
     ...ofRule,
@@ -187,7 +188,7 @@ export const ALERTS = {
     ...change,
     query: revisionQuery,
     audit: 'alert.heartbeat.remove',
-    response: z.object({}),
+    response: emptyResponse,
   }),
   testHeartbeat: operation('POST /alerts/heartbeat/test', 'Call the heartbeat URL once.', {
     ...change,

@@ -60,30 +60,32 @@ export const backupsSchema = settingSchema.required().extend({
 });
 export type Backups = z.output<typeof backupsSchema>;
 
-const viewSchema = z.object({
-  backups: backupsSchema.optional(),
-  problem: z.string().optional(),
-  kind: changeSchema.shape.kind,
-  remote: remoteSchema.optional(),
-  /** The progress of a running backup, reported only by the gateway that makes it. `share` is the fraction done, from 0 to 1. */
-  progress: z.object({ share: z.number().optional(), leftMs: z.number().optional() }).optional(),
-  /** Backups are paused because the site was restored, and may be only a trial copy. `lattice backups --resume` resumes them. */
-  isPaused: z.boolean().optional(),
-  /** Nobody has fetched the recovery sheet (the credentials for a restore) since a backup came to need it, or it changed. */
-  needsSheet: z.boolean().optional(),
-  /** Snapshots are damaged or have vanished, and nobody has acknowledged it. */
-  hasDamage: z.boolean().optional(),
-  /** The snapshots are in the data folder, within a share of its disk. */
-  isAutomatic: z.boolean().optional(),
-  /** The last of those was skipped, since it did not fit. */
-  lacksRoom: z.boolean().optional(),
-  /** The site has no recent copy off its disk, and the owner has not declined one. */
-  asksForCopy: z.boolean().optional(),
-  /** The site has a month of readings, and `asksForCopy` applies. */
-  lacksCopy: z.boolean().optional(),
-  /** Set if each scheduled backup is one large file, so that changing `kind` to `snapshots` would make backups faster and smaller. */
-  suggestsSnapshots: z.boolean().optional(),
-});
+const viewSchema = z
+  .object({
+    backups: backupsSchema.optional(),
+    problem: z.string().optional(),
+    kind: changeSchema.shape.kind,
+    remote: remoteSchema.optional(),
+    /** The progress of a running backup, reported only by the gateway that makes it. `share` is the fraction done, from 0 to 1. */
+    progress: z.object({ share: z.number().optional(), leftMs: z.number().optional() }).optional(),
+    /** Backups are paused because the site was restored, and may be only a trial copy. `lattice backups --resume` resumes them. */
+    isPaused: z.boolean().optional(),
+    /** Nobody has fetched the recovery sheet (the credentials for a restore) since a backup came to need it, or it changed. */
+    needsSheet: z.boolean().optional(),
+    /** Snapshots are damaged or have vanished, and nobody has acknowledged it. */
+    hasDamage: z.boolean().optional(),
+    /** The snapshots are in the data folder, within a share of its disk. */
+    isAutomatic: z.boolean().optional(),
+    /** The last of those was skipped, since it did not fit. */
+    lacksRoom: z.boolean().optional(),
+    /** The site has no recent copy off its disk, and the owner has not declined one. */
+    asksForCopy: z.boolean().optional(),
+    /** The site has a month of readings, and `asksForCopy` applies. */
+    lacksCopy: z.boolean().optional(),
+    /** Set if each scheduled backup is one large file, so that changing `kind` to `snapshots` would make backups faster and smaller. */
+    suggestsSnapshots: z.boolean().optional(),
+  })
+  .meta({ id: 'Backups' });
 export type BackupsView = z.output<typeof viewSchema>;
 
 const driveSchema = z.object({

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { logPageSchema } from '../device/calls/log-page.ts';
-import { objectOf, operation } from '../gateway-client/index.ts';
+import { operation } from '../gateway-client/index.ts';
 import { CONVENTIONS, explanationSchema } from '../inputs/index.ts';
 import * as protocol from '../protocol/index.ts';
 import {
@@ -12,13 +12,7 @@ import {
   deviceKindSchema,
   dryRunQuery,
 } from './accounts.ts';
-import {
-  type DeviceSnapshot,
-  deviceFilterSchema,
-  devicePageSchema,
-  deviceQuerySchema,
-  deviceSchema,
-} from './device-view.ts';
+import { deviceFilterSchema, devicePageSchema, deviceQuerySchema, deviceSchema } from './device-view.ts';
 import { QUICK_READ } from './gateway.ts';
 import { pageQuery } from './totals.ts';
 
@@ -33,13 +27,17 @@ const certificate = certificateRequestSchema
   .describe('Also issue a client certificate. Not through the console.');
 const { method, params, id } = protocol.deviceCommandSchema.shape;
 
-export interface Battery extends protocol.DeviceLabel, Pick<DeviceSnapshot, 'device' | 'lastSeenMs'> {
-  metric: string;
-  /** From 0 to 100. If `isPercent` is false, it is derived from a flag, a level or a voltage, and serves only for sorting. */
-  charge: number;
-  isPercent: boolean;
-  isLow: boolean;
-}
+const batterySchema = z.object({
+  device: z.string(),
+  label: z.string().optional(),
+  location: z.string().optional(),
+  lastSeenMs: z.number().optional(),
+  metric: z.string(),
+  charge: z.number().describe('From 0 to 100. Without `isPercent`, it is a guess that serves only for sorting.'),
+  isPercent: z.boolean(),
+  isLow: z.boolean(),
+});
+export type Battery = z.output<typeof batterySchema>;
 
 export const TOTAL_HEADER = 'x-total-count';
 const LIST_TIMEOUT_MS = 60_000;
@@ -200,7 +198,7 @@ export const DEVICES = {
     scope: 'filter',
     console: true,
     query: pageQuery.extend({ limit: pageQuery.shape.limit.unwrap().default(500) }),
-    response: z.object({ total: z.int(), batteries: z.array(objectOf<Battery>()) }),
+    response: z.object({ total: z.int(), batteries: z.array(batterySchema) }),
   }),
   otherSites: operation('GET /device-sites', 'Up to 20 other site names under which devices report here.', {
     ...QUICK_READ,

@@ -50,7 +50,9 @@ const mergeRequest = z.strictObject({
   dryRun,
 });
 export type MergeRequest = z.output<typeof mergeRequest>;
-const moveResponse = z.object({ ...started, device: z.string().describe('The name of the result.') });
+const moveResponse = z
+  .object({ ...started, device: z.string().describe('The name of the result.') })
+  .meta({ id: 'MoveResult' });
 export type MoveResponse = z.output<typeof moveResponse>;
 
 const edit = z.object({

@@ -16,7 +16,7 @@ export const meterSchema = key.extend({
   retired: date.describe('The day of its last reading, if it was taken out.'),
 });
 
-const response = z.object({ meters: z.array(recordSchema('Meter', meterSchema.shape)) });
+const response = z.object({ meters: z.array(recordSchema('Meter', meterSchema.shape)) }).meta({ id: 'Meters' });
 const read = { console: true, scope: 'filter' } as const;
 const change = { access: 'admin', console: true, isSelfAudited: true, query: revisionQuery, response } as const;
 
@@ -47,7 +47,9 @@ const section = z.object({
   bill: z.array(charge).default([]).describe('The lines that add up to `costs`.'),
   missing: z.array(key).default([]).describe('The grid, export, solar and battery meters that lack readings.'),
 });
-const balance = z.object({ startsMs: z.array(z.number()), untilMs: z.number(), sections: z.array(section) });
+const balance = z
+  .object({ startsMs: z.array(z.number()), untilMs: z.number(), sections: z.array(section) })
+  .meta({ id: 'EnergyBalance' });
 export type Line = z.output<typeof line>;
 export type Section = z.output<typeof section>;
 export type Balance = z.output<typeof balance>;

@@ -1,16 +1,18 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 
-const progress = z.object({
-  fromMs: z.number().describe('The hub gets the readings from this time on.'),
-  comparedMs: z.number().describe('Later readings are not due for a comparison yet.'),
-  isBusy: z.boolean(),
-  daysLeft: z.number().describe('Days with readings that have yet to be compared and sent.'),
-  editsLeft: z.number().describe('Deletions, renames and merges that the hub has yet to apply.'),
-  resent: z.number().describe('Readings sent from the store since the site connected.'),
-  differing: z.array(z.tuple([z.number(), z.number()])).describe('Time ranges that still differ after resending.'),
-  fault: z.string().optional(),
-});
+const progress = z
+  .object({
+    fromMs: z.number().describe('The hub gets the readings from this time on.'),
+    comparedMs: z.number().describe('Later readings are not due for a comparison yet.'),
+    isBusy: z.boolean(),
+    daysLeft: z.number().describe('Days with readings that have yet to be compared and sent.'),
+    editsLeft: z.number().describe('Deletions, renames and merges that the hub has yet to apply.'),
+    resent: z.number().describe('Readings sent from the store since the site connected.'),
+    differing: z.array(z.tuple([z.number(), z.number()])).describe('Time ranges that still differ after resending.'),
+    fault: z.string().optional(),
+  })
+  .meta({ id: 'HubHistory' });
 export type HistoryProgress = z.infer<typeof progress>;
 
 export const HUB_HISTORY = {

@@ -29,27 +29,31 @@ export const QUOTA_DEFAULTS = { seriesMax: 2_000, valuesPerDayMax: 20_000_000 } 
 /** An absent limit has its default. */
 export type HubQuota = z.infer<typeof quota>;
 
-export const hubMemberSchema = z.object({
-  name,
-  id: z.string(),
-  state: z.enum(['invited', 'connected', 'revoked']),
-  invitedMs: z.number(),
-  expiresMs: z.number().describe('When the token expires, if it is unused.'),
-  connectedMs: z.number().optional(),
-  wasConnected: z.boolean().optional().describe('The invitation replaced a connected site, which is expected back.'),
-  quota,
-});
+export const hubMemberSchema = z
+  .object({
+    name,
+    id: z.string(),
+    state: z.enum(['invited', 'connected', 'revoked']),
+    invitedMs: z.number(),
+    expiresMs: z.number().describe('When the token expires, if it is unused.'),
+    connectedMs: z.number().optional(),
+    wasConnected: z.boolean().optional().describe('The invitation replaced a connected site, which is expected back.'),
+    quota,
+  })
+  .meta({ id: 'HubMember' });
 export type HubMember = z.infer<typeof hubMemberSchema>;
 
-const uplink = z.object({
-  state: z.enum(['none', 'connecting', 'connected', 'unreachable', 'revoked', 'over-quota', 'copy']),
-  name: z.string().optional().describe("This site's name at the hub."),
-  urls: z.array(z.string()).optional(),
-  connectedMs: z.number().optional(),
-  lastContactMs: z.number().optional().describe("The hub's last response to this node since its start."),
-  reason: z.string().optional(),
-  readings: z.object({ backlog: z.number(), sent: z.number(), stored: z.number() }).optional(),
-});
+const uplink = z
+  .object({
+    state: z.enum(['none', 'connecting', 'connected', 'unreachable', 'revoked', 'over-quota', 'copy']),
+    name: z.string().optional().describe("This site's name at the hub."),
+    urls: z.array(z.string()).optional(),
+    connectedMs: z.number().optional(),
+    lastContactMs: z.number().optional().describe("The hub's last response to this node since its start."),
+    reason: z.string().optional(),
+    readings: z.object({ backlog: z.number(), sent: z.number(), stored: z.number() }).optional(),
+  })
+  .meta({ id: 'Uplink' });
 export type UplinkStatus = z.infer<typeof uplink>;
 
 export const hubDeletionSchema = z.object({

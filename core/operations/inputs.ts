@@ -5,15 +5,17 @@ import { recordSchema, revisionQuery } from '../protocol/records.ts';
 
 const { rule, ...added } = addedRuleSchema.shape;
 const unreachable = z.array(z.string()).describe('Brokers that did not respond.');
-const inputsViewSchema = z.object({
-  configured: z.array(ruleSchema).describe('The rules of the settings, which come first.'),
-  rules: z
-    .array(recordSchema('AddedInputRule', { rule }, added))
-    .describe('By precedence. A `codec` or `proto` is given as `sha256:DIGEST`.'),
-  unread: z.array(unreadTopicSchema).describe('The latest first.'),
-  omitted: z.int().describe('Messages on further unread topics, beyond the limits of the list.'),
-  unreachable,
-});
+const inputsViewSchema = z
+  .object({
+    configured: z.array(ruleSchema).describe('The rules of the settings, which come first.'),
+    rules: z
+      .array(recordSchema('AddedInputRule', { rule }, added))
+      .describe('By precedence. A `codec` or `proto` is given as `sha256:DIGEST`.'),
+    unread: z.array(unreadTopicSchema).describe('The latest first.'),
+    omitted: z.int().describe('Messages on further unread topics, beyond the limits of the list.'),
+    unreachable,
+  })
+  .meta({ id: 'Inputs' });
 export type InputsView = z.output<typeof inputsViewSchema>;
 
 const addRequestSchema = z.strictObject({

@@ -3,15 +3,17 @@ import { operation } from '../gateway-client/index.ts';
 import { lineOfText } from '../protocol/index.ts';
 import { meshName as device } from './devices.ts';
 
-export const noteSchema = z.object({
-  id: z.string(),
-  device: z.string(),
-  atMs: z.number().describe('The time that the note is about.'),
-  text: z.string(),
-  by: z.string(),
-  createdAtMs: z.number(),
-  isFormer: z.boolean().exactOptional().describe('About an earlier device of this name. Only records show it.'),
-});
+export const noteSchema = z
+  .object({
+    id: z.string(),
+    device: z.string(),
+    atMs: z.number().describe('The time that the note is about.'),
+    text: z.string(),
+    by: z.string(),
+    createdAtMs: z.number(),
+    isFormer: z.boolean().exactOptional().describe('About an earlier device of this name. Only records show it.'),
+  })
+  .meta({ id: 'Note' });
 export type Note = z.output<typeof noteSchema>;
 
 const timeMs = z.coerce.number().optional();

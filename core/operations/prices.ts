@@ -84,7 +84,7 @@ const setSchema = priceSchema
   .strict();
 export type PriceRequest = z.output<typeof setSchema>;
 
-const response = z.object({ prices: z.array(recordSchema('Price', priceSchema.shape)) });
+const response = z.object({ prices: z.array(recordSchema('Price', priceSchema.shape)) }).meta({ id: 'Prices' });
 const change = { access: 'admin', console: true, isSelfAudited: true, query: revisionQuery, response } as const;
 
 export const PRICES = {

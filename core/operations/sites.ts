@@ -1,8 +1,10 @@
 import { z } from 'zod';
-import { objectOf, operation } from '../gateway-client/index.ts';
-import type { ActiveAlert, DeviceLabel } from '../protocol/index.ts';
+import { operation } from '../gateway-client/index.ts';
+import { activeAlertSchema } from '../protocol/alerts/alert-rules.ts';
+import { metricSettingSchema, NUMBER_KINDS } from '../protocol/index.ts';
+import { FIELD_ROLES } from '../protocol/payload/types.ts';
 import { UNIT_SYSTEMS } from '../units/index.ts';
-import type { DeviceSnapshot } from './device-view.ts';
+import { deviceSnapshotSchema } from './device-view.ts';
 
 /** Worst first. `unknown`: the site has connected, but its state has not arrived in full. */
 export const SITE_HEALTHS = ['silent', 'alert', 'warning', 'unknown', 'ok', 'invited', 'revoked'] as const;
@@ -13,35 +15,45 @@ const count = z.number().nonnegative();
 export const siteFiguresSchema = z.object({ backlog: count, sent: count, stored: count, missing: count }).partial();
 export type SiteFigures = z.infer<typeof siteFiguresSchema>;
 
-const summary = z.object({
-  name: z.string(),
-  health: z.enum(SITE_HEALTHS),
-  isStale: z.boolean().describe('The site is not in contact, so everything else is as of `lastContactMs`.'),
-  lastContactMs: z.number().optional(),
-  devices: count,
-  offline: count.describe('Devices that are offline or silent.'),
-  firing: count,
-  headline: z.string().optional().describe('The worst alert or problem.'),
-  isSendingHistory: z.boolean().optional().describe('Earlier readings or edits have yet to arrive.'),
-  ...siteFiguresSchema.shape,
-});
+const summary = z
+  .object({
+    name: z.string(),
+    health: z.enum(SITE_HEALTHS),
+    isStale: z.boolean().describe('The site is not in contact, so everything else is as of `lastContactMs`.'),
+    lastContactMs: z.number().optional(),
+    devices: count,
+    offline: count.describe('Devices that are offline or silent.'),
+    firing: count,
+    headline: z.string().optional().describe('The worst alert or problem.'),
+    isSendingHistory: z.boolean().optional().describe('Earlier readings or edits have yet to arrive.'),
+    ...siteFiguresSchema.shape,
+  })
+  .meta({ id: 'SiteSummary' });
 export type SiteSummary = z.infer<typeof summary>;
 
 /** A firing alert of a connected site, which only that site can acknowledge. */
-export type SiteAlert = ActiveAlert & { text: string };
+const alertSchema = activeAlertSchema.extend({ text: z.string() });
+export type SiteAlert = z.infer<typeof alertSchema>;
 
-export interface SiteDevice extends DeviceSnapshot, DeviceLabel {
-  /** Never `online` while the site is out of contact with the hub, or while the hub lacks the device's recent readings. */
-  state: 'online' | 'silent' | 'offline';
-  isAway?: boolean | undefined;
-  /** The metrics whose value is older than the device's last reading. */
-  older: string[];
-  /**
-   * The metrics that an earlier installation of the site sent in a different unit. `unit` is the present one, and `others` has the periods
-   * with a different unit, oldest first.
-   */
-  unitChanges?: { metric: string; unit: string; others: { fromMs: number; toMs: number }[] }[];
-}
+const periods = z.array(z.object({ fromMs: z.number(), toMs: z.number() }));
+const deviceSchema = deviceSnapshotSchema.extend({
+  label: z.string().optional(),
+  location: z.string().optional(),
+  state: z
+    .enum(['online', 'silent', 'offline'])
+    .describe("Never `online` while the site is out of contact, or while the hub lacks the device's recent readings."),
+  isAway: z.boolean().optional(),
+  isHistoryOnly: z.boolean().optional().describe('It has only imported readings.'),
+  // A site may give a kind of number as the role, where a total is a `counter`. The hub cuts long formulas.
+  roles: z.record(z.string(), z.enum([...FIELD_ROLES, ...NUMBER_KINDS]).exclude(['total'])).optional(),
+  settings: z.record(z.string(), metricSettingSchema.extend({ formula: z.string().optional() })).optional(),
+  older: z.array(z.string()).describe("The metrics whose value is older than the device's last reading."),
+  unitChanges: z
+    .array(z.object({ metric: z.string(), unit: z.string(), others: periods }))
+    .exactOptional()
+    .describe('The metrics that an earlier installation sent in another `unit`, with those periods, oldest first.'),
+});
+export type SiteDevice = z.infer<typeof deviceSchema>;
 
 const detail = z.object({
   site: summary,
@@ -50,8 +62,8 @@ const detail = z.object({
     z.object({ node: z.string(), version: z.string().optional(), lastContactMs: z.number(), isStale: z.boolean() }),
   ),
   problems: z.array(z.string()),
-  alerts: z.array(objectOf<SiteAlert>()),
-  devices: z.array(objectOf<SiteDevice>()),
+  alerts: z.array(alertSchema),
+  devices: z.array(deviceSchema),
 });
 export type SiteDetail = z.infer<typeof detail>;
 

@@ -1,13 +1,17 @@
 import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 
-export const openTokenSchema = z.object({
-  id: z.string(),
-  kind: z.enum(['join', 'install', 'enrolment', 'invitation', 'hub', 'link']),
-  subject: z.string().describe('The issuing node, the Pi, the fleet, the invited user or site, or the board and link.'),
-  by: z.string().optional().describe('The issuer, if the token names one.'),
-  expiresMs: z.number().optional().describe('A link does not expire.'),
-});
+export const openTokenSchema = z
+  .object({
+    id: z.string(),
+    kind: z.enum(['join', 'install', 'enrolment', 'invitation', 'hub', 'link']),
+    subject: z
+      .string()
+      .describe('The issuing node, the Pi, the fleet, the invited user or site, or the board and link.'),
+    by: z.string().optional().describe('The issuer, if the token names one.'),
+    expiresMs: z.number().optional().describe('A link does not expire.'),
+  })
+  .meta({ id: 'Token' });
 export type OpenToken = z.infer<typeof openTokenSchema>;
 
 /** `actor` names the caller for an audit entry. */

@@ -15,10 +15,12 @@ const site = z
   .describe('At a hub, a connected site.');
 const metric = z.string().refine(isFieldName, 'not a valid metric name');
 
-export const boardItemSchema = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('tile'), site, device }),
-  z.strictObject({ kind: z.enum(['chart', 'bars']), site, device, metric }),
-]);
+export const boardItemSchema = z
+  .discriminatedUnion('kind', [
+    z.strictObject({ kind: z.literal('tile'), site, device }),
+    z.strictObject({ kind: z.enum(['chart', 'bars']), site, device, metric }),
+  ])
+  .meta({ id: 'BoardItem' });
 export type BoardItem = z.infer<typeof boardItemSchema>;
 
 export const boardSchema = recordSchema(

@@ -9,17 +9,19 @@ export const LEASE_TTL_MS_MAX = 31_536_000_000;
 const whole = z.int().min(0);
 
 /** A key with its value, as of some revision. */
-export const keyValueSchema = z.object({
-  key: z.string(),
-  value: z.string(),
-  /** The revision at which the key was created. It changes if the key is deleted and recreated. */
-  createRevision: whole,
-  modRevision: whole,
-  /** The key's version: 1 at creation, incremented by each change. */
-  version: whole,
-  /** The attached lease, or '' for none. */
-  leaseId: z.string(),
-});
+export const keyValueSchema = z
+  .object({
+    key: z.string(),
+    value: z.string(),
+    /** The revision at which the key was created. It changes if the key is deleted and recreated. */
+    createRevision: whole,
+    modRevision: whole,
+    /** The key's version: 1 at creation, incremented by each change. */
+    version: whole,
+    /** The attached lease, or '' for none. */
+    leaseId: z.string(),
+  })
+  .meta({ id: 'KeyValue' });
 export type KeyValue = z.infer<typeof keyValueSchema>;
 
 /** One key, every key that begins with a prefix, or the keys of [from, to). Keys are ordered by their UTF-8 bytes. */
@@ -69,32 +71,36 @@ export type Operation = z.infer<typeof operationSchema>;
  * Runs `success` if all comparisons hold, otherwise `failure`: in order, atomically, at one revision. A branch may change a key
  * only once; two puts of one key, or a put into a deleted range, are COORDINATION_REJECTED.
  */
-export const transactionSchema = z.object({
-  compare: z.array(compareSchema),
-  success: z.array(operationSchema),
-  failure: z.array(operationSchema),
-});
+export const transactionSchema = z
+  .object({
+    compare: z.array(compareSchema),
+    success: z.array(operationSchema),
+    failure: z.array(operationSchema),
+  })
+  .meta({ id: 'Transaction' });
 export type Transaction = z.infer<typeof transactionSchema>;
 
 const previous = keyValueSchema.exactOptional();
 
-export const transactionResultSchema = z.object({
-  succeeded: z.boolean(),
-  /** The store's revision after the transaction. */
-  revision: whole,
-  results: z.array(
-    z.discriminatedUnion('op', [
-      z.object({ op: z.literal('put'), previous }),
-      z.object({ op: z.literal('delete'), deleted: z.array(keyValueSchema) }),
-      z.object({ op: z.literal('get'), keyValues: z.array(keyValueSchema), hasMore: z.boolean() }),
-    ]),
-  ),
-});
+export const transactionResultSchema = z
+  .object({
+    succeeded: z.boolean(),
+    /** The store's revision after the transaction. */
+    revision: whole,
+    results: z.array(
+      z.discriminatedUnion('op', [
+        z.object({ op: z.literal('put'), previous }),
+        z.object({ op: z.literal('delete'), deleted: z.array(keyValueSchema) }),
+        z.object({ op: z.literal('get'), keyValues: z.array(keyValueSchema), hasMore: z.boolean() }),
+      ]),
+    ),
+  })
+  .meta({ id: 'TransactionResult' });
 export type TransactionResult = z.infer<typeof transactionResultSchema>;
 export type OperationResult = TransactionResult['results'][number];
 
 /** The granted TTL is at least the requested one (etcd uses whole seconds, and at least 1.5 election timeouts). */
-export const leaseSchema = z.object({ id: z.string(), ttlMs: z.number() });
+export const leaseSchema = z.object({ id: z.string(), ttlMs: z.number() }).meta({ id: 'Lease' });
 export type Lease = z.infer<typeof leaseSchema>;
 
 /** All changes of one revision, in order. */

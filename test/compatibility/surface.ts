@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { Registry } from 'prom-client';
 import type { z } from 'zod';
 import { entryOf } from '../../bin/launcher/entry.js';
+import { UNNAMED } from '../docs/reference/schema.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestMesh } from '../support/mesh.ts';
 
@@ -49,7 +50,7 @@ export async function surfaceOf(checkout: string): Promise<Surface> {
     commands: execFileSync(process.execPath, help, { env, encoding: 'utf8' }).trim().split('\n'),
     configuration: await fromEach(SCHEMAS, (part, module) => {
       const schema = (module[`${part}ConfigSchema`] ?? module[`${part}Schema`]) as z.ZodType;
-      return keysOf(schema.toJSONSchema({ io: 'input', unrepresentable: 'any' }), part);
+      return keysOf(schema.toJSONSchema({ io: 'input', unrepresentable: 'any', metadata: UNNAMED }), part);
     }),
     routes: routes.filter((route) => !internal.has(route)),
     errors: Object.keys(ERROR_CODES).map((code) => `${code} exits ${exitCodeOf(new LatticeError(code, ''))}`),

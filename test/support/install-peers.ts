@@ -9,6 +9,7 @@ import {
   FULL_PEERS,
   isInstalled,
   missingPackages,
+  OPENAPI_TYPESCRIPT,
   type Peer,
 } from './peers.ts';
 
@@ -16,12 +17,13 @@ import {
 const QUICK_PEERS: readonly Peer[] = ['mosquitto_pub', 'mosquitto_sub', 'curl'];
 
 /**
- * Installs missing peers when running as root with apt-get, and conda-forge's with micromamba, unless LATTICE_TEST_INSTALL=0. Vitest calls this for each project
- * that has files to run.
+ * Installs missing peers when running as root with apt-get, and conda-forge's with micromamba and npm's with npm, unless LATTICE_TEST_INSTALL=0.
+ * Vitest calls this for each project that has files to run.
  */
 export default function installPeers({ name }: TestProject): void {
   if (process.env['LATTICE_TEST_INSTALL'] === '0') return;
   if (!name.startsWith('quick')) for (const peer of Object.keys(CONDA_PEERS)) installFromConda(peer as CondaPeer);
+  if (!name.startsWith('quick')) installFromNpm(OPENAPI_TYPESCRIPT);
   if (process.getuid?.() !== 0) return;
   const packages = ARE_PEERS_REQUIRED || !name.startsWith('quick') ? missingPackages() : missingPackages(QUICK_PEERS);
   if (name === 'full') packages.push(...missingPackages(FULL_PEERS));
@@ -45,6 +47,13 @@ function installFromConda(peer: CondaPeer): void {
   const args = ['create', '-y', '-p', condaPrefix(peer), '-c', 'conda-forge', CONDA_PEERS[peer]];
   if (spawnSync('micromamba', args, { stdio: 'ignore' }).status !== 0)
     process.stdout.write('micromamba could not install it.\n');
+}
+
+function installFromNpm({ packages, prefix, command }: typeof OPENAPI_TYPESCRIPT): void {
+  if (isInstalled(command)) return;
+  process.stdout.write(`Installing ${packages[0]} into ${prefix} (LATTICE_TEST_INSTALL=0 disables this) …\n`);
+  const args = ['install', '--prefix', prefix, '--ignore-scripts', '--no-audit', '--fetch-retries=0', ...packages];
+  if (spawnSync('npm', args, { stdio: 'ignore' }).status !== 0) process.stdout.write('npm could not install it.\n');
 }
 
 function aptGet(...args: string[]): boolean {

@@ -106,6 +106,13 @@ export type CondaPeer = keyof typeof CONDA_PEERS;
 
 export const PEER_CACHE = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'lattice-tests');
 
+/** It needs the compiler API of TypeScript 5, so it cannot share the project's node_modules. */
+export const OPENAPI_TYPESCRIPT = {
+  packages: ['openapi-typescript@7.13.0', 'typescript@5.9.3'],
+  prefix: join(PEER_CACHE, 'openapi-typescript'),
+  command: join(PEER_CACHE, 'openapi-typescript/node_modules/.bin/openapi-typescript'),
+};
+
 export function condaPrefix(peer: CondaPeer): string {
   return join(PEER_CACHE, peer);
 }

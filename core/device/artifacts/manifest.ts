@@ -32,15 +32,17 @@ export const manifestSchema = z.object({
 export type Manifest = z.infer<typeof manifestSchema>;
 
 /** An artifact's metadata: the manifest's signed text, and the chunk hashes, which are verified against its root. */
-export const releaseSchema = z.strictObject({
-  manifest: z.string().max(1_024),
-  signature: z.string().max(256),
-  publicKey: hashSchema,
-  chunks: z
-    .array(hashSchema)
-    .min(1)
-    .max(Math.ceil(ARTIFACT_BYTES_MAX / CHUNK_BYTES)),
-});
+export const releaseSchema = z
+  .strictObject({
+    manifest: z.string().max(1_024),
+    signature: z.string().max(256),
+    publicKey: hashSchema,
+    chunks: z
+      .array(hashSchema)
+      .min(1)
+      .max(Math.ceil(ARTIFACT_BYTES_MAX / CHUNK_BYTES)),
+  })
+  .meta({ id: 'Release' });
 export type Release = z.infer<typeof releaseSchema>;
 
 /** Domain separation: a signature over anything else is not valid for a manifest. */

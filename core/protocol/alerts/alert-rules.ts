@@ -40,31 +40,33 @@ const urlSchema = (protocol: RegExp, example: string): z.ZodURL =>
   z.url({ protocol, hostname: /./, error: `must be a URL such as ${example}` }).max(2_000);
 
 /** An additional destination for an alert rule's notifications, which are always published to MQTT too. */
-const alertDestinationSchema = z.discriminatedUnion('channel', [
-  z
-    .strictObject({
-      channel: z.literal('webhook'),
-      url: urlSchema(/^https?$/, 'https://example.com/hook'),
-      /** Default: by the URL's host, otherwise `json`. */
-      format: z.enum(WEBHOOK_FORMATS).optional(),
-    })
-    .superRefine((webhook, context) => {
-      if (!URL.canParse(webhook.url)) return;
-      const { title, example, urlFault } = serviceOf(webhook);
-      const fault = urlFault?.(new URL(webhook.url));
-      if (fault)
-        context.addIssue({ code: 'custom', path: ['url'], message: `for ${title} ${fault}, as in ${example}` });
+const alertDestinationSchema = z
+  .discriminatedUnion('channel', [
+    z
+      .strictObject({
+        channel: z.literal('webhook'),
+        url: urlSchema(/^https?$/, 'https://example.com/hook'),
+        /** Default: by the URL's host, otherwise `json`. */
+        format: z.enum(WEBHOOK_FORMATS).optional(),
+      })
+      .superRefine((webhook, context) => {
+        if (!URL.canParse(webhook.url)) return;
+        const { title, example, urlFault } = serviceOf(webhook);
+        const fault = urlFault?.(new URL(webhook.url));
+        if (fault)
+          context.addIssue({ code: 'custom', path: ['url'], message: `for ${title} ${fault}, as in ${example}` });
+      }),
+    z.strictObject({
+      channel: z.literal('email'),
+      to: z.array(z.email().max(254)).min(1).max(10),
+      smtp: urlSchema(/^smtps?$/, 'smtps://user:password@mail.example.com'),
+      /** Default: the login if it is an address, otherwise the first recipient. */
+      from: z.email().max(254).optional(),
+      /** The CA to trust, or the server's own certificate. */
+      ca: certificatesSchema.optional(),
     }),
-  z.strictObject({
-    channel: z.literal('email'),
-    to: z.array(z.email().max(254)).min(1).max(10),
-    smtp: urlSchema(/^smtps?$/, 'smtps://user:password@mail.example.com'),
-    /** Default: the login if it is an address, otherwise the first recipient. */
-    from: z.email().max(254).optional(),
-    /** The CA to trust, or the server's own certificate. */
-    ca: certificatesSchema.optional(),
-  }),
-]);
+  ])
+  .meta({ id: 'AlertDestination' });
 export type AlertDestination = z.infer<typeof alertDestinationSchema>;
 
 export const alertContactRequestSchema = z.strictObject({
@@ -320,27 +322,29 @@ const aboutMetric = {
   isFlapping: z.boolean().optional(),
 };
 
-export const activeAlertSchema = z.object({
-  ...aboutMetric,
-  rule: z.string(),
-  /** A device or a node. */
-  device: z.string(),
-  /** `device` names a site of this hub. */
-  isSite: z.boolean().optional(),
-  state: z.enum(['pending', 'firing']),
-  /** When the condition began to hold. */
-  sinceMs: z.number(),
-  firedAtMs: z.number().optional(),
-  /** The value that triggered the alert. */
-  value: z.number().optional(),
-  currentValue: z.number().optional(),
-  ownWhen: z.string().optional().describe("The condition with this device's attributes filled in, if it reads any."),
-  isSilenced: z.boolean(),
-  severity: policy.severity,
-  ack: alertAckSchema.optional(),
-  /** The device's label. */
-  label: z.string().optional(),
-});
+export const activeAlertSchema = z
+  .object({
+    ...aboutMetric,
+    rule: z.string(),
+    /** A device or a node. */
+    device: z.string(),
+    /** `device` names a site of this hub. */
+    isSite: z.boolean().optional(),
+    state: z.enum(['pending', 'firing']),
+    /** When the condition began to hold. */
+    sinceMs: z.number(),
+    firedAtMs: z.number().optional(),
+    /** The value that triggered the alert. */
+    value: z.number().optional(),
+    currentValue: z.number().optional(),
+    ownWhen: z.string().optional().describe("The condition with this device's attributes filled in, if it reads any."),
+    isSilenced: z.boolean(),
+    severity: policy.severity,
+    ack: alertAckSchema.optional(),
+    /** The device's label. */
+    label: z.string().optional(),
+  })
+  .meta({ id: 'ActiveAlert' });
 export type ActiveAlert = z.infer<typeof activeAlertSchema>;
 
 const alertCountSchema = activeAlertSchema
@@ -451,7 +455,9 @@ export const alertsViewSchema = z.object({
 });
 export type AlertsView = z.infer<typeof alertsViewSchema>;
 
-export const alertTestResultSchema = z.object({
-  results: z.array(z.object({ destination: z.string(), ok: z.boolean(), reason: z.string().optional() })),
-});
+export const alertTestResultSchema = z
+  .object({
+    results: z.array(z.object({ destination: z.string(), ok: z.boolean(), reason: z.string().optional() })),
+  })
+  .meta({ id: 'TestResult' });
 export type AlertTestResult = z.infer<typeof alertTestResultSchema>;

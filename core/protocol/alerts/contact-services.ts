@@ -13,15 +13,17 @@ export const certificatesSchema = z
   .regex(/^(?:\s*-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----)+\s*$/, 'must be PEM certificates');
 
 /** Where a person receives notifications: an ntfy topic, e-mail addresses or a Pushover user key. */
-export const contactAddressSchema = z.discriminatedUnion('service', [
-  z.strictObject({
-    service: z.literal('ntfy'),
-    topic: z.string().regex(NTFY_TOPIC, 'must be lattice- and 20 random lowercase letters or digits'),
-    server: server.optional().describe("Default: the site's. Staff cannot name another."),
-  }),
-  z.strictObject({ service: z.literal('email'), to: z.array(email).min(1).max(10) }),
-  z.strictObject({ service: z.literal('pushover'), userKey: pushoverKey }),
-]);
+export const contactAddressSchema = z
+  .discriminatedUnion('service', [
+    z.strictObject({
+      service: z.literal('ntfy'),
+      topic: z.string().regex(NTFY_TOPIC, 'must be lattice- and 20 random lowercase letters or digits'),
+      server: server.optional().describe("Default: the site's. Staff cannot name another."),
+    }),
+    z.strictObject({ service: z.literal('email'), to: z.array(email).min(1).max(10) }),
+    z.strictObject({ service: z.literal('pushover'), userKey: pushoverKey }),
+  ])
+  .meta({ id: 'ContactAddress' });
 export type ContactAddress = z.output<typeof contactAddressSchema>;
 
 const mail = {

@@ -115,15 +115,17 @@ export const automationSchema = recordSchema(
 );
 export type Automation = z.infer<typeof automationSchema>;
 
-export const switchViewSchema = switchStateSchema.extend({
-  switch: z.string(),
-  automation: z.string().optional(),
-  automationLabel: z.string().optional(),
-  /** Set only if the automation is paused: the state that the switch takes when a timed manual override ends. */
-  pausedState: z.enum(['on', 'off']).optional(),
-  /** In a device's list of outputs: set if this one has a reliable auto-off timer, provided that its firmware is what `needs` names. */
-  timer: z.object({ needs: z.string().optional() }).optional(),
-});
+export const switchViewSchema = switchStateSchema
+  .extend({
+    switch: z.string(),
+    automation: z.string().optional(),
+    automationLabel: z.string().optional(),
+    /** Set only if the automation is paused: the state that the switch takes when a timed manual override ends. */
+    pausedState: z.enum(['on', 'off']).optional(),
+    /** In a device's list of outputs: set if this one has a reliable auto-off timer, provided that its firmware is what `needs` names. */
+    timer: z.object({ needs: z.string().optional() }).optional(),
+  })
+  .meta({ id: 'Switch' });
 export type SwitchView = z.infer<typeof switchViewSchema>;
 
 export const automationsViewSchema = z.object({

@@ -18,10 +18,12 @@ export const decodedSchema = z.object({
 export type Decoded = z.infer<typeof decodedSchema>;
 
 /** How often a device's field was not stored as it was sent, and the latest reason. */
-export const countedIssueSchema = z.object({
-  field: z.string(),
-  reason: z.string(),
-  count: z.int(),
-  lastMs: z.number(),
-});
+export const countedIssueSchema = z
+  .object({
+    field: z.string(),
+    reason: z.string(),
+    count: z.int(),
+    lastMs: z.number(),
+  })
+  .meta({ id: 'FieldIssue' });
 export type CountedIssue = z.infer<typeof countedIssueSchema>;

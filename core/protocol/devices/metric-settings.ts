@@ -32,7 +32,8 @@ export const metricSettingSchema = z
       .describe("The age at which a formula's input is stale. Default: from how often it reports."),
     virtual: z.boolean().describe('The device does not report, so a gateway publishes the results of the formula.'),
   })
-  .partial();
+  .partial()
+  .meta({ id: 'MetricSettings' });
 export type MetricSetting = z.infer<typeof metricSettingSchema>;
 export type MetricOption = keyof MetricSetting;
 export const METRIC_OPTIONS = metricSettingSchema.keyof().options;

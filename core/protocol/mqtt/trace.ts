@@ -18,18 +18,20 @@ export const INSPECT_TOPICS_MAX = 256;
 const text = z.string();
 
 /** Repeats of one code on one topic are merged: the other fields describe the latest. */
-export const rejectionSchema = z.object({
-  atMs: z.number().describe('Mesh time of the latest occurrence, in Unix ms.'),
-  firstMs: z.number(),
-  count: z.int(),
-  node: text.describe('The broker or gateway.'),
-  stage: z.enum(['login', 'publish', 'decoder', 'buffer', 'store']),
-  code: text.describe('An error code.'),
-  reason: text,
-  topic: text.optional(),
-  account: text.optional().describe('The account that logged in or published; absent if it is unknown.'),
-  address: text.optional().describe("The client's IP address."),
-});
+export const rejectionSchema = z
+  .object({
+    atMs: z.number().describe('Mesh time of the latest occurrence, in Unix ms.'),
+    firstMs: z.number(),
+    count: z.int(),
+    node: text.describe('The broker or gateway.'),
+    stage: z.enum(['login', 'publish', 'decoder', 'buffer', 'store']),
+    code: text.describe('An error code.'),
+    reason: text,
+    topic: text.optional(),
+    account: text.optional().describe('The account that logged in or published; absent if it is unknown.'),
+    address: text.optional().describe("The client's IP address."),
+  })
+  .meta({ id: 'Rejection' });
 export type Rejection = z.infer<typeof rejectionSchema>;
 
 export const deviceRejectionsSchema = z.object({

@@ -40,25 +40,27 @@ const conflictSchema = z.object({
 export type ShadowConflict = z.infer<typeof conflictSchema>;
 
 /** An AWS IoT shadow document, plus `waiting` and `conflicts` for network partitions. */
-export const shadowDocumentSchema = z.object({
-  state: z.object({
-    desired: stateSchema.exactOptional(),
-    reported: stateSchema.exactOptional(),
-    delta: stateSchema.exactOptional(),
-  }),
-  metadata: z.object({ desired: metadataSchema.exactOptional(), reported: metadataSchema.exactOptional() }),
-  /** Incremented by each committed change to `desired`; 0 before the first. */
-  version: z.int().min(0),
-  /** When the document was generated, in Unix seconds. */
-  timestamp: z.number(),
-  clientToken: z.string().exactOptional(),
-  /** Settings that are in effect but were written without a quorum, and are not yet committed. */
-  waiting: z.array(z.string()).exactOptional(),
-  /** Settings with conflicting concurrent writes, for an operator to resolve. */
-  conflicts: z.record(z.string(), conflictSchema).exactOptional(),
-  /** Why a desired setting may have no effect. Only over HTTP. */
-  warning: z.string().exactOptional(),
-});
+export const shadowDocumentSchema = z
+  .object({
+    state: z.object({
+      desired: stateSchema.exactOptional(),
+      reported: stateSchema.exactOptional(),
+      delta: stateSchema.exactOptional(),
+    }),
+    metadata: z.object({ desired: metadataSchema.exactOptional(), reported: metadataSchema.exactOptional() }),
+    /** Incremented by each committed change to `desired`; 0 before the first. */
+    version: z.int().min(0),
+    /** When the document was generated, in Unix seconds. */
+    timestamp: z.number(),
+    clientToken: z.string().exactOptional(),
+    /** Settings that are in effect but were written without a quorum, and are not yet committed. */
+    waiting: z.array(z.string()).exactOptional(),
+    /** Settings with conflicting concurrent writes, for an operator to resolve. */
+    conflicts: z.record(z.string(), conflictSchema).exactOptional(),
+    /** Why a desired setting may have no effect. Only over HTTP. */
+    warning: z.string().exactOptional(),
+  })
+  .meta({ id: 'Shadow' });
 export type ShadowDocument = z.infer<typeof shadowDocumentSchema>;
 
 /** The payload of `shadow/update/delta`. */

@@ -69,20 +69,22 @@ export const deviceOutcomeSchema = z.object({
 export type DeviceOutcome = z.infer<typeof deviceOutcomeSchema>;
 
 /** A loss of readings. An operator must acknowledge it again whenever it grows. */
-export const deliveryGapSchema = z.object({
-  /** The same on every gateway. */
-  id: z.string(),
-  node: z.string(),
-  /** An error code. */
-  cause: z.string(),
-  /** Null if unknown, as after the loss of a disk. */
-  count: count.nullable(),
-  fromMs: count,
-  toMs: count,
-  /** Some of the affected devices, as site/device. */
-  devices: z.array(z.string()),
-  acknowledged: z.boolean(),
-});
+export const deliveryGapSchema = z
+  .object({
+    /** The same on every gateway. */
+    id: z.string(),
+    node: z.string(),
+    /** An error code. */
+    cause: z.string(),
+    /** Null if unknown, as after the loss of a disk. */
+    count: count.nullable(),
+    fromMs: count,
+    toMs: count,
+    /** Some of the affected devices, as site/device. */
+    devices: z.array(z.string()),
+    acknowledged: z.boolean(),
+  })
+  .meta({ id: 'Gap' });
 export type DeliveryGap = z.infer<typeof deliveryGapSchema>;
 
 /** One gateway's delivery accounting. `origins` (broker journals) covers all shards; `devices` and `replayed` only its own work. */

@@ -3,18 +3,24 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { errorSchema, type Operation } from '../../../core/gateway-client/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
-import { GATEWAY as STATE } from '../../../core/operations/gateway.ts';
-import { ARTIFACTS } from '../../../core/operations/updates.ts';
+import { HUB } from '../../../core/operations/hub.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import { AFTER_HEADER, VERSION_HEADER } from '../../../gateway/api/sessions.ts';
-import type { Api, Route } from './api.ts';
+import type { Api, Content, Route } from './api.ts';
 
-/** Response schemas for operations that define none, mostly because their type is in gateway/, which core/ cannot import. */
-const RESPONSES = new Map<Operation, z.ZodType>([
-  [STATE.metrics, z.string()],
-  [ARTIFACTS.chunk, z.unknown()],
-  [ADMIN.snapshot, snapshotRecordSchema],
-]);
+const BYTES = { 'application/octet-stream': z.string().meta({ format: 'binary' }) };
+const EMPTY = z.strictObject({}).meta({ id: 'Empty' });
+
+/** The response of an operation that declares no schema. */
+function untypedResponse(op: Operation): Content {
+  if (op === HUB.receive) return BYTES;
+  if (op.responseType === undefined) return EMPTY;
+  // The schema of these lines is in gateway/, which core/ cannot import.
+  if (op === ADMIN.snapshot) return { [op.responseType]: snapshotRecordSchema };
+  const isText = /^text\/|json$/.test(op.responseType);
+  return { [op.responseType]: isText ? z.string() : BYTES['application/octet-stream'] };
+}
+
 const ACCESS = {
   public: 'public',
   device: 'reader, device',
@@ -31,10 +37,10 @@ function routeOf(op: Operation): [string, Route] {
     ...(query && { query }),
     ...(headers && { headers }),
     ...(body && {
-      body: body.safeParse(Buffer.of()).data instanceof Buffer ? { 'application/octet-stream': z.unknown() } : body,
+      body: body.safeParse(Buffer.of()).data instanceof Buffer ? BYTES : body,
     }),
     ...(status && { status }),
-    response: { [responseType]: RESPONSES.get(op) ?? op.response ?? z.object({}) },
+    response: op.response ? { [responseType]: op.response } : untypedResponse(op),
   };
   return [op.name.replace(/:(\w+)/g, '{$1}'), route];
 }

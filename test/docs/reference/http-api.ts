@@ -3,6 +3,7 @@ import { Validator } from '@seriousme/openapi-schema-validator';
 import { z } from 'zod';
 import { VERSION } from '../../../core/version.ts';
 import type { Api, Content, Route } from './api.ts';
+import { Components } from './components.ts';
 import { code, page, requireNone, table } from './page.ts';
 import { APIS, UPLOAD_ROUTES } from './routes.ts';
 import { type Field, fieldsOf, jsonSchemaOf } from './schema.ts';
@@ -78,11 +79,13 @@ export async function openApiFiles(): Promise<Record<string, string>> {
   return files;
 }
 
-function openApiOf(part: string, { port, description, error, routes }: Api): object {
+export function openApiOf(part: string, { port, description, error, routes }: Api) {
+  const components = new Components();
+  const failure = { description: 'The request failed.', content: contentOf(error, 'Error', components) };
   const paths: Record<string, object> = {};
   for (const [name, route] of Object.entries(routes)) {
     const [method, path] = name.split(' ') as [string, string];
-    paths[path] = { ...paths[path], [method.toLowerCase()]: operationOf(name, route) };
+    paths[path] = { ...paths[path], [method.toLowerCase()]: operationOf(name, route, components) };
   }
   return {
     openapi: '3.1.0',
@@ -91,16 +94,19 @@ function openApiOf(part: string, { port, description, error, routes }: Api): obj
     paths,
     components: {
       securitySchemes: { basic: { type: 'http', scheme: 'basic' } },
-      responses: { error: { description: 'The request failed.', content: contentOf(error) } },
+      responses: { error: failure },
+      schemas: components.schemas,
     },
   };
 }
 
-function operationOf(name: string, route: Route): object {
+function operationOf(name: string, route: Route, components: Components): object {
   const { summary, query, headers, body, status = 200, response } = route;
   const path = z.object(Object.fromEntries([...name.matchAll(PATH_PARAMETER)].map(([, key]) => [key, z.string()])));
+  const operationId = name.toLowerCase().replace(/\W+(\w?)/g, (_, letter) => letter.toUpperCase());
+  const title = operationId.replace(/^./, (letter) => letter.toUpperCase());
   return {
-    operationId: name.toLowerCase().replace(/\W+(\w?)/g, (_, letter) => letter.toUpperCase()),
+    operationId,
     summary,
     description: `Access: ${accessOf(name, route)}.`,
     security: route.access === 'public' ? [] : [{ basic: [] }],
@@ -113,14 +119,20 @@ function operationOf(name: string, route: Route): object {
         schema,
       })),
     ),
-    requestBody: body && { required: true, content: contentOf(body) },
+    requestBody: body && { required: true, content: contentOf(body, `${title}Request`, components) },
     responses: {
-      [status]: { description: STATUS_CODES[status], content: response && contentOf(response) },
+      [status]: {
+        description: STATUS_CODES[status],
+        content: response && contentOf(response, `${title}Response`, components),
+      },
       default: { $ref: '#/components/responses/error' },
     },
   };
 }
 
-function contentOf(content: Content): object {
-  return Object.fromEntries(mediaOf(content).map(([type, schema]) => [type, { schema: jsonSchemaOf(schema) }]));
+/** Text and bytes need no name. */
+function contentOf(content: Content, name: string, components: Components): object {
+  const described = (schema: z.ZodType): object =>
+    schema.type === 'string' ? jsonSchemaOf(schema) : components.refTo(schema, name);
+  return Object.fromEntries(mediaOf(content).map(([type, schema]) => [type, { schema: described(schema) }]));
 }

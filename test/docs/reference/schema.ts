@@ -1,4 +1,4 @@
-import type { z } from 'zod';
+import { z } from 'zod';
 import { FACT_SCHEMAS } from '../../../core/protocol/automations/automation-facts.ts';
 import { code } from './page.ts';
 
@@ -12,20 +12,41 @@ export interface Field {
   only: string[];
 }
 
-/** A self-contained schema of the accepted input. Recursive parts, such as z.json(), accept any value. */
-export function jsonSchemaOf(schema: z.ZodType): JsonSchema {
+/** The schema of the accepted input. Its named and its recursive parts are in `$defs`. */
+export function linkedSchemaOf(schema: z.ZodType, metadata = z.globalRegistry): JsonSchema {
   const json = schema.toJSONSchema({
     io: 'input',
     unrepresentable: 'any',
+    metadata,
     override({ zodSchema, jsonSchema }) {
       if (!FACT_SCHEMAS.includes(zodSchema as never)) return;
       delete jsonSchema.oneOf;
       Object.assign(jsonSchema, { type: 'object', properties: { kind: { type: 'string' } }, required: ['kind'] });
     },
   });
-  return JSON.parse(JSON.stringify(json), (key, value) =>
-    key.startsWith('$') || Math.abs(value) === Number.MAX_SAFE_INTEGER ? undefined : value,
+  return JSON.parse(JSON.stringify(json), (_, value) =>
+    Math.abs(value) === Number.MAX_SAFE_INTEGER ? undefined : value,
   );
+}
+
+/** The descriptions without the names, so that zod writes each schema in place. */
+export const UNNAMED: typeof z.globalRegistry = Object.assign(z.registry(), {
+  get(schema: z.ZodType) {
+    const { id: _, ...meta } = z.globalRegistry.get(schema) ?? {};
+    return meta;
+  },
+});
+
+/** A self-contained schema of the accepted input. Recursive parts, such as z.json(), accept any value. */
+export function jsonSchemaOf(schema: z.ZodType): JsonSchema {
+  const text = JSON.stringify(linkedSchemaOf(schema, UNNAMED));
+  return JSON.parse(text, (key, value) => (key.startsWith('$') ? undefined : value));
+}
+
+/** Whether the definition with this key is that of z.json(). */
+export function isJsonValue(definition: JsonSchema | undefined, key: string): boolean {
+  const own = JSON.stringify(definition?.anyOf ?? []).replaceAll(`#/$defs/${key}"`, '#"');
+  return own === JSON.stringify(z.json().toJSONSchema({ io: 'input' }).anyOf);
 }
 
 const isSchema = (value: unknown): value is JsonSchema => typeof value === 'object' && value !== null;
