@@ -61,12 +61,14 @@ export const gatewayConfigSchema = z.strictObject({
     .string()
     .refine(isTimeZone, 'must be an IANA time zone, such as Europe/Berlin')
     .optional()
-    .describe("The site's time zone, the same on all gateways. It wins over `lattice site set --time-zone`."),
+    .describe("A new site's time zone. Afterwards, only `lattice site set --time-zone` changes it."),
   defaultTimeZone: z
     .string()
     .refine(isTimeZone, 'must be an IANA time zone, such as Europe/Berlin')
     .optional()
-    .describe("Applies until a zone is set. `lattice serve` uses the first node's. Default: the machine's."),
+    .describe(
+      "A new site's time zone if `timeZone` is absent. `lattice serve` uses the first node's. Default: the machine's.",
+    ),
   machines: z
     .record(z.string(), z.string())
     .optional()

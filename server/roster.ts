@@ -13,7 +13,7 @@ export const nodeSchema = z.object({
   /** Incremented by the node whenever it changes its own record. The higher revision wins a merge. */
   revision: z.int().min(0),
   hostname: z.string().max(255),
-  /** The first node's time zone is the site's default, so that all gateways parse local times alike. */
+  /** The machine's. A new site begins with the first node's, whichever gateway stores it. */
   timeZone: z.string().optional(),
   /** The address at which other nodes reach this one. */
   host: z.string().refine((host) => parseHost(host) === host, 'must be an IP address or a host name'),

@@ -71,8 +71,8 @@ export type SiteSettings = z.output<typeof settingsSchema>;
 
 /** A setting that the gateway `node` has in its own configuration, under `key`. It overrides the site-wide value that an operator saved. */
 export const overrideSchema = z.object({
-  name: z.enum(['timeZone', 'retentionDays']),
-  value: z.union([z.string(), z.number()]),
+  name: z.literal('retentionDays'),
+  value: z.number(),
   key: z.string(),
   node: z.string(),
 });
@@ -136,7 +136,7 @@ const checklistSchema = z.object({
     .object({ address: z.string(), mac: z.string() })
     .optional()
     .describe('Set if the address that devices get is from DHCP.'),
-  fixedZone: z.string().optional().describe('The time zone of settings.yaml.'),
+  fixedZone: z.string().optional().describe("The site's time zone, if settings.yaml gave it one."),
   region: z
     .object({ timeZone: z.string(), units })
     .optional()

@@ -40,6 +40,7 @@ export async function changeSettings(
   revision?: string,
 ): Promise<SettingsView> {
   const { settings, clock } = options;
+  if (change.timeZone !== undefined) await settings.saveFirstZone();
   await new Collection(SITE_SETTINGS, options).transact(async (draft, guard) => {
     await guard(KEYS.head);
     const record = await settings.read();

@@ -2,14 +2,30 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { type SettingsView, type SiteSettings, savedSettingsSchema } from '../../core/operations/settings.ts';
 import { type Clock, waitAtMost } from '../../core/time/index.ts';
-import { type Coordinator, follow, type KeyValue, type ReadOptions } from '../cluster/coordination/index.ts';
+import {
+  type Coordinator,
+  follow,
+  type KeyValue,
+  type Operation,
+  type ReadOptions,
+} from '../cluster/coordination/index.ts';
 import { revisionOf } from '../collections/index.ts';
-import { inForce, KEYS, overridesOf, PREFIX, recordOf, type SettingsConfig, type SettingsRecord } from './record.ts';
+import {
+  inForce,
+  KEYS,
+  overridesOf,
+  PREFIX,
+  recordOf,
+  type SettingsConfig,
+  type SettingsRecord,
+  ZONE_KEYS,
+} from './record.ts';
 
 const COPY_WAIT_MS = 1_000;
 
 export interface LiveSettingsOptions {
   config: SettingsConfig;
+  /** Becomes the site's first zone, unless it has one. */
   defaultZone: string;
   /** A clock whose wallMs() is mesh time, the time that the site's nodes synchronize to. */
   clock: Clock;
@@ -51,6 +67,7 @@ export class LiveSettings {
       saved: ({ records }) => this.#apply([...records.values()], 'saved'),
       current: async ({ records, isReload }) => {
         this.#apply([...records.values()], 'current');
+        if (!records.has(KEYS.firstZone)) await this.saveFirstZone();
         if (isReload && (records.get(key)?.value ?? '[]') !== own) await group.put(key, own, { signal });
         await this.#raiseRetention(group, records.get(KEYS.value('retentionDays')));
       },
@@ -78,10 +95,10 @@ export class LiveSettings {
 
   /** The time zone that applied when a message was received, so that decoding it again after a change gives the same point. */
   readonly timeZoneAt = (receivedMs: number): string => {
-    const { config, defaultZone, clock } = this.#options;
+    const { defaultZone, clock } = this.#options;
     // A change that is dated in the future was made under a wrong clock, and is in force already.
     for (const { timeZone, untilMs } of this.record.formerZones)
-      if (receivedMs < untilMs && untilMs <= clock.wallMs()) return config.timeZone ?? timeZone ?? defaultZone;
+      if (receivedMs < untilMs && untilMs <= clock.wallMs()) return timeZone ?? this.record.firstZone ?? defaultZone;
     return this.current.timeZone;
   };
 
@@ -89,6 +106,19 @@ export class LiveSettings {
   async read(options?: ReadOptions): Promise<SettingsRecord> {
     const found = await this.#group?.range({ prefix: PREFIX }, options);
     return recordOf(found?.keyValues ?? [], this.#options.config);
+  }
+
+  /** Stores the site's first zone unless it has one, so that no machine's zone or configuration affects the site afterwards. */
+  async saveFirstZone(): Promise<void> {
+    const [key, { signal }] = [KEYS.firstZone, this.#stopped];
+    // A zone that is known before it is stored is a fixed one.
+    const { firstZone: fixed } = await this.read({ signal });
+    const success: Operation[] = [
+      { op: 'put', key, value: JSON.stringify(fixed ?? this.#options.defaultZone) },
+      ...(fixed ? ZONE_KEYS : []).map((key) => ({ op: 'delete' as const, range: { key } })),
+    ];
+    const compare = [{ key, target: 'modRevision', op: '=', value: 0 } as const];
+    await this.#group?.transaction({ compare, success, failure: [] }, { signal });
   }
 
   /** Describes the result of `read`, or else this gateway's copy. */
@@ -105,7 +135,7 @@ export class LiveSettings {
    */
   async #raiseRetention(group: Coordinator, saved: KeyValue | undefined): Promise<void> {
     const { config, log } = this.#options;
-    const days = overridesOf(config).find(({ name }) => name === 'retentionDays')?.value;
+    const days = overridesOf(config)[0]?.value;
     if (saved === undefined || !(Number(saved.value) < Number(days))) return;
     const { key, modRevision } = saved;
     const value = JSON.stringify(savedSettingsSchema.shape.retentionDays.safeParse(days).data ?? 'forever');

@@ -10,6 +10,8 @@ import {
   type SiteSettings,
   savedSettingsSchema,
 } from '../../core/operations/settings.ts';
+import { isTimeZone } from '../../core/protocol/index.ts';
+import { fixedZoneIn } from '../../migrations/time-zone.ts';
 import type { KeyValue } from '../cluster/coordination/index.ts';
 
 export const PREFIX = 'lattice/site/';
@@ -18,6 +20,8 @@ export const KEYS = {
   value: (name: string) => `${PREFIX}values/${name}`,
   overrides: (gateway: string) => `${PREFIX}overrides/${gateway}`,
   userUnits: (username: string) => `${PREFIX}user-units/${username}`,
+  /** The zone that the site began with. It is written once. */
+  firstZone: `${PREFIX}first-zone`,
   formerZones: `${PREFIX}former-zones`,
   prices: `${PREFIX}prices`,
   meters: `${PREFIX}meters`,
@@ -26,11 +30,15 @@ export const KEYS = {
 
 const formerZonesSchema = z.array(savedSettingsSchema.pick({ timeZone: true }).extend({ untilMs: z.number() }));
 
+/** Skips an entry that it cannot read, since dropping the others could shorten the retention. */
+const overridesSchema = z
+  .array(z.unknown())
+  .transform((all) => all.flatMap((each) => overrideSchema.safeParse(each).data ?? []));
+
 export interface SettingsConfig {
   id: string;
   members: readonly string[];
   machines?: Record<string, string> | undefined;
-  timeZone?: string | undefined;
   retention: { readingsDays?: number | undefined; storeHours?: number | undefined };
 }
 
@@ -40,6 +48,8 @@ export interface SettingsRecord {
   unreadable: string[];
   /** The settings that any gateway's settings.yaml overrides. */
   overrides: Override[];
+  /** Applies while no zone is saved. Undefined until a gateway has stored it. */
+  firstZone: string | undefined;
   /** The site's earlier time zones, oldest first, each with the time until which it applied. */
   formerZones: z.output<typeof formerZonesSchema>;
   /** Undefined if the saved prices are damaged. */
@@ -50,8 +60,16 @@ export interface SettingsRecord {
   unitsOf(username: string): SavedSettings['units'];
 }
 
+/** The KV keys that a fixed zone voids. */
+export const ZONE_KEYS = [KEYS.value('timeZone'), KEYS.formerZones];
+
 export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig): SettingsRecord {
-  const find = (key: string) => keyValues.find((each) => each.key === key);
+  const stored = (key: string) => keyValues.find((each) => each.key === key);
+  const gateways = [config.id, ...config.members];
+  const fixed = stored(KEYS.firstZone)
+    ? undefined
+    : fixedZoneIn(gateways.map((id) => stored(KEYS.overrides(id))?.value));
+  const find = (key: string) => (fixed && ZONE_KEYS.includes(key) ? undefined : stored(key));
   const parse = <T>(key: string, schema: z.ZodType<T>) => tryParseJson(find(key)?.value ?? '', schema);
   const values = Object.entries(savedSettingsSchema.shape)
     .filter(([name]) => find(KEYS.value(name)))
@@ -60,10 +78,8 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
   return {
     saved: Object.fromEntries(values.filter(([, value]) => value !== undefined)),
     unreadable: values.flatMap(([name, value]) => (value === undefined ? name : [])),
-    overrides: [
-      ...overridesOf(config),
-      ...others.flatMap((id) => parse(KEYS.overrides(id), overrideSchema.array()) ?? []),
-    ],
+    overrides: [...overridesOf(config), ...others.flatMap((id) => parse(KEYS.overrides(id), overridesSchema) ?? [])],
+    firstZone: fixed ?? parse(KEYS.firstZone, z.string().refine(isTimeZone)),
     formerZones: parse(KEYS.formerZones, formerZonesSchema) ?? [],
     prices: find(KEYS.prices) ? parse(KEYS.prices, priceSchema.array()) : [],
     meters: find(KEYS.meters) ? parse(KEYS.meters, meterSchema.array()) : [],
@@ -72,32 +88,26 @@ export function recordOf(keyValues: readonly KeyValue[], config: SettingsConfig)
   };
 }
 
-export function overridesOf({
-  id,
-  machines,
-  timeZone,
-  retention: { readingsDays, storeHours },
-}: SettingsConfig): Override[] {
-  const named = (name: Override['name'], key: string, value: Override['value'] | undefined): Override[] =>
-    value === undefined ? [] : [{ name, value, key, node: machines?.[id] ?? id }];
+export function overridesOf({ id, machines, retention: { readingsDays, storeHours } }: SettingsConfig): Override[] {
+  const named = (key: string, value: number | undefined): Override[] =>
+    value === undefined ? [] : [{ name: 'retentionDays', value, key, node: machines?.[id] ?? id }];
   return [
-    ...named('timeZone', 'gateway.timeZone', timeZone),
-    ...named('retentionDays', 'gateway.retention.readingsDays', readingsDays),
-    ...named('retentionDays', 'store.retention.durationHours', storeHours && storeHours / 24),
+    ...named('gateway.retention.readingsDays', readingsDays),
+    ...named('store.retention.durationHours', storeHours && storeHours / 24),
   ];
 }
 
 export function inForce(
-  { saved, overrides }: SettingsRecord,
+  { saved, overrides, firstZone }: SettingsRecord,
   config: SettingsConfig,
   defaultZone: string,
 ): SiteSettings {
   // Takes the longest retention that any gateway's settings.yaml names, so that no leader deletes readings that another gateway keeps.
-  const named = overrides.flatMap(({ name, value }) => (name === 'retentionDays' ? Number(value) : []));
+  const named = overrides.map(({ value }) => value);
   const days = typeof saved.retentionDays === 'number' ? Math.max(saved.retentionDays, ...named) : saved.retentionDays;
   return {
     ...saved,
-    timeZone: config.timeZone ?? saved.timeZone ?? defaultZone,
+    timeZone: saved.timeZone ?? firstZone ?? defaultZone,
     retentionDays: config.retention.readingsDays ?? (config.retention.storeHours === undefined ? days : undefined),
     trustedProxies: saved.trustedProxies ?? [],
   };

@@ -8,12 +8,12 @@ import {
   movedLocations,
   movedSelector,
   movedWhen,
-  type Rule,
   type RuleRecord,
   ruleOf,
   selectedRefs,
   selectorOf,
   settingsOf,
+  severityOf,
 } from './core/index.ts';
 import { movedSilence } from './core/silences.ts';
 import { type AwayRecord, awayKey, HEARTBEAT_KEY, ruleKey } from './state/records.ts';
@@ -26,15 +26,20 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
     const { silences, selector } = ruleOf(record as RuleRecord);
     return [silences, selector.devices, selector.exclude, selector.locations].every(Array.isArray);
   }),
-  // A gateway passes its parsed copy, which has further fields.
-  configurationOf(rule: Rule) {
+  configurationOf(record) {
+    const rule = ruleOf(record);
     const { id, isEdit, selection, silences, staffSilences, createdBy, createdAtMs, ...rest } = rule;
     const { condition, flapWindowMs, timeZone, factsOf, ...declared } = rest;
-    const hysteresis = rule.hasDefaultHysteresis ? undefined : rule.hysteresis;
-    // Each save encrypts the destinations again, even an empty list.
+    // A save may spell out a default, and it encrypts the destinations again, even an empty list.
+    const defaults = {
+      severity: severityOf(rule),
+      notifiesScopes: !!rule.notifiesScopes,
+      contacts: rule.contacts ?? [],
+      escalations: rule.escalations ?? [],
+    };
     return {
       ...declared,
-      hysteresis,
+      ...defaults,
       selector: selectorOf(rule.selector),
       secret: rule.destinations[0] && rule.secret,
     };

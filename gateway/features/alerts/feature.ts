@@ -116,7 +116,7 @@ function createService(site: Site, anomalies: Alerts): AlertService {
   return new AlertService({
     site: config.site,
     gateway: config.id,
-    timeZone: () => (site.settings.state === 'unloaded' ? config.timeZone : site.settings.current.timeZone),
+    timeZone: () => (site.settings.state === 'unloaded' ? undefined : site.settings.current.timeZone),
     units: () => site.settings.current.units,
     publicUrl: () => linkBase(site.settings.current.publicUrl, localUrl()),
     people: { accounts: () => site.authenticator.directory, facts: () => site.scopes.facts() },

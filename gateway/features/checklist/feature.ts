@@ -56,7 +56,7 @@ function hasDevice({ devices }: Site, othersMax = Infinity): boolean {
 async function stepsOf(site: Site, callerZone: string | undefined): Promise<Omit<Checklist, 'isShown'>> {
   const { collections, settings, cluster, clock } = site;
   const { directory } = site.authenticator;
-  const [{ saved, overrides }, contacts, rules, heartbeat, backups, codes] = await Promise.all([
+  const [{ saved }, contacts, rules, heartbeat, backups, codes] = await Promise.all([
     settings.read(),
     collections.of(CONTACTS).read(),
     collections.of(ALERT_RULES).read(),
@@ -64,7 +64,7 @@ async function stepsOf(site: Site, callerZone: string | undefined): Promise<Omit
     cluster.leaderTasks.backups?.view(),
     recoveryCodes(collections.of(RECOVERY_CODES), clock, directory).valid(),
   ]);
-  const fixedZone = overrides.find(({ name }) => name === 'timeZone')?.value.toString();
+  const fixedZone = site.config.timeZone && settings.current.timeZone;
   const recipients = site.features.get(notifications)?.service?.contacts;
   const done = {
     login: [...directory.users.values()].some(({ username, role }) => role === 'operator' && username !== 'operator'),

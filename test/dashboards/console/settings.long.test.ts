@@ -84,18 +84,18 @@ describeWithPeers("a site's settings", ['chromium'], () => {
     expect((await run(`decode ${topic} ${payload}`)).stdout).toContain(`${day}T08:00:00`);
   });
 
-  it('survive a kill, and yield to settings.yaml', async () => {
+  it('survive a kill, and yield to the retention of settings.yaml, but not to its zone', async () => {
     await json(mesh, 'site set --retention forever');
     await kill(mesh);
     mesh.configure({ gateway: { timeZone: 'Europe/Oslo' }, store: { retention: { durationHours: 2_400 } } });
     await mesh.up();
     const { stdout } = await run('site show');
     expect(stdout).toMatch(
-      /Time zone +Europe\/Oslo.*Retention +100 days.*farm.example.*settings.yaml.*saved value, forever/s,
+      /Time zone +Asia\/Dubai.*Retention +100 days.*farm.example.*settings.yaml.*saved value, forever/s,
     );
-    expect(await run('site set --time-zone UTC')).toMatchObject({
+    expect(await run('site set --retention 5y')).toMatchObject({
       code: 2,
-      stderr: expect.stringContaining('gateway.timeZone'),
+      stderr: expect.stringContaining('store.retention.durationHours'),
     });
   });
 });

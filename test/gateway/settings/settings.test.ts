@@ -15,15 +15,16 @@ import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator
 const NOON_MS = Date.UTC(2026, 0, 1, 12);
 const until = (check: () => unknown) => vi.waitFor(check, { interval: 1, timeout: 15_000 });
 
-async function site() {
+async function site(stored: Record<string, unknown> = {}) {
   const clock = new VirtualClock(NOON_MS);
   const store = new MemoryStore(clock);
   const group = new MemoryCoordinator(store);
   const log = { group, clock, author: { name: 'gateway', key: createSigningKey() } };
   await beginAuditLog(log);
-  const start = async (id: string, yaml: Partial<SettingsConfig> = {}, hasQuorum = true) => {
+  for (const [key, value] of Object.entries(stored)) await group.put(key, JSON.stringify(value));
+  const start = async (id: string, yaml: Partial<SettingsConfig> = {}, hasQuorum = true, defaultZone = 'UTC') => {
     const config = { id, members: ['a', 'b'], retention: {}, ...yaml };
-    const settings = new LiveSettings({ config, defaultZone: 'UTC', clock });
+    const settings = new LiveSettings({ config, defaultZone, clock });
     onTestFinished(() => settings.stop());
     const own = new MemoryCoordinator(store);
     own.range = (range, options) =>
@@ -69,9 +70,16 @@ it('follows a model on every gateway, and never shortens the retention unconfirm
   }
 });
 
+it('does not take an empty copy for a site without settings', async () => {
+  const { a, group, start } = await site();
+  await until(() => expect(a.record.firstZone).toBe('UTC'));
+  a.stop();
+  await group.transaction({ compare: [], success: [{ op: 'delete', range: { key: KEYS.firstZone } }], failure: [] });
+  expect((await start('b', {}, false)).state).toBe('unloaded');
+});
+
 it('starts from its copy without a quorum, but confirms no retention', async () => {
   const { start, set } = await site();
-  expect((await start('b', {}, false)).state).toBe('unloaded');
   await set({ timeZone: 'Asia/Tokyo', retentionDays: 7, confirm: true });
   const b = await start('b', {}, false);
   expect(b.view()).toMatchObject({ state: 'saved', settings: { timeZone: 'Asia/Tokyo' } });
@@ -91,6 +99,32 @@ it("yields to another node's settings.yaml and deletes nothing when the key is r
   await start('b', { retention: { readingsDays: 400 } });
   await until(() => expect(a.view().overrides).toHaveLength(1));
   expect((await set({ retentionDays: 400 })).saved).toEqual({ retentionDays: 400 });
+});
+
+it("keeps its first zone, whatever another machine's is", async () => {
+  const { a, start, set } = await site();
+  await until(() => expect(a.record.firstZone).toBe('UTC'));
+  const b = await start('b', {}, true, 'Asia/Tokyo');
+  expect(b.current.timeZone).toBe('UTC');
+  await set({ timeZone: 'Europe/Berlin' });
+  await set({ timeZone: null });
+  expect(b.view(await b.read()).settings.timeZone).toBe('UTC');
+});
+
+it("keeps the zone that an offline gateway's settings.yaml fixed in 0.7.0, and its retention", async () => {
+  const fixed = (name: string, value: unknown) => ({ name, value, key: name, node: 'b' });
+  const { a, group, start, set } = await site({
+    [KEYS.overrides('b')]: [fixed('timeZone', 'Europe/Oslo'), fixed('retentionDays', 365)],
+    [KEYS.value('timeZone')]: 'Asia/Tokyo',
+    [KEYS.value('retentionDays')]: 7,
+    [KEYS.formerZones]: [{ timeZone: 'Asia/Dubai', untilMs: NOON_MS - 1 }],
+  });
+  const inForce = () => [a.current.timeZone, a.timeZoneAt(0), a.current.retentionDays];
+  expect(inForce()).toEqual(['Europe/Oslo', 'Europe/Oslo', 365]);
+  await until(async () => expect(await group.get(KEYS.value('timeZone'))).toBeUndefined());
+  expect(inForce()).toEqual(['Europe/Oslo', 'Europe/Oslo', 365]);
+  await set({ timeZone: 'Europe/Berlin' });
+  expect((await start('b', {}, true, 'Europe/Oslo')).current.timeZone).toBe('Europe/Berlin');
 });
 
 it('ignores a damaged value, and keeps the others', async () => {

@@ -192,7 +192,9 @@ describe('a contact', () => {
     const remove = () => site.settle(site.service.contacts.remove('owner', 'ada'));
     expect(await edit({ repeatMs: null })).toMatchObject({ ...ESCALATING, repeatMs: undefined });
     await expect(remove()).rejects.toThrow('still notify owner: rule');
-    expect((await view()).contacts).toEqual([{ name: 'owner', label: 'json 127.0.0.1', rules: ['rule'] }]);
+    expect((await view()).contacts).toEqual([
+      { name: 'owner', label: 'json 127.0.0.1', rules: ['rule'], revision: expect.any(String) },
+    ]);
     expect(JSON.stringify(await site.group.range({ prefix: 'lattice/' }))).not.toContain('s3cr3t');
     await edit({ escalations: [] });
     await remove();

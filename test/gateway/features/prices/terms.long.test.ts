@@ -8,7 +8,10 @@ it('keeps the terms of the price before, until they are ended', async () => {
   await writeFile(`${node.dataDir}/main.csv`, ['time,energy (kWh)', ...rows].join('\n'));
   await node.cli(`store import ${node.dataDir}/main.csv`);
   await node.cli('meter set main:energy grid');
-  const set = async (terms: string) => (await node.json(`price set electricity ${terms}`)).prices.at(-1);
+  const set = async (terms: string) => {
+    const { revision, ...price } = (await node.json(`price set electricity ${terms}`)).prices.at(-1);
+    return price;
+  };
   const first = await set('0.3 --currency EUR --from 2054-01-01 --rate 00:00-06:00=0.1 --winter-time --standing 1/day');
   const later = { ...first, from: '2054-03-02', amount: 0.5 };
   expect(await set('0.4 --from 2054-03-02')).toEqual({ ...later, amount: 0.4 });
