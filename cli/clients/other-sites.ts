@@ -8,6 +8,10 @@ import { DEVICES } from '../../core/operations/devices.ts';
 export async function pointToOtherSites({ data, site }: { data: string; site?: string | undefined }): Promise<void> {
   const endpoints = loadEndpoints(resolve(data));
   const requests = endpoints.gateways.map((at) => callGateways(endpoints, DEVICES.otherSites, { at }));
-  for (const name of await Promise.any(requests).catch(() => []))
-    if (name !== site) io().stderr.write(`Devices of the site ${name} report here. To see them, use --site ${name}.\n`);
+  printOtherSites((await Promise.any(requests).catch(() => [])).filter((name) => name !== site));
+}
+
+export function printOtherSites(names: string[]): void {
+  for (const name of names)
+    io().stderr.write(`Devices of the site ${name} report here. To see them, use --site ${name}.\n`);
 }

@@ -1,5 +1,5 @@
+import type { Device } from '../../core/operations/device-view.ts';
 import { metricOf } from '../../core/protocol/index.ts';
-import type { LiveDevice } from '../clients/gateway-api.ts';
 
 /** Rounds the long fraction that a unit conversion leaves, such as 21.1666666667. A value of up to 9 digits stays exact. */
 export function shortened<Value>(value: Value): Value | number {
@@ -11,7 +11,7 @@ export function valueRows({
   metrics,
   units = {},
   roles = {},
-}: Pick<LiveDevice, 'metrics' | 'units' | 'roles'>): string[][] {
+}: Pick<Device, 'metrics' | 'units' | 'roles'>): string[][] {
   return Object.entries(metrics).map(([name, value]) => {
     const unit = Object.hasOwn(units, name) ? units[name] : typeof value === 'number' && metricOf(name)?.symbol;
     const text = unit ? `${JSON.stringify(shortened(value))} ${unit}` : JSON.stringify(value);

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { unreadTopicSchema } from '../inputs/unread-topics.ts';
 import { deviceMetaSchema, pollStateSchema } from '../protocol/device-meta.ts';
 import { countedIssueSchema } from '../protocol/devices/decoded.ts';
 import { whereQuerySchema } from '../protocol/devices/device-labels.ts';
@@ -6,6 +7,7 @@ import { DEVICE_SORTS } from '../protocol/devices/listing.ts';
 import { metricSettingSchema } from '../protocol/devices/metric-settings.ts';
 import { NUMBER_KINDS } from '../protocol/devices/number-kinds.ts';
 import { DEVICE_STATES } from '../protocol/devices/selector.ts';
+import { rejectionSchema } from '../protocol/mqtt/trace.ts';
 import { FIELD_ROLES } from '../protocol/payload/types.ts';
 
 /* The one view of a device. A gateway joins it from the live state, the accounts, the labels and the store; every client shows it as it is. */
@@ -117,16 +119,29 @@ export const deviceQuerySchema = deviceFilterSchema.extend({
 });
 export type DeviceQuery = z.output<typeof deviceQuerySchema>;
 
+const lacks = z
+  .array(z.enum(['labels', 'imported']))
+  .describe('What is missing, because there is no quorum or the store did not respond.');
+
 export const devicePageSchema = z
   .object({
     total: z.int().describe('The devices that match, on all pages.'),
     devices: z.array(deviceSchema),
     replacedLogins: names.describe('Replaced sensors, which are not listed, but can still log in.'),
     otherSites: names.describe('Up to 20 other site names under which devices report here.'),
-    lacks: z
-      .array(z.enum(['labels', 'imported']))
-      .optional()
-      .describe('What is missing, because there is no quorum or the store did not respond.'),
+    lacks,
   })
   .meta({ id: 'DevicePage' });
 export type DevicePage = z.output<typeof devicePageSchema>;
+
+export const deviceDetailsSchema = z.object({
+  device: deviceSchema,
+  isUnwatched: z.boolean().describe('It has values that no alert sees: imported, or written directly to the store.'),
+  assumedUnits: z
+    .array(z.object({ metric: z.string(), unit: z.string().optional() }))
+    .describe('The metrics whose unit is guessed from the name, or unknown.'),
+  unread: z.array(unreadTopicSchema).describe('Topics of its account that nothing reads.'),
+  oversized: z.array(rejectionSchema).describe('Its messages that were refused as too large.'),
+  lacks,
+});
+export type DeviceDetails = z.output<typeof deviceDetailsSchema>;

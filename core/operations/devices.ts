@@ -12,7 +12,13 @@ import {
   deviceKindSchema,
   dryRunQuery,
 } from './accounts.ts';
-import { deviceFilterSchema, devicePageSchema, deviceQuerySchema, deviceSchema } from './device-view.ts';
+import {
+  deviceDetailsSchema,
+  deviceFilterSchema,
+  devicePageSchema,
+  deviceQuerySchema,
+  deviceSchema,
+} from './device-view.ts';
 import { QUICK_READ } from './gateway.ts';
 import { pageQuery } from './totals.ts';
 
@@ -77,6 +83,12 @@ export const DEVICES = {
     scope: 'device',
     timeoutMs: 8_000,
     response: deviceSchema,
+  }),
+  details: operation('GET /device-details', 'Find a device by its name or label, with notes on its values.', {
+    scope: 'filter',
+    console: true,
+    query: z.object({ name: z.string().min(1).max(256), site: meshName.optional() }),
+    response: deviceDetailsSchema,
   }),
   name: operation('GET /devices/:site/:device/name', "The name in a device's login and topics.", {
     scope: 'device',

@@ -7,6 +7,7 @@ export const BENCHMARKS: Record<string, string> = {
   console: "load times of the console's pages",
   'console-fleet': 'bytes and load time of Home and Alerts, from 500 to 100,000 devices',
   'device-import': 'CPU of importing 5,000 and 50,000 devices',
+  'device-view': 'CPU of `device list` and `device show` with 500 and 50,000 devices, against another checkout',
   export: 'time and memory of a large export',
   failover: "time from a leader's death to the next write",
   fairness: 'latency of readings and alerts beside a flooding client',

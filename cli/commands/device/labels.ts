@@ -1,6 +1,5 @@
 import { resolve } from 'node:path';
 import { assertName } from '../../../core/accounts/index.ts';
-import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways, type Input } from '../../../core/gateway-client/index.ts';
@@ -96,21 +95,4 @@ export async function setLabel(device: string, options: SetOptions): Promise<Dev
   const params = { site: endpoints.site, device };
   if (location !== undefined) await warnOfUses(options, { devices: device, moveTo: location });
   return callGateways(endpoints, DEVICES.label, { params, body });
-}
-
-export async function withLabels<T extends { device: string }>(
-  endpoints: Endpoints,
-  devices: Promise<T[]>,
-  query: Input<typeof DEVICES.labels, 'query'> = {},
-): Promise<(T & DeviceLabel)[]> {
-  // Asks all gateways at once, so that the device list is not held up by each in turn when there is no quorum.
-  const requests = endpoints.gateways.map(async (at) => {
-    const { labels, attributes = [] } = await callGateways(endpoints, DEVICES.labels, { at, query });
-    const all = new Map<string, DeviceSettings>(labels);
-    for (const [device, each] of attributes) all.set(device, { ...all.get(device), attributes: each });
-    return all;
-  });
-  const [list, labels] = await Promise.all([devices, Promise.any(requests).catch(() => undefined)]);
-  if (labels === undefined) io().stderr.write('Labels and locations are not shown: they need a quorum of gateways.\n');
-  return list.map((each) => ({ ...each, ...labels?.get(each.device) }));
 }

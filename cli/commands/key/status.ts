@@ -2,7 +2,7 @@ import { oneLine, table } from '../../../core/command/output.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { ADMIN, type KeySummary } from '../../../core/operations/admin.ts';
 import { AccountAdmin, type AccountOptions } from '../../clients/account-admin.ts';
-import { devicesOf } from '../device/list.ts';
+import { allDevices } from '../../clients/device-view.ts';
 import { keyHolders } from './holders.ts';
 
 interface OldDevice {
@@ -52,7 +52,9 @@ async function sortDevices(
   if (previous[0] === undefined) return { moved, devices };
   const replacedMs = Date.parse(previous[0].replacedAt);
   const { records, users } = admin.directory;
-  const known = new Map((await devicesOf(admin)).map(({ device, account }) => [device, account]));
+  const known = new Map(
+    (await allDevices({ data: admin.endpoints.dataDir })).map(({ device, account }) => [device, account]),
+  );
   for (const device of [...new Set([...known.keys(), ...logins.keys()])].sort()) {
     const [record, account, login] = [records.get(device), known.get(device), logins.get(device)];
     const isGone = account === 'locked-out' || (account === undefined && record?.isRemoved === true);

@@ -3,9 +3,9 @@ import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
+import { allDevices } from '../../clients/device-view.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { devicesOf } from '../device/list.ts';
 import { removeExamples } from '../up/demo-examples.ts';
 import { removeCooling } from '../up/demo-site.ts';
 
@@ -21,7 +21,7 @@ export function removeDemo(data: string, signal: AbortSignal): Promise<string> {
     const isSimulated = (device = ''): boolean => devices.includes(device);
     await removeCooling(data, isSimulated);
     await removeExamples(data, isSimulated);
-    const shim = (await devicesOf(admin)).find(({ device }) => device === 'this-machine');
+    const [shim] = await allDevices({ data }, { names: 'this-machine' });
     if (shim?.account === 'derived') await forgetDevices(admin, [shim.device]);
     if (devices.length === 0) return 'There are no simulated devices.';
     // Removes the devices last, since their "simulated" mark is what identifies the demo's settings.

@@ -3,14 +3,13 @@ import { io } from '../../../core/command/io.ts';
 import { count } from '../../../core/command/output.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { parseMeshTopic } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import { DIALECTS } from '../../../device-sim/firmware/index.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
+import { allDevices } from '../../clients/device-view.ts';
 import { openSite } from '../../clients/site.ts';
 import { audited } from '../../offline/audit-log.ts';
-import { devicesOf } from '../device/list.ts';
 
 /** The topic filters that find a batch's retained messages must fit in one MQTT packet. */
 const BATCH_DEVICES = 500;
@@ -52,8 +51,8 @@ export async function removeFleets(data: string, fleets: Scenario['fleets']): Pr
 async function untilOffline(admin: AccountAdmin, names: ReadonlyMap<string, unknown>): Promise<Set<string>> {
   const endMs = admin.clock.monotonicMs() + OFFLINE_TIMEOUT_MS;
   for (;;) {
-    const own = (await devicesOf(admin))
-      .map((each) => ({ ...each, name: parseMeshTopic(each.topic)?.device ?? each.device }))
+    const own = (await allDevices({ data: admin.endpoints.dataDir }))
+      .map((each) => ({ ...each, name: each.ownName ?? each.device }))
       .filter(({ name }) => names.has(name));
     const isBusy = own.some(({ simulated, availability }) => simulated && availability === 'online');
     if (!isBusy || admin.clock.monotonicMs() > endMs)

@@ -2,10 +2,10 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { meshTopic, parseMeshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
+import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
-import { devicesOf, withImported } from '../device/list.ts';
+import { allDevices } from '../../clients/device-view.ts';
 import type { Reserve } from './reservations.ts';
 
 /** Leaves room for a suffix and a number in a name of 64 characters. */
@@ -33,12 +33,15 @@ export function fitToSite(options: FitOptions, reserve: Reserve, scenario: Scena
     const taken = new Set(
       [...admin.directory.records].flatMap(([name, { isRemoved }]) => (isManaged && !isRemoved ? name : [])),
     );
-    for (const { device, topic, simulated, availability } of demo
+    const needsAll = Boolean(cleanUp || historyMs);
+    const query = { imported: needsAll ? 'current' : 'omit' } as const;
+    // Without a gateway, the simulator still avoids the names of accounts.
+    const devices = demo
       ? []
-      : await (cleanUp || historyMs ? withImported : devicesOf)(admin)) {
+      : await allDevices(options, query).catch((error: unknown) => (needsAll ? Promise.reject(error) : []));
+    for (const { device, ownName = device, simulated, availability } of devices) {
       // A renamed device keeps the name in its topic as its client id.
-      if (cleanUp || availability === 'online' || (isManaged && !simulated))
-        taken.add(device).add(parseMeshTopic(topic)?.device ?? device);
+      if (cleanUp || availability === 'online' || (isManaged && !simulated)) taken.add(device).add(ownName);
     }
     const hasPast = async (prefix: string): Promise<boolean> =>
       historyMs !== undefined &&

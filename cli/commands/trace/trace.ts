@@ -8,7 +8,6 @@ import { DEVICES } from '../../../core/operations/devices.ts';
 import { deviceId, type TracedMessage, type TraceView } from '../../../core/protocol/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
-import { gatewayDevices } from '../../clients/gateway-api.ts';
 import { printJson, shutdownSignal } from '../../clients/site.ts';
 import { Selection } from './selection.ts';
 import { blockedText, isUnknown, messageText, rejectionsText, stateText } from './text.ts';
@@ -106,11 +105,9 @@ function poller(endpoints: Endpoints, device: string): (end?: boolean) => Promis
 }
 
 async function similarNames(endpoints: Endpoints, name: string): Promise<string[]> {
-  const lists = endpoints.gateways.slice(0, 2).map((gateway) => gatewayDevices(endpoints, gateway));
-  const devices = await Promise.any(lists).catch(() => []);
+  const { devices } = await callGateways(endpoints, DEVICES.matching).catch(() => ({ devices: [] }));
   const wanted = name.toLowerCase();
   return devices
-    .map(({ device }) => device)
     .filter(
       (device) => device !== name && (device.toLowerCase().includes(wanted) || wanted.includes(device.toLowerCase())),
     )

@@ -19,10 +19,10 @@ import {
 } from '../../../device-sim/demo/index.ts';
 import { EARLIER_COOLINGS } from '../../../migrations/demo.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
+import { allDevices } from '../../clients/device-view.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { StoreRemote } from '../../offline/store/remote.ts';
-import { devicesOf } from '../device/list.ts';
 import { markSimulated } from '../sim/site-devices.ts';
 
 /** Empty files in the data folder. */
@@ -56,7 +56,7 @@ export function prepareDemo(
     const rules = await retried(() =>
       Promise.all([callSite({ data }, AUTOMATIONS.view), callSite({ data }, ALERTS.view)]),
     );
-    const devices = await devicesOf(admin);
+    const devices = await allDevices({ data }, { brief: 'false' });
     // The topic has the name under which a renamed device publishes.
     const known = (name: string) => devices.find(({ topic }) => topic === meshTopic(site, name, 'state'));
     const isInUse =

@@ -5,6 +5,7 @@ import { count, printResult } from '../../../core/command/output.ts';
 import { pasteableCommand, pasteableText } from '../../../core/command/pasteable-command.ts';
 import { replaceLine } from '../../../core/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
 import {
   loadSettings,
   type MeshChoice,
@@ -15,14 +16,15 @@ import {
   siteEngines,
   type WantedCounts,
 } from '../../../core/local-mesh/index.ts';
-import { isProbe, meshDelivery } from '../../../core/protocol/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { meshDelivery } from '../../../core/protocol/index.ts';
 import { repeat, systemClock } from '../../../core/time/index.ts';
 import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
 import type { FaultName } from '../../../dashboards/console/model/faults.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
 import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
 import { checkNoJoinBegun } from '../../../server/unfinished-join.ts';
-import { gatewayDevices, gatewayStatus } from '../../clients/gateway-api.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { inDataFolder, waitForShutdown } from '../../offline/data-folder/lifecycle.ts';
 import { findingsOf } from '../../offline/status/findings.ts';
 import { deliveryLine } from '../../views/delivery-lines.ts';
@@ -126,9 +128,10 @@ function liveLine(run: MeshRun): { cancel(): void } {
     // The sum counts a device twice if its topics belong to two gateways, or if a cut-off gateway still claims it.
     const sum = statuses.reduce((total, status) => total + status.devices, 0);
     const asked = sum <= LISTED_DEVICES_MAX && endpoints.gateways.find(({ id }) => id === statuses[0]?.id);
+    const query = { all: 'true', brief: 'true', imported: 'omit' } as const;
     const devices = asked
-      ? await gatewayDevices(endpoints, asked).then(
-          (all) => count(all.filter(({ device }) => !isProbe(device)).length),
+      ? await callGateways(endpoints, DEVICES.list, { at: asked, query, timeoutMs: 3_000 }).then(
+          (all) => count(all.filter(({ liveness }) => liveness).length),
           () => undefined,
         )
       : undefined;

@@ -17,7 +17,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { outputOf, type Series } from '../../../core/store-client/index.ts';
 import { type Clock, delay } from '../../../core/time/index.ts';
-import { gatewayStatus, type LiveDevice } from '../../clients/gateway-api.ts';
+import { gatewayStatus } from '../../clients/gateway-api.ts';
 import type { MeshShards } from '../../clients/mesh-shards.ts';
 import { connectToBroker } from '../../clients/mqtt.ts';
 
@@ -225,7 +225,7 @@ class Probe {
   async #isAtGateway(): Promise<boolean> {
     const params = { site: this.#endpoints.site, device: this.#device };
     const call = { at: this.#gateway, params, timeoutMs: Math.min(this.#leftMs(), DEVICES.get.timeoutMs) };
-    const device = (await findAtGateways(this.#endpoints, DEVICES.get, call)) as LiveDevice | undefined;
+    const device = await findAtGateways(this.#endpoints, DEVICES.get, call);
     return device?.metrics['probe'] === this.#mark;
   }
 

@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
+import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { urlOf, WARNING_HEADER } from '../../../core/gateway-client/index.ts';
 import type { DeviceQuery } from '../../../core/operations/device-view.ts';
@@ -10,6 +11,7 @@ import { notFound } from '../../api/errors.ts';
 import type { Route } from '../../api/router.ts';
 import type { Site } from '../../wiring/index.ts';
 import { alerts } from '../alerts/feature.ts';
+import { deviceDetails } from './details.ts';
 import { filterDevices, selected } from './filter.ts';
 import { deviceTotals } from './totals.ts';
 import type { DeviceView, Viewer } from './view.ts';
@@ -61,6 +63,9 @@ export function viewRoutes(route: Route, parts: Site, view: DeviceView, stopped:
     reply.removeHeader(WARNING_HEADER);
     return { ...found, alarmAfterMs: found.liveness && features.with('alarmAfterMs')[0]?.alarmAfterMs(found) };
   });
+  route(DEVICES.details, ({ query: { name, site = config.site } }, request) =>
+    deviceDetails(parts, view, { site, name }, viewerOf(request), request.identity as Identity),
+  );
   route(DEVICES.matching, async ({ query, sees }) => ({
     site: config.site,
     devices: await filterDevices(parts, query, sees),

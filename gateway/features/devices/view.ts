@@ -1,5 +1,6 @@
 import { certificateExpiryMs } from '../../../core/accounts/index.ts';
 import { parentsOf, type Sees } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/errors/index.ts';
 import type { Device, DevicePage, DeviceQuery } from '../../../core/operations/device-view.ts';
 import { displayNameOf, type ListedDevice } from '../../../core/protocol/devices/listing.ts';
 import { deviceKey, isProbe, meshTopic, SIMULATOR, withoutSecrets } from '../../../core/protocol/index.ts';
@@ -17,7 +18,7 @@ export interface Viewer {
   sees: Sees | undefined;
   isOperator: boolean;
 }
-type Lacks = NonNullable<DevicePage['lacks']>;
+type Lacks = DevicePage['lacks'];
 
 /** Joins what the site knows of its devices: the replicated live state, the accounts, the labels and the store's imported history. */
 export class DeviceView {
@@ -33,7 +34,7 @@ export class DeviceView {
 
   /**
    * The devices of one site, or else of all, that a user may see, unsorted. With `names` it costs only those, and also finds replaced
-   * sensors. Throws SETTINGS_NOT_LOADED if the query selects by labels that this gateway lacks.
+   * sensors. Throws SETTINGS_NOT_LOADED if the query selects by labels that this gateway lacks, and SITE_NOT_FOUND.
    */
   async rows(
     query: DeviceQuery,
@@ -73,6 +74,10 @@ export class DeviceView {
     for (const device of history.keys())
       if (names?.includes(device) !== false && !isProbe(device) && devices.standingOf(device, undefined) === 'listed')
         add({ site: config.site, device, isMute: true });
+    if (!isOwn && !names && rows.length === 0)
+      throw new LatticeError('SITE_NOT_FOUND', `No device publishes here under the site name ${site}.`, {
+        remedy: '`lattice device list` names the bridged sites, and `lattice hub sites` those of a hub.',
+      });
     if (isOwn && !names) this.#parents = parents;
     // A hub whose own will says that it is offline needs attention like any device.
     for (const row of rows)

@@ -12,10 +12,11 @@ import {
 import { hasDigest } from '../../../core/inputs/sources.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { INPUTS } from '../../../core/operations/inputs.ts';
+import type { Clock } from '../../../core/time/index.ts';
 import { auditedRequest, type Route, router, writeBack } from '../../api/index.ts';
 import { inputProblems } from '../../devices/registry/index.ts';
 import { watchOffDelays } from '../../pipeline/ingest/index.ts';
-import { type Feature, type Site, trialName } from '../../wiring/index.ts';
+import { type Feature, type Running, type Site, trialName } from '../../wiring/index.ts';
 import { withoutInvalid } from '../metrics/invalid-values.ts';
 import { SiteInputs } from './site-inputs.ts';
 
@@ -23,7 +24,7 @@ import { SiteInputs } from './site-inputs.ts';
  * Manages the rules for reading other programs' MQTT topics, decodes sample messages without storing them, and reports the faults that
  * devices declare for their own inputs.
  */
-export const inputs: Feature = {
+export const inputs: Feature<Running & { inputs: SiteInputs }> = {
   name: 'inputs',
   start(site) {
     const { config, clock, declarations, liveDeclarations, broker, readings, devices, owns } = site;
@@ -43,8 +44,10 @@ export const inputs: Feature = {
         if (!isStored || readings.fault !== undefined) readings.intake.live.takeOwn(topic);
       },
     });
+    const inputs = siteInputs(site);
     return {
-      routes: (app) => serve(router(app), site),
+      inputs,
+      routes: (app) => serve(router(app), site, inputs),
       findings: () =>
         [...readings.live.registry.devices()].flatMap((live) => {
           if (live.meta?.inputs === undefined || !owns(live.shard)) return [];
@@ -59,11 +62,12 @@ export const inputs: Feature = {
   },
 };
 
-function serve(route: Route, site: Site): void {
-  const { clock, decoding, declarations, admin } = site;
+const trialAt = (clock: Clock) => ({ receivedMs: Math.round(clock.wallMs()), isTrial: true });
+
+function siteInputs(site: Site): SiteInputs {
+  const { clock, decoding } = site;
   const config = site.config.inputs;
-  const trial = () => ({ receivedMs: Math.round(clock.wallMs()), isTrial: true });
-  const inputs = new SiteInputs({
+  return new SiteInputs({
     config,
     clock,
     feed: site.broker.feed,
@@ -75,11 +79,19 @@ function serve(route: Route, site: Site): void {
     explain(message, addedRules) {
       const sharedName = (device: string): string => trialName(site, device, message.account);
       const options = { ...decoding, sharedName, inputsConfig: withRules(config, addedRules) };
-      const result = explainMessage({ ...trial(), ...message, addedRules }, { ...options, inputs: site.inputs.decode });
+      const result = explainMessage(
+        { ...trialAt(clock), ...message, addedRules },
+        { ...options, inputs: site.inputs.decode },
+      );
       for (const each of result.devices) each.device = site.devices.nameOf(each.device, each.site);
       return withoutInvalid(result);
     },
   });
+}
+
+function serve(route: Route, site: Site, inputs: SiteInputs): void {
+  const { clock, decoding, declarations, admin } = site;
+  const config = site.config.inputs;
   const userOf = ({ identity }: FastifyRequest): Identity => identity as Identity;
   const auditOf =
     (request: FastifyRequest) =>
@@ -112,7 +124,7 @@ function serve(route: Route, site: Site): void {
   route(DEVICES.storedName, ({ query: q }) => ({ device: site.devices.nameOf(trialName(site, q.device, q.account)) }));
   route(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
     const inputsConfig = withRules(config, site.readings.intake.addedRules);
-    const message = { topic, payload: Buffer.from(payloadBase64, 'base64'), account: '', ...trial() };
+    const message = { topic, payload: Buffer.from(payloadBase64, 'base64'), account: '', ...trialAt(clock) };
     const inputs = createInputs(inputsConfig, declarations);
     return withoutInvalid(explainMessage(message, { ...decoding, inputsConfig, inputs }));
   });

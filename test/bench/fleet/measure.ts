@@ -102,13 +102,18 @@ export async function measure(side: Side, run: Run, folder: string, isDrained: b
   }
 }
 
-/** Sends a first reading of each device and runs `prepare`. Resolves with a time after those readings. */
-async function prepared({ ports, username, password }: Side, { devices, prepare }: Run): Promise<number> {
+/** Sends a first reading of each device. */
+export async function reportOnce({ ports, username, password }: Side, devices: number): Promise<void> {
   const client = await connectAsync(`mqtt://127.0.0.1:${ports[0]}`, { username, password });
   const payload = JSON.stringify({ temperature: 20, humidity: 50, pressure: 1_000 });
   const topics = Array.from({ length: devices }, (_, number) => meshTopic(SITE, `d${number}`, 'state'));
   await Promise.all(topics.map((topic) => client.publishAsync(topic, payload, { qos: 1 })));
   await client.endAsync();
+}
+
+/** Runs `prepare` once each device has reported. Resolves with a time after those readings. */
+async function prepared(side: Side, { devices, prepare }: Run): Promise<number> {
+  await reportOnce(side, devices);
   await prepare?.();
   return Math.floor(clock.wallMs());
 }

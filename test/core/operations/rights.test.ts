@@ -65,6 +65,7 @@ GET /jobs reader console
 POST /jobs/:name/run operator console job.run
 GET /devices reader console
 GET /device-list reader console
+GET /device-details reader console
 GET /device-names reader console
 GET /devices/:site/:device reader console
 POST /devices/:site/:device admin console device.add

@@ -10,6 +10,17 @@ let site: TestSite;
 const page = (query: object = {}, account = site.node.endpoints) => callGateways(account, DEVICES.page, { query });
 const names = async (query: object): Promise<string> => (await page(query)).devices.map(({ device }) => device).join();
 
+async function writeToStore(device: string): Promise<void> {
+  const { store, ...account } = site.node.endpoints;
+  const body = Buffer.from(`reading,site=home,device=${device} level=3 ${site.clock.wallMs() - 60_000}`);
+  const written = await gatewayRequest(`${store.url}/write?db=${store.db}&precision=ms`, {
+    account,
+    method: 'POST',
+    body,
+  });
+  expect(written.status).toBe(204);
+}
+
 beforeAll(async () => {
   site = await TestSite.start();
   const { node } = site;
@@ -17,14 +28,7 @@ beforeAll(async () => {
   await addDevices(node, { t10: { location: 'Barn' }, t2: { area: 'Shed' }, 'zb.door': {}, gone: {} });
   await node.cli('device set t10 --label Apples --attribute type=freezer');
   await node.cli('device remove gone --yes');
-  const { store, ...account } = node.endpoints;
-  const body = Buffer.from(`reading,site=home,device=archive level=3 ${site.clock.wallMs() - 60_000}`);
-  const written = await gatewayRequest(`${store.url}/write?db=${store.db}&precision=ms`, {
-    account,
-    method: 'POST',
-    body,
-  });
-  expect(written.status).toBe(204);
+  await writeToStore('archive');
 });
 afterAll(() => site.destroy());
 
@@ -69,9 +73,20 @@ it('links each page of GET /devices to the next', async () => {
   expect(listed.join()).toBe(await names({}));
 });
 
+it('finds a device by its label, and says that no alert watches imported values or a direct write beside live ones', async () => {
+  const details = (name: string) => callGateways(site.node.endpoints, DEVICES.details, { query: { name } });
+  expect(await details('Apples')).toMatchObject({ device: { device: 't10' }, isUnwatched: false });
+  expect(await details('archive')).toMatchObject({ isUnwatched: true });
+  await writeToStore('t2');
+  expect(await details('t2')).toMatchObject({ device: { state: 'online' }, isUnwatched: true });
+  await expect(details('gone')).rejects.toMatchObject({ code: 'ACCOUNT_NOT_FOUND' });
+});
+
 it("lists only a user's own devices", async () => {
   const { password } = await site.node.json('user add ada --role reader --location Barn');
   const ada = { ...site.node.endpoints, username: 'ada', password };
   await eventually(async () => expect(await page({}, ada)).toMatchObject({ total: 1, devices: [{ device: 't10' }] }));
   expect(await page({ names: 't2,spare,archive' }, ada)).toMatchObject({ total: 0, devices: [] });
+  const hidden = callGateways(ada, DEVICES.details, { query: { name: 't2' } });
+  await expect(hidden).rejects.toMatchObject({ code: 'ACCOUNT_NOT_FOUND' });
 });
