@@ -6,6 +6,7 @@ import {
   secretsSchema,
   storeChoiceSchema,
 } from '../core/local-mesh/index.ts';
+import { nodeViewSchema } from '../core/operations/nodes.ts';
 import { openTokenSchema } from '../core/operations/tokens.ts';
 import { floatingSchema } from './floating-setting.ts';
 import { nodeSchema } from './roster.ts';
@@ -90,27 +91,7 @@ export const openTokensSchema = z.array(openTokenSchema);
 
 export const removeRequestSchema = z.object({ names: z.array(z.string()).min(1), force: z.boolean() });
 
-const mismatchSchema = z.enum(['older', 'later']);
-export type Mismatch = z.infer<typeof mismatchSchema>;
-
-const nodeViewSchema = z.object({
-  name: z.string(),
-  hostname: z.string(),
-  address: z.string(),
-  roles: z.array(z.string()),
-  online: z.boolean(),
-  version: z.string().optional(),
-  /** Set if the node runs, but with another protocol version than the one that responds. It is not `online` then. */
-  mismatch: mismatchSchema.optional(),
-  /** A hash of the site-wide settings, to detect nodes whose settings differ. */
-  settingsHash: z.string().optional(),
-  keyState: z.string().optional(),
-  raft: z.enum(['leader', 'voter', 'learner']).optional(),
-  history: z.enum(['complete', 'copying']).optional(),
-  holdsFloatingAddress: z.boolean().optional(),
-  /** The nodes that cannot reach this one although it runs. */
-  unreachableFrom: z.array(z.string()).optional(),
-});
 export type NodeView = z.infer<typeof nodeViewSchema>;
+export type Mismatch = NonNullable<NodeView['mismatch']>;
 export const nodeListSchema = z.object({ nodes: z.array(nodeViewSchema), floatingAddress: z.string().optional() });
 export const removeResponseSchema = nodeListSchema.extend({ risks: z.array(z.string()) });

@@ -1,7 +1,7 @@
 export { auditEntry, ENTRY_HEADER, entryHeaders } from './audit-entry.ts';
 export { type Call, callGateways, findAtGateways, openAtGateways, send } from './client.ts';
 export { neverSent, tryGateways } from './failover.ts';
-export { type Input, type Operation, type Output, objectOf, operation, type PathParams } from './operation.ts';
+export { type Input, type Operation, type Output, operation, type PathParams } from './operation.ts';
 export { gatewayRequest } from './request.ts';
 export { errorOf, errorSchema, readResponse } from './responses.ts';
 export { checkVersion, siteRequest } from './site-request.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import type { ScopeRule } from '../auth/index.ts';
 
 type Method = 'GET' | 'POST' | 'PUT' | 'DELETE';
@@ -33,6 +33,10 @@ interface Details {
   body?: z.ZodType;
   /** The largest request body, in bytes. Default: 64 KiB. */
   bodyLimit?: number;
+  /**
+   * The handler's result must have this type, and clients parse with it, which drops the fields that it omits. Declare a value that may be
+   * any JSON with `anyJson`, and name a shape that several operations share with `.meta({ id })`. Default: the response is `{}`.
+   */
   response?: z.ZodType;
   /** The media type of a response that is not JSON. */
   responseType?: string;
@@ -73,6 +77,3 @@ export function operation<Name extends `${Method} /${string}`, const Given exten
   const access = isRead ? 'reader' : 'operator';
   return { name, method, path, summary, access, isIdempotent: isRead, ...(details as Given) };
 }
-
-/** The schema of a response that has a TypeScript type only. Clients check that it is an object, but not its fields. */
-export const objectOf = <Type>() => z.looseObject({}) as unknown as z.ZodType<Type>;

@@ -2,17 +2,28 @@ import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import type { Revocable } from './tokens.ts';
 
+export const nodeViewSchema = z.object({
+  name: z.string(),
+  hostname: z.string(),
+  address: z.string(),
+  roles: z.array(z.string()),
+  online: z.boolean(),
+  version: z.string().optional(),
+  /** Set if the node runs, but with another protocol version than the one that responds. It is not `online` then. */
+  mismatch: z.enum(['older', 'later']).optional(),
+  /** A hash of the site-wide settings, to detect nodes whose settings differ. */
+  settingsHash: z.string().optional(),
+  keyState: z.string().optional(),
+  raft: z.enum(['leader', 'voter', 'learner']).optional(),
+  history: z.enum(['complete', 'copying']).optional(),
+  holdsFloatingAddress: z.boolean().optional(),
+  /** The nodes that cannot reach this one although it runs. */
+  unreachableFrom: z.array(z.string()).optional(),
+});
+
 const texts = z.array(z.string());
 const nodeListSchema = z.object({
-  nodes: z.array(
-    z.object({
-      name: z.string(),
-      hostname: z.string(),
-      address: z.string(),
-      online: z.boolean(),
-      history: z.string().optional(),
-    }),
-  ),
+  nodes: z.array(nodeViewSchema),
   own: z.string().describe('The node that responded.'),
   isLoopback: z.boolean().describe('That node listens only on loopback, so no other machine can join it.'),
   hasFloatingAddress: z.boolean(),

@@ -6,6 +6,7 @@ import { freePortBase } from '../free-port.ts';
 import { TestMesh } from '../mesh.ts';
 import { TestCommand } from './command.ts';
 import { TestDisk } from './disk.ts';
+import './responses.ts';
 import { runningNodes } from './threads.ts';
 
 /** `lattice serve` in the test's process, with real ports and files. It follows the TestClock if one is installed. */
