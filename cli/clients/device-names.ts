@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { LatticeError } from '../../core/errors/index.ts';
-import { callGateways, type Input } from '../../core/gateway-client/index.ts';
+import { callGateways, type Input, raceGateways } from '../../core/gateway-client/index.ts';
 import { gatewayWarnings } from '../../core/gateway-client/warnings.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
@@ -8,15 +8,9 @@ import { EDITS } from '../../core/operations/edits.ts';
 import { QUICK_READ } from '../../core/operations/gateway.ts';
 import { USES } from '../../core/operations/uses.ts';
 
-/** The edit log of the first gateway that responds; undefined if none does. */
-export function listedEdits(endpoints: Endpoints) {
-  const requests = endpoints.gateways.map((at) => callGateways(endpoints, EDITS.list, { at }));
-  return Promise.any(requests).catch(() => undefined);
-}
-
 /** The present names of renamed devices, by their original names. Empty if no gateway responds. */
 export async function renamedDevices(endpoints: Endpoints): Promise<Map<string, string>> {
-  return new Map((await listedEdits(endpoints))?.renamed);
+  return new Map((await raceGateways(endpoints, EDITS.list))?.renamed);
 }
 
 /**
@@ -58,9 +52,7 @@ export async function ownName(
  * also works when the gateways are down.
  */
 export async function warnOfUses({ data }: { data: string }, query: Input<typeof USES.find, 'query'>): Promise<void> {
-  const endpoints = loadEndpoints(resolve(data));
-  const requests = endpoints.gateways.map((at) => callGateways(endpoints, USES.find, { at, query, ...QUICK_READ }));
-  const found = await Promise.any(requests).catch(() => undefined);
+  const found = await raceGateways(loadEndpoints(resolve(data)), USES.find, { query, ...QUICK_READ });
   if (found?.warning) gatewayWarnings.report?.(found.warning);
 }
 

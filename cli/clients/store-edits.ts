@@ -1,5 +1,5 @@
 import { printWarning } from '../../core/data-files/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
+import { raceGateways } from '../../core/gateway-client/index.ts';
 import { applyEdits, msOf, ofRollup } from '../../core/history/index.ts';
 import { lineEditor, parseEditLog } from '../../core/imports/edited.ts';
 import type { Select } from '../../core/imports/stored-times.ts';
@@ -8,7 +8,6 @@ import { DEVICES } from '../../core/operations/devices.ts';
 import { EDITS } from '../../core/operations/edits.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../core/protocol/index.ts';
 import { bucketStart, systemClock as clock, delay } from '../../core/time/index.ts';
-import { listedEdits } from './device-names.ts';
 
 /**
  * How often to reload the site's edits (deletions and renames) while copying points. It must be shorter than the gateways' delay before
@@ -18,8 +17,7 @@ const REFRESH_MS = 250;
 
 /** Fetches the site's log of data deletions and device renames, oldest first. Undefined if no gateway responds. */
 async function editLog(endpoints: Endpoints) {
-  const requests = endpoints.gateways.map((at) => callGateways(endpoints, EDITS.log, { at }));
-  const log = await Promise.any(requests).catch(() => undefined);
+  const log = await raceGateways(endpoints, EDITS.log);
   return log && parseEditLog(log);
 }
 
@@ -76,7 +74,7 @@ export async function copyEditor(endpoints: Endpoints, isFormer = false, newestM
 /** Waits until the site has no data edit, such as a deletion or a device rename, in progress. */
 export async function awaitEdits(endpoints: Endpoints): Promise<void> {
   for (let isFirst = true; ; isFirst = false) {
-    const running = (await listedEdits(endpoints))?.edits.find(({ state }) => state === 'running');
+    const running = (await raceGateways(endpoints, EDITS.list))?.edits.find(({ state }) => state === 'running');
     if (running === undefined) return;
     if (isFirst) printWarning(`waiting for an edit to finish: ${running.summary}`);
     await delay(clock, REFRESH_MS);
@@ -84,11 +82,11 @@ export async function awaitEdits(endpoints: Endpoints): Promise<void> {
 }
 
 export async function importEditor(endpoints: Endpoints, moved = new Map<string, Set<string>>(), select?: Select) {
-  const { edits = [], renamed = [] } = (await listedEdits(endpoints)) ?? {};
+  const { edits = [], renamed = [] } = (await raceGateways(endpoints, EDITS.list)) ?? {};
   const log = (edits[0] ?? renamed[0]) && (await editLog(endpoints));
-  const named = endpoints.gateways.map((at) => callGateways(endpoints, DEVICES.matching, { at, query: {} }));
+  const named = raceGateways(endpoints, DEVICES.matching, { query: {} });
   const stored = select?.(`SHOW TAG VALUES FROM "reading" WITH KEY = "device" WHERE "site" = '${endpoints.site}'`);
-  const [live, all] = await Promise.all([Promise.any(named).catch(() => undefined), stored?.catch(() => undefined)]);
+  const [live, all] = await Promise.all([named, stored?.catch(() => undefined)]);
   const devices = [...(live?.devices ?? []), ...(all?.values.map(([, name]) => String(name)) ?? [])];
   return lineEditor({ site: endpoints.site, edits, renamed, log, devices }, moved, printWarning);
 }

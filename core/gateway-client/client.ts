@@ -47,6 +47,11 @@ export async function findAtGateways<Op extends Operation>(account: Account, op:
   return data as Output<Op, 'response'> | undefined;
 }
 
+/** Asks all gateways at once, for a read that a command can do without. Resolves with the first response, or undefined if all fail. */
+export function raceGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}) {
+  return Promise.any(account.gateways.map((at) => callGateways(account, op, { ...call, at }))).catch(() => undefined);
+}
+
 /** Like callGateways, but resolves with the raw response, to be read as a stream. */
 export function openAtGateways<Op extends Operation>(account: Account, op: Op, call: Call<Op> = {}): Promise<Response> {
   return tryGateways(call.at ? [call.at] : account.gateways, op.isIdempotent, async (gateway) => {

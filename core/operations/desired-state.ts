@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { operation } from '../gateway-client/index.ts';
 import { whereSchema } from '../protocol/devices/device-labels.ts';
 import { requestSchema, SHADOW_BYTES_MAX, shadowDocumentSchema } from '../protocol/shadow/document.ts';
+import { deviceFilterSchema } from './device-view.ts';
 import { meshName, ofDevice } from './devices.ts';
 
 /** The most devices in one configuration change, over all sites. */
@@ -19,6 +20,10 @@ const change = { ...ofShadow, audit: 'fleet.desired.set', isSelfAudited: true, b
 
 export const SHADOWS = {
   get: operation('GET /devices/:site/:device/shadow', 'Get a device shadow.', ofShadow),
+  listMatching: operation('GET /shadows', "Get the shadows of this site's devices that a selector matches.", {
+    query: deviceFilterSchema.pick({ where: true }),
+    response: z.array(z.object({ device: z.string(), shadow: shadowDocumentSchema.nullable() })),
+  }),
   update: operation('POST /devices/:site/:device/shadow', 'Update `state.desired`.', {
     ...change,
     body: requestSchema,

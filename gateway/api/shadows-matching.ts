@@ -4,16 +4,23 @@ import { CHANGE_DEVICES_MAX, SHADOWS } from '../../core/operations/desired-state
 import { parseShadowRequest } from '../../core/protocol/index.ts';
 import { router } from './router.ts';
 import type { ApiOptions } from './server.ts';
-import { assertReadsCalibration } from './shadow-calibration.ts';
+import { assertReadsCalibration, withWarning } from './shadow-calibration.ts';
 
 /** A batch's audit entry, of at most 64 KiB, has the name and the settings of each device. */
 const SETTINGS_BYTES_MAX = 48 * 1_024;
 
-/** Changes the shadows of the devices that a selector matches, a transaction for each batch. Repeating a request is harmless. */
+/** Reads or changes the shadows that a selector matches. A change takes a transaction for each batch. Repeating a request is harmless. */
 export function matchingShadowsRoute(
   app: FastifyInstance,
   { fleet, shadows, matching, device: entryOf }: ApiOptions,
 ): void {
+  router(app)(SHADOWS.listMatching, async ({ query: { where = [] } }) => {
+    const { site, devices } = await matching(where);
+    return devices.map((device) => {
+      const found = shadows.get(site, device);
+      return { device, shadow: found ? withWarning(found, device, entryOf(site, device)) : null };
+    });
+  });
   router(app)(SHADOWS.updateMatching, async ({ body: { where, state, dryRun }, user }) => {
     parseShadowRequest({ state });
     const { site, devices } = await matching(where);

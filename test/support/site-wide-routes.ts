@@ -21,6 +21,7 @@ export const SITE_WIDE = {
     'POST /devices/:site/:device/trace',
     'GET /devices/:site/:device/setup',
     'GET /devices/:site/:device/shadow',
+    'GET /shadows',
     'GET /v1/fleet/desired/:site/:device',
     'GET /v1/fleet/status',
     'GET /unknown-units',

@@ -1,5 +1,4 @@
 import { resolve } from 'node:path';
-import { z } from 'zod';
 import { io } from '../../../core/command/io.ts';
 import { count, oneLine, table } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
@@ -15,13 +14,6 @@ interface Options {
   data: string;
   json: boolean;
 }
-
-const outcomeSchema = z.object({
-  stored: z.number().default(0),
-  refused: z.array(z.object({ id: z.number(), reason: z.string() })).default([]),
-  withoutStore: z.number().default(0),
-  discarded: z.number().default(0),
-});
 
 export async function listDeadLetters({ data, json, limit }: Options & { limit: number }): Promise<number> {
   const endpoints = loadEndpoints(resolve(data));
@@ -67,11 +59,9 @@ export async function actOnDeadLetters(
   const responses = await askEach(gateways, (at) =>
     callGateways(endpoints, DELIVERY[act], { at, body: { ids: chosen.get(at.id) ?? [] } }),
   );
-  for (const [gateway, answer] of responses) {
-    const outcome = outcomeSchema.parse(answer);
-    sum.stored += outcome.stored;
-    sum.withoutStore += outcome.withoutStore;
-    sum.discarded += outcome.discarded;
+  for (const [gateway, response] of responses) {
+    const outcome = { stored: 0, refused: [], withoutStore: 0, discarded: 0, ...response };
+    for (const key of ['stored', 'withoutStore', 'discarded'] as const) sum[key] += outcome[key];
     sum.refused.push(...outcome.refused.map(({ id, reason }) => ({ id: `${gateway}/${id}`, reason })));
   }
   if (json) printJson(sum);

@@ -1,7 +1,6 @@
 import { count, printResult } from '../../../core/command/output.ts';
-import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
-import type { ShadowDocument } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { selectedAmong } from '../../clients/selection.ts';
 import { type ShadowOptions, shadowLines, updateOf } from './shadow.ts';
@@ -15,14 +14,8 @@ function select({ data, site, where = [] }: Options, pattern: string | undefined
 
 /** Exit code 1 if a shadow is missing or has a conflict. */
 export async function getSelected(options: Options, pattern: string | undefined): Promise<number> {
-  const { site, devices } = await select(options, pattern);
-  const all: { device: string; shadow: ShadowDocument | null }[] = [];
-  const unlessMissing = (error: unknown) => (codeOf(error) === 'SHADOW_UNKNOWN' ? null : Promise.reject(error));
-  for (const device of devices)
-    all.push({
-      device,
-      shadow: await callSite(options, SHADOWS.get, { params: { site, device } }).catch(unlessMissing),
-    });
+  const { terms: where } = await select(options, pattern);
+  const all = await callSite(options, SHADOWS.listMatching, { query: { where } });
   const texts = all.map(({ device, shadow }) =>
     [device, ...(shadow ? shadowLines(shadow) : ['No shadow.'])].join('\n'),
   );

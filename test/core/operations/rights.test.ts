@@ -130,6 +130,7 @@ GET /devices/:site/:device/rejections reader console
 POST /devices/:site/:device/trace reader
 GET /devices/:site/:device/shadow reader console
 POST /devices/:site/:device/shadow operator console fleet.desired.set
+GET /shadows reader
 POST /shadows operator console fleet.desired.set
 POST /devices/:site/:device/shadow/settle operator console fleet.desired.set
 POST /v1/fleet/changes operator fleet.desired.set
