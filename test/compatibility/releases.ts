@@ -18,7 +18,7 @@ export const RELEASES: Record<string, string> = {
 };
 
 export type Archive =
-  `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop' | 'aged' | 'snapshot' | 'snapshot-encrypted' | 'barn' | 'barn-hub' | 'trial' | 'fleet'}.tar.gz`;
+  `${'data' | 'serve' | 'serve-encrypted' | 'features' | 'copies' | 'hub' | 'shop' | 'aged' | 'snapshot' | 'snapshot-encrypted' | 'barn' | 'barn-hub' | 'trial' | 'fleet' | 'hand-written'}.tar.gz`;
 type Fixture =
   | Archive
   | 'config'
