@@ -35,9 +35,8 @@ const BALANCER_MS = 360_000;
 interface Part {
   stop(): Promise<void>;
   broker?: Broker;
-  agreement?: Consensus | undefined;
-  switches?: GatewayService['switches'];
-  requestAudit?: GatewayService['requestAudit'];
+  services?: GatewayService['services'];
+  features?: GatewayService['features'];
 }
 
 /** Runs this node's parts: its broker, gateway, store and console. Each part's code is imported when it first starts. */
@@ -70,12 +69,12 @@ export class Parts {
 
   /** The gateway's consensus service (Raft, etcd or ZooKeeper). Undefined if the node has no gateway, or while that restarts. */
   get agreement(): Consensus | undefined {
-    return this.#running.get('gateway')?.agreement;
+    return this.#running.get('gateway')?.services?.cluster.agreement;
   }
 
   /** Undefined if the node has no gateway, or while that restarts. */
-  get requestAudit(): Part['requestAudit'] {
-    return this.#running.get('gateway')?.requestAudit;
+  get requestAudit(): GatewayService['services']['requestAudit'] | undefined {
+    return this.#running.get('gateway')?.services?.requestAudit;
   }
 
   /** Undefined if the node has no broker, or while that starts or restarts. */
@@ -116,7 +115,7 @@ export class Parts {
     // A broker with a disk fault stops learning of its peers' health, so ask the other nodes directly in that case.
     const hasAlternative = broker.hasDiskFault() ? await this.isPeerHealthy() : broker.hasAlternative();
     if (hasAlternative || broker !== this.broker) return false;
-    this.#running.get('gateway')?.switches?.suspend();
+    this.#running.get('gateway')?.features?.get('switches')?.suspend();
     this.#resumeLater();
     return true;
   }
@@ -128,7 +127,7 @@ export class Parts {
       // switch could be left on with no way to turn it off.
       const canRunAlone = this.broker?.isWatchingAlone() && clock.monotonicMs() >= this.#mayDropUntilMs;
       if (!canRunAlone && (await this.#suspendIfStranded())) return;
-      this.#running.get('gateway')?.switches?.resume();
+      this.#running.get('gateway')?.features?.get('switches')?.resume();
     });
   }
 

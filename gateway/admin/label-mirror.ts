@@ -17,7 +17,7 @@ export class LabelMirror {
   isLoaded = false;
   /** Whether the labels are current, or at least restored from the saved copy. */
   isKnown = false;
-  readonly #deps: () => FollowDeps;
+  readonly #deps: FollowDeps;
   readonly #labels = new Map<string, DeviceLabel>();
   readonly #limitsMs = new Map<string, number>();
   readonly #attributes = new Map<string, Attributes>();
@@ -28,7 +28,7 @@ export class LabelMirror {
   /** Every change after the revision `from`, up to `to`. */
   #recent = { from: 0, to: -1, changes: [] as [revision: number, device: string][] };
 
-  constructor(deps: () => FollowDeps) {
+  constructor(deps: FollowDeps) {
     this.#deps = deps;
   }
 
@@ -78,7 +78,7 @@ export class LabelMirror {
    * Throws SETTINGS_NOT_LOADED if the mirror is known to be behind, or has no labels at all.
    */
   async catchUp(): Promise<void> {
-    const deps = this.#deps();
+    const deps = this.#deps;
     const [, head] = await Promise.all([
       this.load(),
       deps.group.range({ key: HEAD_KEY }, { timeoutMs: QUORUM_WAIT_MS }).catch(() => undefined),
@@ -95,7 +95,7 @@ export class LabelMirror {
   }
 
   async #run(onAttempt: () => void): Promise<void> {
-    const deps = this.#deps();
+    const deps = this.#deps;
     const apply = ({ records, changed }: Followed): void => {
       this.isKnown = true;
       for (const key of changed) {

@@ -13,16 +13,28 @@ import {
   parseShardTopic,
 } from '../../core/protocol/index.ts';
 import { GatewayTopics } from '../clock-sync/time-topics.ts';
-import { brokersOf } from '../config.ts';
+import { brokersOf, type GatewayConfig, otherSitesOf } from '../config.ts';
 import { FeedClient } from '../pipeline/feed/index.ts';
 import { MeshClient } from '../pipeline/ingest/index.ts';
-import type { Site } from './site.ts';
+import type { ClockService } from '../clock-sync/index.ts';
+import type { GatewayDeps } from './deps.ts';
+import type { Readings } from './readings.ts';
+import type { ShardParts } from './shards.ts';
+import type { Logger } from 'pino';
 
 /**
  * The topic kinds whose messages the gateway fetches from the brokers' journals (the feed). They arrive by MQTT subscription only if they
  * were journaled in format 1.
  */
 const FED_KINDS = new Set(['state', 'backfill', 'gap', 'linkgap']);
+
+/** The parts that handle incoming messages. */
+interface Subscribers {
+  fleet: { take(topic: string, payload: Uint8Array): Promise<void> | undefined };
+  readings: Readings;
+  shards: ShardParts;
+  time: ClockService;
+}
 
 /** The gateway's MQTT session with one of the site's brokers. It passes each incoming message to the part that handles it. */
 export class BrokerSession {
@@ -34,15 +46,16 @@ export class BrokerSession {
   /** The audit notices that no gateway has cleared yet, by topic. */
   readonly notices = new Map<string, AuditNotice>();
   onNotice = (): void => {};
-  readonly #site: Site;
+  #subscribers: Subscribers | undefined;
+  readonly #log: Logger;
   readonly #noticePrefix: string;
   readonly #timeTopic: string;
 
-  constructor(site: Site) {
-    const { config, deps } = site;
+  constructor(config: GatewayConfig, deps: GatewayDeps) {
+    const syncTopics = otherSitesOf(config).map(({ site }) => meshTopic(config.site, site, 'sync'));
     const publish = (topic: string, payload: string | Uint8Array): Promise<void> =>
       this.client.publish(topic, payload, { qos: 0, retain: false });
-    this.#site = site;
+    this.#log = deps.log;
     this.#noticePrefix = auditNoticeTopic(config.site, '');
     this.#timeTopic = meshTopic(config.site, config.id, 'time');
     this.topics = new GatewayTopics({ isUp: () => this.client.isUp, publish });
@@ -60,27 +73,31 @@ export class BrokerSession {
       password: loginPassword(config.siteKey, 'gateway', config.id),
       shards: [],
       onSubscribed: (shards) => {
-        site.shards.service.subscribed(shards);
-        site.readings.feed.restart();
+        this.#subscribers?.shards.service.subscribed(shards);
+        this.#subscribers?.readings.feed.restart();
       },
       onClosed: () => this.feed.disconnected(),
-      filters: [HOME_ASSISTANT_STATUS_TOPIC, this.#timeTopic, `${this.#noticePrefix}+`, ...site.fleet.topics],
-      take: (topic, payload) => this.#take(topic, payload),
+      filters: [HOME_ASSISTANT_STATUS_TOPIC, this.#timeTopic, `${this.#noticePrefix}+`, ...syncTopics],
+      take: (topic, payload) => this.#subscribers && this.#take(this.#subscribers, topic, payload),
     });
+  }
+
+  /** Connects. Until then, nothing arrives, and publishes are refused. */
+  start(subscribers: Subscribers): void {
+    this.#subscribers = subscribers;
+    this.client.start();
   }
 
   /** Rejects while the broker is unreachable. */
   readonly publish = async (topic: string, payload: string, retain = false, qos: 0 | 1 = 1): Promise<void> => {
     const isUnwanted = qos === 0 && !retain && this.client.localFeed?.hasSubscribers(topic) === false;
     // While the disk fails, alerts are published at QoS 0. At QoS 1, the broker would hold them until it can write its journal.
-    const skipsJournal = this.#site.readings.isDiskUnwritable && topic.startsWith(ALERT_TOPIC_PREFIX);
+    const skipsJournal = this.#subscribers?.readings.isDiskUnwritable && topic.startsWith(ALERT_TOPIC_PREFIX);
     if (!isUnwanted) await this.client.publish(topic, payload, { qos: skipsJournal ? 0 : qos, retain });
   };
 
   /** Publishes at QoS 0, and ignores a failure. */
-  send(topic: string, payload: Buffer): void {
-    this.topics.publish(topic, payload);
-  }
+  readonly send = (topic: string, payload: Buffer): void => void this.topics.publish(topic, payload);
 
   /** Whether a topic has a subscriber or a retained message. Always true if the broker runs in another process. */
   isInUse(topic: string): boolean {
@@ -88,13 +105,13 @@ export class BrokerSession {
     return localFeed === undefined || localFeed.hasSubscribers(topic) || localFeed.hasRetained(topic);
   }
 
-  #take(topic: string, payload: Uint8Array): Promise<void> | undefined {
-    const { fleet, readings } = this.#site;
+  #take(subscribers: Subscribers, topic: string, payload: Uint8Array): Promise<void> | undefined {
+    const { fleet, readings } = subscribers;
     if (topic === FEED_RESPONSE_TOPIC) this.feed.deliver(payload);
     else if (topic === this.#timeTopic) this.topics.deliver(topic, payload);
     else if (topic.startsWith(this.#noticePrefix)) this.#takeNotice(topic, payload);
     else if (topic !== HOME_ASSISTANT_STATUS_TOPIC)
-      return fleet.take(topic, payload) ?? this.#takeOfShard(topic, payload);
+      return fleet.take(topic, payload) ?? this.#takeOfShard(subscribers, topic, payload);
     else if (Buffer.from(payload).toString('utf8') === 'online') readings.live.discovery.announceAll();
     else readings.live.discovery.retainStates();
     return undefined;
@@ -107,21 +124,20 @@ export class BrokerSession {
     this.onNotice();
   }
 
-  #takeOfShard(topic: string, payload: Uint8Array): Promise<void> | undefined {
-    const { readings, shards, cluster, owns, log } = this.#site;
+  #takeOfShard({ readings, shards, time }: Subscribers, topic: string, payload: Uint8Array): Promise<void> | undefined {
     const { intake } = readings;
     const of = parseShardTopic(topic);
     if (of === undefined) return undefined;
     if (FED_KINDS.has(parseMeshTopic(of.topic)?.kind ?? '')) {
       return shards.mirrored.has(of.shard) ? undefined : intake.take(topic, payload);
     }
-    if (!owns(of.shard)) return undefined;
-    const answer = cluster.time.answer(topic, payload);
+    if (!shards.owns(of.shard)) return undefined;
+    const answer = time.answer(topic, payload);
     // Publishes the time response without a retry, since a device that gets none asks again.
     if (answer !== undefined) this.send(answer.topic, Buffer.from(answer.payload));
     // A health report refused by a full buffer is dropped without closing the connection; the next follows in seconds.
     return intake.take(topic, payload).catch((error: unknown) => {
-      log.debug({ code: codeOf(error), topic }, 'failed to buffer a report');
+      this.#log.debug({ code: codeOf(error), topic }, 'failed to buffer a report');
     });
   }
 }

@@ -3,7 +3,11 @@ import { repeat, type Timer } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { BufferHold, type GatewayProgress, PROGRESS_FILE, ProgressSaver } from '../pipeline/checkpoint/index.ts';
 import { PACES } from './paces.ts';
-import type { Readings, ReadingsOptions } from './readings.ts';
+import type { ReadingsOptions } from './readings-options.ts';
+import type { RecordBuffer } from '../pipeline/buffer/index.ts';
+import type { Intake } from '../pipeline/ingest/index.ts';
+import type { Replicator } from '../pipeline/replication/index.ts';
+import type { ReadingStream } from '../pipeline/stream.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
 /** With fewer new records than this, a checkpoint is saved only at this interval, since a restart replays them quickly anyway. */
@@ -11,27 +15,37 @@ const QUIET = { records: 5_000, intervalMs: 60_000 };
 
 export const progressFileOf = ({ dataDir }: GatewayConfig): string => join(dataDir, PROGRESS_FILE);
 
+interface Parts {
+  buffer: RecordBuffer;
+  intake: Intake;
+  replicator: Replicator;
+  stream: ReadingStream;
+  /** Called just before the progress is read. */
+  beforeSave: () => void;
+  hasFault: () => boolean;
+}
+
 /** Decides when to save the pipeline's progress, from which a restart resumes. */
 export class Checkpoints {
   readonly hold: BufferHold;
   readonly #options: ReadingsOptions;
-  readonly #readings: Readings;
+  readonly #parts: Parts;
   readonly #saver: ProgressSaver;
   #timer: Timer | undefined;
   #last = { atMs: 0, version: 0, position: Number.NEGATIVE_INFINITY };
 
-  constructor(options: ReadingsOptions, readings: Readings) {
+  constructor(options: ReadingsOptions, parts: Parts) {
     this.#options = options;
-    this.#readings = readings;
+    this.#parts = parts;
     const { config, buffer, deps } = options;
     this.hold = new BufferHold(join(config.dataDir, 'uplink-progress.json'), buffer, config.buffer, deps.clock);
     this.#saver = new ProgressSaver({
       ...options.deps,
       path: progressFileOf(options.config),
-      buffer: readings.buffer,
+      buffer: parts.buffer,
       hold: this.hold,
       current: () => this.#currentProgress(),
-      devices: () => readings.recovered.dedupIndex.serializeDevices(),
+      devices: () => options.recovered.dedupIndex.serializeDevices(),
       isCheckpointAhead: options.recovered.isCheckpointAhead,
     });
   }
@@ -54,20 +68,20 @@ export class Checkpoints {
     const { config, deps, buffer, recovered } = this.#options;
     const { promptMs, checkpointMs } = PACES[config.buffer.wear];
     const freesSegment =
-      buffer.segmentEnd(buffer.firstPosition) < Math.min(buffer.durablePosition, this.#readings.replicator.position);
+      buffer.segmentEnd(buffer.firstPosition) < Math.min(buffer.durablePosition, this.#parts.replicator.position);
     const isPrompt = (freesSegment && !this.hold.hasRoom) || recovered.delivery.version !== this.#last.version;
     const ageMs = deps.clock.monotonicMs() - this.#last.atMs;
-    const { intake, replicator, fault } = this.#readings;
+    const { intake, replicator, hasFault } = this.#parts;
     const isQuiet =
-      fault === undefined && replicator.isStoreUp && intake.takenPosition - this.#last.position < QUIET.records;
+      !hasFault() && replicator.isStoreUp && intake.takenPosition - this.#last.position < QUIET.records;
     const intervalMs = isQuiet ? QUIET.intervalMs : checkpointMs;
     if (ageMs >= (isPrompt ? promptMs : intervalMs)) await this.#saver.saveThrottled();
   }
 
   #currentProgress(): GatewayProgress {
-    const { recovered, feed, intake, replicator, live } = this.#readings;
-    const { dedupIndex, tally, touched, delivery } = recovered;
-    feed.settle();
+    const { intake, replicator, stream, beforeSave } = this.#parts;
+    const { dedupIndex, tally, touched, delivery } = this.#options.recovered;
+    beforeSave();
     this.#last = {
       atMs: this.#options.deps.clock.monotonicMs(),
       version: delivery.version,
@@ -81,7 +95,7 @@ export class Checkpoints {
       written: { ...tally.written },
       unnumbered: { ...tally.unnumbered },
       touched: touched.snapshot(),
-      delivery: delivery.snapshot(live.stream.position),
+      delivery: delivery.snapshot(stream.position),
     };
   }
 }

@@ -1,14 +1,14 @@
 import { sourceName } from '../../core/protocol/index.ts';
 import type { ClaimEvidence } from '../pipeline/ingest/index.ts';
+import type { Needs } from './services.ts';
 import { isUnprefixed } from './shared-names.ts';
-import type { Site } from './site.ts';
 
 /** The CRDT document that records, for each gateway, since when it can distinguish messages sent over an MQTT bridge from local ones. */
 const MARKED = { collection: 'bridges', key: 'marked-since' };
 /** A broker that runs apart from a gateway may have journaled bridged messages without a mark for this long after `noteMarkedSince`. */
 const UNMARKED_MS = 7 * 86_400_000;
 
-export function noteMarkedSince({ config: { id, machines }, clock, state: { shared, devices } }: Site): void {
+export function noteMarkedSince({ config: { id, machines }, clock, state: { shared, devices } }: Needs<'state'>): void {
   const place = { ...MARKED, leaf: `=${id}` };
   if (shared.state.leaf(place)?.value !== undefined) return;
   const newestMs = [...devices.known()].reduce((ms, { lastSeenMs = 0 }) => Math.max(ms, lastSeenMs), 0);
@@ -23,12 +23,14 @@ export function noteMarkedSince({ config: { id, machines }, clock, state: { shar
   }
 }
 
-function hasLogin({ config, authenticator }: Site, site: string, device: string): boolean {
+function hasLogin({ config, authenticator }: Needs<'authenticator'>, site: string, device: string): boolean {
   const record = site === config.site ? authenticator.directory.records.get(device) : undefined;
   return record?.role === 'device' && !record.isRemoved;
 }
 
-export function claimEvidence(own: Site): ClaimEvidence {
+export function claimEvidence(
+  own: Needs<'authenticator' | 'declarations' | 'devices' | 'state'>,
+): Required<ClaimEvidence> {
   const markedSinceMs = (login: string): number => {
     const doc = own.state.shared.state.doc(MARKED.collection, MARKED.key);
     const nodes = Object.keys(own.config.machines ?? {}).filter((id) => id.startsWith('gateway-'));

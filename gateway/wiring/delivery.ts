@@ -1,6 +1,6 @@
 import { addedRuleSchema, bySpecificity, createInputRouter, withRules } from '../../core/inputs/index.ts';
 import type { DeliveryGap, DeliveryStatus } from '../../core/protocol/index.ts';
-import { isCounted, type Readable } from '../pipeline/buffer/index.ts';
+import { isCounted, type Readable, type RecordBuffer } from '../pipeline/buffer/index.ts';
 import {
   type Choice,
   type DeadLetterStore,
@@ -9,22 +9,33 @@ import {
   type ReplayResult,
   replay,
 } from '../pipeline/dead-letters/index.ts';
-import { keyOf } from '../pipeline/ingest/index.ts';
+import { type Intake, keyOf } from '../pipeline/ingest/index.ts';
 import type { Amendment } from '../pipeline/retime/index.ts';
-import type { Readings, ReadingsOptions } from './readings.ts';
+import type { ReadingsOptions } from './readings-options.ts';
+import type { Replicator } from '../pipeline/replication/index.ts';
+import type { Checkpoints } from './checkpoints.ts';
+import type { FeedConsumer } from '../pipeline/feed/index.ts';
 import type { Unstored } from './unstored.ts';
 
 const RULES_TIMEOUT_MS = 3_000;
 
+interface Parts {
+  buffer: RecordBuffer;
+  intake: Intake;
+  replicator: Replicator;
+  checkpoints: Checkpoints;
+  feed: FeedConsumer;
+}
+
 /** Reports what became of the ingested readings, and lets an operator resolve gaps and dead letters. */
 export class Delivery {
   readonly #options: ReadingsOptions;
-  readonly #readings: Readings;
+  readonly #parts: Parts;
   readonly #unstored: Unstored;
 
-  constructor(options: ReadingsOptions, readings: Readings, unstored: Unstored) {
+  constructor(options: ReadingsOptions, parts: Parts, unstored: Unstored) {
     this.#options = options;
-    this.#readings = readings;
+    this.#parts = parts;
     this.#unstored = unstored;
   }
 
@@ -52,7 +63,7 @@ export class Delivery {
   }
 
   async gaps(): Promise<DeliveryGap[]> {
-    await this.#readings.feed.refresh();
+    await this.#parts.feed.refresh();
     return this.status().gaps;
   }
 
@@ -61,15 +72,15 @@ export class Delivery {
    * brokers that have left the mesh as lost.
    */
   async acknowledgeGaps(ids: readonly string[] | 'all'): Promise<string[]> {
-    await this.#readings.feed.refresh();
+    await this.#parts.feed.refresh();
     const acknowledged = this.#options.recovered.delivery.acknowledge(ids);
     if (ids === 'all') {
-      await this.#readings.feed.retireDeparted();
+      await this.#parts.feed.retireDeparted();
       this.noteDrained();
       this.#options.recovered.dedupIndex.writeOff();
       this.#options.recovered.tally.writeOff();
     }
-    await this.#readings.checkpoints.save({ isForced: true });
+    await this.#parts.checkpoints.save({ isForced: true });
     return acknowledged;
   }
 
@@ -79,7 +90,7 @@ export class Delivery {
    */
   noteDrained(): void {
     const { dedupIndex, tally } = this.#options.recovered;
-    if (this.#readings.replicator.position < this.#readings.buffer.end) return;
+    if (this.#parts.replicator.position < this.#parts.buffer.end) return;
     dedupIndex.noteDrained();
     tally.noteDrained();
   }
@@ -95,7 +106,7 @@ export class Delivery {
   async replayLetters(choice: Choice, amend?: Amendment): Promise<ReplayResult> {
     // Replayed readings are published on the MQTT readings stream only if it has a subscriber. Refreshing the feed asks the brokers whether
     // it has one.
-    if (amend === undefined) await this.#readings.feed.refresh();
+    if (amend === undefined) await this.#parts.feed.refresh();
     const { letters, stores, recovered, devices } = this.#options;
     const onStored = (record: Readable): void => {
       if (!isCounted(record)) return;
@@ -105,13 +116,13 @@ export class Delivery {
       recovered.tally.storeRejected(key !== undefined);
       if (key !== undefined) recovered.dedupIndex.settle(key, 'stored');
     };
-    const { intake, replicator } = this.#readings;
+    const { intake, replicator } = this.#parts;
     const added = (amend === undefined && (await this.#presentRules())) || intake.addedRules;
     const rules = { added, routeOf: createInputRouter(withRules(this.#options.config.inputs, added)) };
     const ingest = (letter: MessageLetter): Promise<string | undefined> =>
       this.#unstored.replay(letter, intake, replicator.isStoreUp, rules, amend && letter.atMs);
     return replay({ letters, stores, edits: devices.filter, onStored, ingest, amend }, choice).finally(() =>
-      this.#readings.checkpoints.save(),
+      this.#parts.checkpoints.save(),
     );
   }
 

@@ -1,5 +1,9 @@
 import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
+import type { Item } from '../../core/hub/state.ts';
+import type { SiteContacts } from '../../core/operations/sites.ts';
+import type { Expiry } from '../api/index.ts';
+import type { SiteView } from '../history/index.ts';
 import type { Revocable } from '../../core/operations/tokens.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
@@ -7,20 +11,54 @@ import type { ReadOptions } from '../cluster/coordination/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { EditEvent } from '../edits/index.ts';
 import type { ReadingBatch } from '../series/index.ts';
-import type { Site } from './site.ts';
 
 /** A problem that `status`, `doctor` and the console report. */
 export type Finding = NonNullable<GatewayStatus['problems']>[number];
 
-/** An optional part of a gateway. `gateway/features/index.ts` lists them. */
-export interface Feature<R extends Running = Running> {
-  name: string;
-  /** Called before the first reading is ingested. Returns undefined if the feature does not apply to this gateway. */
-  start(site: Site): Promise<R | undefined> | R | undefined;
+/** The sites that send their data to this one. */
+export interface ConnectedSites {
+  /** Whether a connected site has this name. If so, local devices may not publish readings under that site name. */
+  has: (name: string) => boolean;
+  /** Information about the connected sites. Undefined unless this site is a hub and has loaded the list of them. */
+  readonly directory: SiteFacts | undefined;
+  /** The view through which a connected site's history is queried; undefined for an unknown site. Throws SETTINGS_NOT_LOADED. */
+  view(name: string): SiteView | undefined;
+}
+
+interface SiteFacts {
+  contacts(): SiteContacts;
+  devices(site: string): ReadonlyMap<string, Item<'device'>>;
+  timeZone(site: string): string | undefined;
+}
+
+/** The switches that automations control. */
+export interface Switches {
+  /** Whether the separate MQTT connection on which automations send switch commands is up. */
+  isConnected(): boolean;
+  problems(): Finding[];
+  /** The shards whose readings must be fetched from the brokers without the usual batching delay. */
+  urgentShards(): number[];
+  /**
+   * Pauses the automations and commands each switch to its configured safe state. Call it when devices are about to lose their connection
+   * to every node.
+   */
+  suspend(): unknown;
+  resume(): void;
+}
+
+/** The services that features offer to each other, by name. A feature adds its own to this interface with `declare module`. */
+export interface Provided {
+  /** The gateway uses these three too. */
+  connected: ConnectedSites;
+  switches: Switches;
+  /** Counts the readings that a retention deletes. */
+  expiry: Expiry;
 }
 
 /** The hooks of a started feature. The gateway calls only those that are present. */
 export interface Running {
+  /** The services that other features can name in their `needs`. */
+  provides?: { [Name in keyof Provided]?: Provided[Name] | undefined };
   /** Registers HTTP routes. The gateway has authenticated a request before it reaches them. */
   routes?(app: FastifyInstance): void;
   /** Called with the readings from index `from` up to `to`, once they are buffered. Must not block, throw or keep the batch. */
@@ -28,7 +66,7 @@ export interface Running {
   /** Called with a reading that cannot be stored now. `observe` gets it too if it is stored later. */
   observeUnstored?(batch: ReadingBatch, index: number): void;
   /**
-   * Whether the feature has alert rules or automations. If so, the gateway keeps fetching readings for `site.latest` while its disk
+   * Whether the feature has alert rules or automations. If so, the gateway keeps fetching readings for `latest` while its disk
    * fails.
    */
   hasRules?(): boolean;

@@ -1,13 +1,15 @@
 import type { FastifyInstance } from 'fastify';
 import { LatticeError } from '../../core/errors/index.ts';
+import { fillHlcMetrics } from '../../core/net/http/index.ts';
 import { tlsUrl } from '../../core/net/index.ts';
 import { listenError } from '../../core/process/index.ts';
 import { secureApp } from '../../core/tls/index.ts';
 import { type ApiOptions, adminRoutes, createApi, storeRoutes } from '../api/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
-import type { Site } from './site.ts';
-import { faultsOf, wholeStatus } from './status.ts';
+import type { Needs, Services } from './services.ts';
+import type { Features } from './features.ts';
+import { faultsOf } from './status.ts';
 
 /**
  * Routes that are refused until this gateway has a copy of the site's shared state. Before then, they would show, edit or back up an empty
@@ -16,8 +18,8 @@ import { faultsOf, wholeStatus } from './status.ts';
 const NEEDS_STATE = /^\/(devices|device-list|device-details|device-metrics|data|query|v1\/admin\/snapshot)/;
 
 /** Serves the HTTP API: the gateway's own routes and those of its features. */
-export async function listen(site: Site): Promise<{ app: FastifyInstance; url: string }> {
-  const { config, cluster, fleet, readings, devices, features, admin } = site;
+export async function listen(site: Services, features: Features): Promise<{ app: FastifyInstance; url: string }> {
+  const { config, cluster, fleet, readings, devices, leaderTasks, admin } = site;
   const { id, http, tls } = config;
   const { shared } = site.state;
   const byOwnName = <T extends { site: string; device: string }>(of: T): T => ({
@@ -35,7 +37,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
       rejections: (of) => site.inspector.rejections(byOwnName(of)),
       trace: (of) => site.inspector.trace(byOwnName(of)),
     },
-    status: () => wholeStatus(site),
+    status: site.status,
     health: () => ({
       id,
       brokerUp: site.broker.client.isUp,
@@ -46,15 +48,17 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     query: (text) => fleet.query(text),
     seen: (status) => withMembership(status, cluster.membership.status()),
     fillMetrics: (registry) => {
-      for (const each of [cluster, fleet, ...features.with('fillMetrics')]) each.fillMetrics(registry);
+      leaderTasks.fillMetrics(registry);
+      fillHlcMetrics(registry, cluster.agreement.transport.hlc);
+      for (const each of [fleet, ...features.with('fillMetrics')]) each.fillMetrics(registry);
     },
     fleet: renamedFleet(cluster.sites, site),
     shadows: renamedShadows(fleet.shadows, site),
     matching: async (where) => ({ site: config.site, devices: await devices.matching(where) }),
-    time: cluster.timeService(),
+    time: { status: () => cluster.time.status(), set: async (to) => cluster.time.set(to) },
     shards: site.shards.service,
     delivery: readings.delivery,
-    jobs: cluster.leaderTasks,
+    jobs: leaderTasks,
   });
   app.addHook('preHandler', async ({ routeOptions }) => {
     if (!site.shards.settings.hasCopy && NEEDS_STATE.test(routeOptions.url ?? ''))
@@ -65,10 +69,11 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
     ...admin,
     shared,
     sources,
-    backups: cluster.leaderTasks.backups,
+    backups: leaderTasks.backups,
     timeZone: () => site.decoding.timeZone,
   });
-  storeRoutes(app, config, admin.clock, () => site.connected?.directory && site.connected.has, site.expiry);
+  const connected = features.get('connected');
+  storeRoutes(app, config, admin.clock, () => connected?.directory && connected.has, features.get('expiry'));
   for (const each of features.with('routes')) each.routes(app);
   secureApp(app, tls, site.log);
   try {
@@ -80,7 +85,7 @@ export async function listen(site: Site): Promise<{ app: FastifyInstance; url: s
 }
 
 /** Translates device names, since a renamed device's shadow is still stored under the name in its topics. */
-function renamedShadows(shadows: Shadows, { devices }: Site): Pick<Shadows, 'get' | 'desire' | 'settle'> {
+function renamedShadows(shadows: Shadows, { devices }: Needs<'devices'>): Pick<Shadows, 'get' | 'desire' | 'settle'> {
   const own = (site: string, device: string): string => devices.ownName(device, site);
   return {
     get: (site, device) => shadows.get(site, own(site, device)),
@@ -90,7 +95,7 @@ function renamedShadows(shadows: Shadows, { devices }: Site): Pick<Shadows, 'get
 }
 
 /** Translates renamed devices to the names under which their desired settings are stored. The response uses the request's names. */
-function renamedFleet(sites: ApiOptions['fleet'], { devices: { ownName } }: Site): typeof sites {
+function renamedFleet(sites: ApiOptions['fleet'], { devices: { ownName } }: Needs<'devices'>): typeof sites {
   return {
     status: () => sites.status(),
     desired: (site, device) => sites.desired(site, ownName(device, site)),

@@ -3,13 +3,13 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { isProbe } from '../../core/protocol/index.ts';
 import { waitAtMost } from '../../core/time/index.ts';
 import { storedDevices } from '../history/index.ts';
-import type { Site } from './site.ts';
+import type { Needs } from './services.ts';
 
 const STORE_WAIT_MS = 3_000;
 
 /** The devices that exist by their stored history alone, among `names` if given. None if the store does not respond. */
 export async function importedAmong(
-  { config, clock, devices, authenticator }: Site,
+  { config, clock, devices, authenticator }: Needs<'authenticator' | 'devices'>,
   names?: string[],
 ): Promise<string[]> {
   const isRemoved = (name: string) => authenticator.directory.records.get(devices.ownName(name))?.isRemoved;
@@ -27,7 +27,7 @@ export async function importedAmong(
 
 /** Throws ACCOUNT_NOT_FOUND unless a device with a login, a lock-out or readings goes by this name, or has it as its own. */
 export async function assertDevice(
-  site: Site,
+  site: Needs<'authenticator' | 'devices'>,
   { users, records, lockOuts }: AccountDirectory,
   name: string,
 ): Promise<void> {

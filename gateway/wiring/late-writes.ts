@@ -1,5 +1,5 @@
 import { bucketStart, DAY_MS, HOUR_MS } from '../../core/time/index.ts';
-import type { Site } from './site.ts';
+import type { Needs } from './services.ts';
 
 /*
  * Repair between replica stores normally compares only the last few hours. A hub writes old readings straight to the stores, with no buffer
@@ -11,7 +11,7 @@ type Note = { fromMs: number; untilMs: number };
 
 const COLLECTION = 'late-writes';
 
-export function noteLateWrite({ config, state: { shared }, clock }: Site, oldestMs: number): void {
+export function noteLateWrite({ config, state: { shared }, clock }: Needs<'state'>, oldestMs: number): void {
   const nowMs = clock.wallMs();
   if (config.store.group === undefined || oldestMs > nowMs - HOUR_MS) return;
   const place = { collection: COLLECTION, key: config.site, leaf: `=${config.id}` };
@@ -28,7 +28,7 @@ export function noteLateWrite({ config, state: { shared }, clock }: Site, oldest
  * The oldest reading timestamp that any node may have recorded with `noteLateWrite` since `sinceMs`, or Infinity if there is none. Repair
  * must compare the replica stores back to this time.
  */
-export function lateFromMs({ config, state }: Site, sinceMs: number): number {
+export function lateFromMs({ config, state }: Needs<'state'>, sinceMs: number): number {
   const notes = [...(state.shared.state.doc(COLLECTION, config.site)?.leaves() ?? [])].map(
     ({ value }) => value as Note | undefined,
   );

@@ -4,10 +4,10 @@ import { VERSION } from '../../core/version.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';
 import type { IntakeOptions } from '../pipeline/ingest/index.ts';
 import { ReadingStream } from '../pipeline/stream.ts';
-import type { SeriesTable } from '../series/index.ts';
+import type { ReadingBatch, SeriesTable } from '../series/index.ts';
 import { decodeOptionsOf, liveStateSink } from './device-notes.ts';
 import { PACES } from './paces.ts';
-import type { ReadingsOptions } from './readings.ts';
+import type { ReadingsOptions } from './readings-options.ts';
 
 const ALL_SHARDS = Array.from({ length: SHARD_COUNT }, (_, shard) => shard);
 
@@ -20,10 +20,12 @@ export class LiveViews {
   readonly streamedShards: () => number[];
   /** Receives the decoded messages. */
   readonly sink: IntakeOptions['registry'];
+  /** Called with each reading that is its device's newest. */
+  readonly onNewest: ((batch: ReadingBatch, index: number) => void)[] = [];
   readonly #decoded: DecodedPublisher;
 
   constructor(options: ReadingsOptions, table: SeriesTable) {
-    const { config, deps, publish, devices, features, latest, feedClient, isInUse } = options;
+    const { config, deps, publish, devices, features, feedClient, isInUse } = options;
     const { clock, log } = deps;
     this.registry = new DeviceRegistry(table, {
       recall: ({ key }) => devices.state?.devices.recall(key),
@@ -36,7 +38,7 @@ export class LiveViews {
         devices.state?.noteValues(device, change);
         this.discovery.noteValues(device, change);
         this.#decoded.noteReading(device, batch, index);
-        latest?.note(batch, index);
+        for (const listener of this.onNewest) listener(batch, index);
       },
     });
     const ownName = (site: string, device: string): string =>

@@ -2,7 +2,7 @@ import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { serial } from '../../core/structures/index.ts';
 import { follow } from '../cluster/coordination/index.ts';
 import { type Finding, joinedStatus, type Running } from './feature.ts';
-import type { Site } from './site.ts';
+import type { Needs } from './services.ts';
 
 type Hooks = Pick<Running, 'observe' | 'findings' | 'status' | 'stop'>;
 
@@ -21,7 +21,7 @@ export interface OnDemand<T> extends Running {
 
 /** Runs a feature only while a KV key exists, and restarts it when the value changes. Until then, its code need not be loaded. */
 export function onDemand<T extends Loaded>(
-  { config, cluster, clock, log }: Site,
+  { config, cluster, clock, log }: Needs<'cluster'>,
   key: string,
   load: (value: string) => Promise<T | undefined>,
 ): OnDemand<T> {

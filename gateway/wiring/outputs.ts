@@ -15,7 +15,7 @@ import {
 } from '../pipeline/replication/index.ts';
 import type { PipelineWatch } from '../pipeline/trace/index.ts';
 
-import type { ReadingsOptions } from './readings.ts';
+import type { ReadingsOptions } from './readings-options.ts';
 import type { Unstored } from './unstored.ts';
 
 const LATENCY_PERIOD_MS = 60_000;

@@ -1,3 +1,4 @@
+import type { ReadingsOptions } from './readings-options.ts';
 import { join } from 'node:path';
 import { codeOf, diskStateOf, messageOf } from '../../core/errors/index.ts';
 import { createInputRouter, forAddedRules } from '../../core/inputs/index.ts';
@@ -41,49 +42,6 @@ const NODES_SYNC = { syncMs: 5_000, busy: { bytes: 8 * 1024, syncMs: SHARED_SYNC
  * store.
  */
 const NODES_FETCH_MS = 1_000;
-
-export interface ReadingsOptions {
-  config: GatewayConfig;
-  deps: GatewayDeps;
-  meshClock: Clock;
-  timeZoneAt?: (receivedMs: number) => string;
-  /** Whether mesh time is known yet. Default: always. */
-  knowsTime?: () => boolean;
-  buffer: DurableLog;
-  recovered: Recovered;
-  stores: readonly TimeSeriesStore[];
-  /** Overrides how long the buffer waits before a sync. */
-  syncMs?: number | undefined;
-  /** How many of the leading `stores` serve queries: one by default, or the number of members in a store group. */
-  asked?: number;
-  /** The client for the stores that serve queries, if they form a store group. */
-  group?: BehindNoticesOptions['group'] | undefined;
-  /** Answers queries for all of the site's readings. */
-  reader?: Pick<TimeSeriesStore, 'query'>;
-  letters: DeadLetterStore;
-  /** The machine's boot id. Without it, a crash cannot be distinguished from a power cut. */
-  boot?: string;
-  /** QoS 1 by default; rejects while the broker is unreachable. */
-  publish: (topic: string, payload: string, retain: boolean, qos?: 0 | 1) => Promise<void>;
-  /** Whether a topic has a subscriber or a retained message. */
-  isInUse?: (topic: string) => boolean;
-  devices: DeviceNotes;
-  features?: Features;
-  latest?: LatestFeed;
-  isRemoteSite?: (name: string) => boolean;
-  urgentShards?: () => number[] | undefined;
-  /** Decodes topics outside `mesh/v1`. */
-  inputs?: InputDecoder;
-  forkInputs?: () => InputDecoder;
-  /** Holds what devices have declared, such as discovery messages, for `inputs` to decode with. */
-  declarations?: SharedStore;
-  accountsReady?: IntakeOptions['accountsReady'];
-  claims?: NameClaims;
-  sharedName?: ReturnType<typeof decodeOptionsOf>['sharedName'];
-  feedClient: FeedClient;
-  owns: (shard: number) => boolean;
-  beforeCommit: () => unknown;
-}
 
 /** Wires the path of a reading: from the brokers' feed through decoding and the buffer to the stores. */
 export class Readings {
@@ -153,12 +111,21 @@ export class Readings {
     this.intake = this.#createIntake();
     this.outputs = new Outputs(options, { buffer, notices, unstored: this.#unstored, watch: this.watch });
     this.replicator = this.outputs.replicator;
-    this.checkpoints = new Checkpoints(options, this);
-    this.delivery = new Delivery(options, this, this.#unstored);
+    const { intake, outputs, replicator } = this;
+    this.checkpoints = new Checkpoints(options, {
+      buffer,
+      intake,
+      replicator,
+      stream: this.live.stream,
+      beforeSave: () => this.feed.settle(),
+      hasFault: () => this.fault !== undefined,
+    });
     this.#maintenance = this.#createMaintenance();
-    this.retimer = createRetimer(options, this);
-    options.feedClient.onResponse = (origin, result) => this.retimer.noteResponse(origin, result);
     this.feed = this.#createFeed();
+    const parts = { buffer, intake, outputs, replicator, checkpoints: this.checkpoints, feed: this.feed };
+    this.delivery = new Delivery(options, parts, this.#unstored);
+    this.retimer = createRetimer(options, { ...parts, delivery: this.delivery });
+    options.feedClient.onResponse = (origin, result) => this.retimer.noteResponse(origin, result);
   }
 
   #createIntake(): Intake {
@@ -320,7 +287,6 @@ export class Readings {
     this.intake.forget(shards);
     this.#options.devices.state?.saveValuesOf(shards);
     this.live.registry.forget(shards);
-    this.#options.latest?.forget(shards);
     for (const listener of this.onShardsLost) listener(shards);
     this.#options.devices.gatherer?.forget(shards);
   }

@@ -2,13 +2,17 @@ import { join } from 'node:path';
 import { repairSide } from '../outputs/index.ts';
 import { NO_EDITS } from '../pipeline/edit-filter.ts';
 import { ProvisionalLog, Retimer, type RetimeTarget } from '../pipeline/retime/index.ts';
-import type { Readings, ReadingsOptions } from './readings.ts';
+import type { ReadingsOptions } from './readings-options.ts';
+import type { RecordBuffer } from '../pipeline/buffer/index.ts';
+import type { Checkpoints } from './checkpoints.ts';
+import type { Delivery } from './delivery.ts';
+import type { Outputs } from './outputs.ts';
 
 const PROVISIONAL_BYTES_MAX = 128 * 1_024 * 1_024;
 
-export function createRetimer(options: ReadingsOptions, readings: Readings): Retimer {
+export function createRetimer(options: ReadingsOptions, parts: { buffer: RecordBuffer; outputs: Outputs; delivery: Delivery; checkpoints: Checkpoints }): Retimer {
   const { config, deps, meshClock, recovered, stores, letters, devices } = options;
-  const { buffer, outputs, replicator, delivery, checkpoints } = readings;
+  const { buffer, outputs, delivery, checkpoints } = parts;
   const { clock, log } = deps;
   // A client for deleting points from each store, in the order of `stores`; undefined for a store that cannot delete.
   const deleters = [
@@ -33,7 +37,7 @@ export function createRetimer(options: ReadingsOptions, readings: Readings): Ret
     clock: meshClock,
     log,
     buffer,
-    lacking: (below) => replicator.lacking(below),
+    lacking: (below) => outputs.replicator.lacking(below),
     letters,
     replayLetters: (ids, amend) => delivery.replayLetters(ids, amend),
     delivery: recovered.delivery,

@@ -9,6 +9,7 @@ interface Sources {
   labels: Pick<LabelMirror, 'load' | 'onMoved' | 'locations'>;
   settings: Pick<MetricSettings, 'onChange' | 'formulaVersions'>;
   names: DeviceNames;
+  gate: { hasCopy: boolean };
 }
 
 /**
@@ -17,20 +18,19 @@ interface Sources {
  */
 export class Scopes {
   readonly site: string;
-  readonly #sources: () => Sources | undefined;
+  readonly #sources: Sources;
   #facts: ScopeFacts | undefined;
   #namesRevision: number | undefined;
 
-  /** `sources` returns undefined while the gateway waits for the site's settings. */
-  constructor(site: string, sources: () => Sources | undefined) {
+  constructor(site: string, sources: Sources) {
     this.site = site;
     this.#sources = sources;
   }
 
   /** Returns a cached object until a setting, or the location or name of a device, changes. Throws SETTINGS_NOT_LOADED. */
   async facts(): Promise<ScopeFacts> {
-    const sources = this.#sources();
-    if (!sources) throw new LatticeError('SETTINGS_NOT_LOADED', "The gateway is waiting for the site's settings.");
+    const sources = this.#sources;
+    if (!sources.gate.hasCopy) throw new LatticeError('SETTINGS_NOT_LOADED', "The gateway is waiting for the site's settings.");
     const { labels, settings, names } = sources;
     await labels.load();
     const forget = (): void => {

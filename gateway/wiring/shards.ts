@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import { versioned } from '../../core/files/index.ts';
 import type { ShardMap, ShardsStatus } from '../../core/protocol/index.ts';
-import type { Timer } from '../../core/time/index.ts';
+import type { Clock, Timer } from '../../core/time/index.ts';
 import { migrateStandbyLog } from '../../migrations/standby-log.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';
@@ -20,7 +20,8 @@ import {
   Watermarks,
   watchUnreachable,
 } from '../pipeline/shards/index.ts';
-import type { ClusterParts } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
+import type { LiveSettings } from '../settings/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
 
@@ -29,7 +30,10 @@ const MAP_FILE = versioned('shards.json');
 export interface ShardPartsOptions {
   config: GatewayConfig;
   deps: GatewayDeps;
-  cluster: ClusterParts;
+  cluster: Cluster;
+  /** Gives mesh time. */
+  clock: Clock;
+  settings: LiveSettings;
   readings: Readings;
   shared: SharedState;
   client: Pick<MeshClient, 'setShards' | 'isUp'>;
@@ -55,14 +59,13 @@ export class ShardParts {
   #covering: Timer | undefined;
   readonly #stopListening: () => void;
 
-  /** Call it after consensus is open. */
   static async open(options: ShardPartsOptions): Promise<ShardParts> {
     const mapFile = join(options.config.dataDir, MAP_FILE);
     return new ShardParts(options, mapFile, await loadMap(mapFile));
   }
 
   private constructor(
-    { config, deps, cluster, readings, shared, client }: ShardPartsOptions,
+    { config, deps, cluster, clock, settings, readings, shared, client }: ShardPartsOptions,
     mapFile: string,
     savedMap: ShardMap | undefined,
   ) {
@@ -86,7 +89,7 @@ export class ShardParts {
       // begins with one node and the others join it.
       mayBootstrap: config.machines === undefined,
       // Also waits for the site's settings from the KV store, since the time zone affects how readings are decoded.
-      hasShardMap: () => this.service.roles.map !== undefined && cluster.settings.state === 'current',
+      hasShardMap: () => this.service.roles.map !== undefined && settings.state === 'current',
     });
     let peers: string[] = [];
     this.service = new ShardService({
@@ -124,7 +127,7 @@ export class ShardParts {
       gateway: config.id,
       transport,
       peers: () => peers,
-      wallMs: () => cluster.meshClock.wallMs(),
+      wallMs: () => clock.wallMs(),
       hasDiskFault: () => readings.diskState !== undefined,
       canRead: () => this.settings.isOpen && client.isUp && roles.map !== undefined,
     });
@@ -140,6 +143,15 @@ export class ShardParts {
       if (wasMember && !isMember) this.service.leave();
       if (!wasMember && isMember) this.service.join();
     });
+  }
+
+  owns(shard: number): boolean {
+    return this.settings.hasCopy && this.service.roles.of(shard) === 'owner';
+  }
+
+  /** Tells the other gateways of a shard how far it is stored, before the cursors commit. */
+  beforeCommit(): unknown {
+    return this.watermarks.publish();
   }
 
   /** Resolves when the gateway has its settings, or is stopping. */
@@ -182,7 +194,8 @@ export class ShardParts {
   }
 
   /** Ingests and deletes the `standby` message log, if the data folder has one. */
-  async migrate({ config, deps, readings }: Omit<ShardPartsOptions, 'client' | 'shared'>): Promise<void> {
+  async migrate(config: GatewayConfig, deps: GatewayDeps): Promise<void> {
+    const readings = this.#readings;
     try {
       await migrateStandbyLog({
         dataDir: config.dataDir,

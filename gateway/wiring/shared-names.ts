@@ -11,19 +11,21 @@ import {
   sourceOfAccount,
 } from '../../core/protocol/index.ts';
 import { delay } from '../../core/time/index.ts';
-import type { Site } from './site.ts';
+import type { Needs, Services } from './services.ts';
 
 /** The declaration that records whether a bridge's devices are stored without its prefix. It is made once, so that no name changes. */
 const UNPREFIXED = 'unprefixed';
 const scopeOf = (source: string): string => `naming/$bridges/${source}`;
+/** The accounts of the remote bridges whose messages this process has decoded. */
+type Bridges = { bridges: Set<string> };
 const BLUETOOTH_ADDRESS = /^[\dA-F]{12}$/;
 
-export function isUnprefixed({ declarations }: Site, source: string): boolean {
+export function isUnprefixed({ declarations }: Needs<'declarations'>, source: string): boolean {
   return declarations.get(scopeOf(source), UNPREFIXED) === true;
 }
 
 /** Names the devices that do not belong to the account that reports them: those behind a bridge, and Bluetooth sensors. */
-export function sharedNames(own: Site): NonNullable<DecodeOptions['sharedName']> {
+export function sharedNames(own: Needs<'authenticator' | 'claims' | 'declarations' | 'devices' | 'fleet'>): NonNullable<DecodeOptions['sharedName']> {
   const { site } = own.config;
   const { directory } = own.authenticator;
   let receivers = { version: -1, accounts: [] as string[] };
@@ -75,7 +77,7 @@ export function sharedNames(own: Site): NonNullable<DecodeOptions['sharedName']>
 }
 
 /** Delays a bridge's first messages, whose names decide all later ones, for its account record: 60 s at most, or 2 s once all are read. */
-export async function awaitBridgeRecords(own: Site, accounts: string[], isBehind: () => boolean, signal: AbortSignal) {
+export async function awaitBridgeRecords(own: Pick<Services, 'authenticator' | 'deps'> & Bridges, accounts: string[], isBehind: () => boolean, signal: AbortSignal) {
   for (const account of new Set(accounts.filter((each) => each.startsWith(REMOTE_BRIDGE) && !own.bridges.has(each)))) {
     const isMissing = () => isBehind() || !own.authenticator.directory.records.has(plainAccount(account));
     for (let ms = 0; ms < 60_000 && isMissing(); ms += isBehind() ? 50 : 1_500) await delay(own.deps.clock, 50, signal);
@@ -84,8 +86,7 @@ export async function awaitBridgeRecords(own: Site, accounts: string[], isBehind
   }
 }
 
-/** The name, before any rename, that an untrusted account's device would get now. `login` may be a bridge's login or id. */
-export function trialName(own: Site, device: string, login: string): string {
+export function trialName(own: Needs<'authenticator' | 'claims' | 'declarations' | 'decoding'> & Bridges, device: string, login: string): string {
   const record = own.authenticator.directory.records.get(login);
   const bridge = (record ? REMOTE_BRIDGE : '$bridge/') + login;
   const known = record?.bridgeSinceMs ?? own.declarations.get(scopeOf(bridge), UNPREFIXED);

@@ -5,10 +5,12 @@ import { ofPart } from '../../core/protocol/status/finding.ts';
 import type { DurableLog } from '../../core/wal/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import { type Finding, joinedStatus } from './feature.ts';
-import type { Site } from './site.ts';
+import type { Needs } from './services.ts';
+
+type Parts = Needs<'broker' | 'cluster' | 'features' | 'leaderTasks' | 'readings' | 'shards' | 'state' | 'store'>;
 
 /** The problems that a restart may fix, which are the only ones that fail `/health`. */
-export function faultsOf({ readings, cluster }: Site): Finding[] {
+export function faultsOf({ readings, cluster }: Needs<'cluster' | 'readings'>): Finding[] {
   const errors = [readings.fault, cluster.agreement.failure].filter((error) => error !== undefined);
   return errors.map((error) => {
     const errno = error instanceof Error ? errnoOf(error.cause) : undefined;
@@ -16,15 +18,12 @@ export function faultsOf({ readings, cluster }: Site): Finding[] {
   });
 }
 
-/**
- * The response to `GET /status`. `syncs: false` skips flushing pending readings first, which avoids disk writes but leaves those readings
- * counted as queued.
- */
-export async function wholeStatus(site: Site, { syncs = true } = {}): Promise<GatewayStatus> {
+/** The response to `GET /status`. */
+export async function wholeStatus(site: Parts, startedMs: number, { syncs = true } = {}): Promise<GatewayStatus> {
   const { config, cluster, readings, features } = site;
   const [agreement] = await Promise.all([cluster.agreement.status(), readings.feed.refresh({ syncs })]);
   return {
-    ...localStatus(site),
+    ...localStatus(site, startedMs),
     agreement: withMembership(agreement, cluster.membership.status()),
     delivery: readings.delivery.status(),
     refusals: [...site.state.budget.quotas.refusals(), ...readings.delivery.letters.quota.refusals()],
@@ -34,27 +33,27 @@ export async function wholeStatus(site: Site, { syncs = true } = {}): Promise<Ga
       ...ofPart(config.id, damageProblems(config.dataDir)),
       ...(cluster.agreement.problems ?? []),
       ...cluster.sites.problems(),
-      ...cluster.leaderTasks.problems,
+      ...site.leaderTasks.problems,
     ],
     ...joinedStatus(features.with('status')),
   };
 }
 
 /** The part of the status that needs no request to another process. */
-export function localStatus(site: Site): Omit<GatewayStatus, 'agreement'> {
+export function localStatus(site: Parts, startedMs: number): Omit<GatewayStatus, 'agreement'> {
   const { config, cluster, readings } = site;
   const { replicator, outputs, delivery, live } = readings;
   const { time, membership } = cluster;
-  const state = site.fleet.status();
+  const state = site.state.status();
   delivery.noteDrained();
   const sharding = site.shards.status();
-  const { repairs } = cluster.leaderTasks;
+  const { repairs } = site.leaderTasks;
   const { refusal } = readings;
   const account = sumAccounts([sharding.own, ...sharding.owned.map((owned) => owned.account)]);
   return {
     id: config.id,
     site: config.site,
-    uptimeS: Math.round((site.clock.monotonicMs() - site.startedMs) / 1000),
+    uptimeS: Math.round((site.clock.monotonicMs() - startedMs) / 1000),
     brokerUp: site.broker.client.isUp,
     storeUp: replicator.isStoreUp,
     store: site.store.name,

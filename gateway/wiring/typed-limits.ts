@@ -8,9 +8,9 @@ import { metricOf } from '../../core/protocol/metrics.ts';
 import { amountIn, displayUnit } from '../../core/units/index.ts';
 import { conversionFor, type Limit, limitsIn, mapLimits, type Role, storedAmount } from '../../core/units/limits.ts';
 import { limitUnitOf, own } from '../devices/registry/quantity.ts';
-import type { Site } from './site.ts';
+import type { Services } from './services.ts';
 
-type Parts = Pick<Site, 'settings' | 'devices'>;
+type Parts = Pick<Services, 'settings' | 'devices'>;
 type Typed = number | string;
 
 /** The fields of an alert rule or an automation that hold limits. */

@@ -7,7 +7,6 @@ import type { ReceiverFactory } from '../../gateway/features/hub/receiver.ts';
 import { FEATURES } from '../../gateway/features/index.ts';
 import { uplinkWith } from '../../gateway/features/uplink/feature.ts';
 import type { SourceFactory } from '../../gateway/features/uplink/source.ts';
-import type { Feature, Site } from '../../gateway/wiring/index.ts';
 import { SITE_KEY, startBroker } from '../broker/support/harness.ts';
 import { gatewayAt, OPERATOR } from '../gateway/lone-gateway.ts';
 import { eventually } from './eventually.ts';
@@ -31,24 +30,17 @@ export type TestNode = Awaited<ReturnType<typeof startNode>>;
  */
 export async function startNode({ sources, receivers, config }: NodeOptions = {}, siteKey: string = SITE_KEY) {
   const broker = await startBroker({ siteKey });
-  let site!: Site;
-  const spy: Feature = {
-    name: 'spy',
-    start(given) {
-      site = given;
-      return undefined;
-    },
-  };
   const features = sources || receivers ? [hubWith(receivers), uplinkWith(sources)] : FEATURES;
   const admin = { brokers: [{ id: 'broker-1', host: '127.0.0.1', port: broker.port }] };
-  const gateway = await gatewayAt(broker.port, [spy, ...features], {
+  const gateway = await gatewayAt(broker.port, features, {
     siteKey,
     admin,
     uplink: { intervalMs: 200 },
     ...config,
   });
+  const site = gateway.services;
   // A gateway serves requests before its Raft member has started, and before it has loaded the site's settings.
-  await eventually(() => site.cluster.agreement?.coordinator.get('ready'));
+  await eventually(() => site.cluster.agreement.coordinator.get('ready'));
   await eventually(() => expect(site.settings.state).toBe('current'));
   async function call<Op extends Operation>(op: Op, body?: Input<Op, 'body'>, name = '') {
     const authorization = `Basic ${btoa(`${OPERATOR.username}:${OPERATOR.password}`)}`;

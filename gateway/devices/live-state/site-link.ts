@@ -77,10 +77,6 @@ export class SiteLink {
     }
   }
 
-  get topics(): string[] {
-    return this.#options.others.map(({ site }) => meshTopic(this.#options.site, site, 'sync'));
-  }
-
   /** Parts are accepted only while there is a listener, on the leader. Removing the last listener aborts all transfers. */
   onMessage(listener: Listener): () => void {
     this.#listeners.add(listener);

@@ -4,7 +4,7 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { LOOPBACK } from '../../../core/local-mesh/index.ts';
 import { repeat, type Timer } from '../../../core/time/index.ts';
 import { isTrialFolder } from '../../../core/trial/index.ts';
-import type { Feature, Finding, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Finding, type Needs, type Running } from '../../wiring/index.ts';
 import { deviceLabel } from '../alerts/index.ts';
 import {
   ADDRESSES_KEY,
@@ -21,10 +21,13 @@ import {
 
 const CHECK_MS = 10_000;
 
-/** Reports the faults of the nodes' addresses and, on the leader, the devices that have not followed the site to a new one. */
-export const addresses: Feature = { name: 'addresses', start };
+const NEEDS = ['cluster', 'deps', 'devices', 'livenessOf', 'state'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(site: Site): Running | undefined {
+/** Reports the faults of the nodes' addresses and, on the leader, the devices that have not followed the site to a new one. */
+export const addresses = defineFeature({ name: 'addresses', needs: NEEDS, start });
+
+function start(site: Given): Running | undefined {
   const [{ clock, config, devices, log }, { network }, { agreement }] = [site, site.deps, site.cluster];
   if (!network || isTrialFolder(config.admin?.meshDir ?? config.dataDir)) return undefined;
   // Taken before the first reading, since the devices that do come back would make all others look long gone after a downtime.
@@ -65,14 +68,14 @@ function start(site: Site): Running | undefined {
   };
 }
 
-function lossNow({ state, config, clock }: Site): Loss {
+function lossNow({ state, config, clock }: Needs<'state'>): Loss {
   let heardMs = 0;
   for (const [, seenMs] of state.devices.lastSeen(config.site)) heardMs = Math.max(heardMs, seenMs);
   return { heardMs, atMs: clock.wallMs() };
 }
 
 /** The labels of the `missing` devices, the addresses that they know, and the moves after which any device is still expected. */
-function leftBehind(site: Site, moves: Move[], nowMs: number): { open: Move[]; from: string[]; missing: string[] } {
+function leftBehind(site: Given, moves: Move[], nowMs: number): { open: Move[]; from: string[]; missing: string[] } {
   const [{ devices, state, config }, open, from] = [site, new Set<Move>(), new Set<string>()];
   const missing = new Map<string, string>();
   for (const [device, seenMs] of moves.length > 0 ? state.devices.lastSeen(config.site) : []) {

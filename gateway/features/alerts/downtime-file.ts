@@ -5,7 +5,7 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { machineBoot, type StateFile, stateFile } from '../../../core/files/index.ts';
 import { lastNtpSyncMs } from '../../../core/process/index.ts';
 import { aborted, DISAGREEMENT_MS, delay } from '../../../core/time/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { type AlertService, downtimeEvents, downtimeOf } from './index.ts';
 
 const CHECK_MS = 2_000;
@@ -13,18 +13,20 @@ const lastRunSchema = z.object({ atMs: z.number(), isStopped: z.boolean(), boot:
 /** A gateway restarts within its process when the site's nodes or keys change, which is not an outage. */
 const processId = (): string => `${io().pid}-${performance.timeOrigin}`;
 
+type Given = Needs<'cluster' | 'decoding' | 'deps' | 'meshTime' | 'state'>;
+
 /**
  * Reports the outage that preceded this start. It adds two writes to each run, at the start and at a clean stop. After a crash,
  * the end of the previous run is estimated from clock.json, which is saved every minute, and from the devices' last-seen times.
  */
 export class DowntimeWatch {
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #file: StateFile<z.infer<typeof lastRunSchema>>;
   readonly #startedMs: number;
   readonly #previous: Promise<z.infer<typeof lastRunSchema> | undefined>;
   readonly #seenMs: number[];
 
-  constructor(site: Site) {
+  constructor(site: Given) {
     const { config, deps, state } = site;
     this.#site = site;
     this.#seenMs = Array.from(state.devices.lastSeen(config.site), ([, atMs]) => atMs);
@@ -58,13 +60,13 @@ export class DowntimeWatch {
         (await this.#check(engine, previous?.isStopped ? previous.atMs : undefined, previous?.boot === boot));
     }
     await aborted(engine.signal);
-    await this.#save(boot, this.#site.cluster.timeTrust.doubt() === undefined);
+    await this.#save(boot, this.#site.meshTime.trust.doubt() === undefined);
   }
 
   async #check(engine: AlertService['engine'], stoppedMs: number | undefined, isSameBoot: boolean): Promise<boolean> {
     const { id: gateway, site, members } = this.#site.config;
     const { timeZone } = this.#site.decoding;
-    const { meshClock, timeTrust } = this.#site.cluster;
+    const { clock: meshClock, trust: timeTrust } = this.#site.meshTime;
     const { clock, log } = this.#site.deps;
     if (engine.mirror.revision === 0) return false;
     const isSynchronized = isSameBoot || (await lastNtpSyncMs()) !== undefined;

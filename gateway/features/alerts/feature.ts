@@ -12,14 +12,19 @@ import { Alerts } from '../../analytics/anomalies/index.ts';
 import { restartLagMs } from '../../devices/live-state/index.ts';
 import type { EditEvent } from '../../edits/index.ts';
 import { isCaughtUp } from '../../pipeline/accounting/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { notifications } from '../notifications/feature.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { DowntimeWatch } from './downtime-file.ts';
 import { savedSchema } from './engine/fallback.ts';
 import { AlertService, clockFindings, fillAlertMetrics } from './index.ts';
 import { EventArchive } from './past/archive.ts';
 import { alertRoutes } from './routes.ts';
 import { alarmAfterMs } from './setup/silence-limits.ts';
+
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    alerts: AlertService;
+  }
+}
 
 const LOW_WEAR_FACTOR = 10;
 /** Extra lag allowed in devices' last-seen times, for the feed's fetch interval and CRDT replication. */
@@ -31,9 +36,34 @@ const EMBEDDED = /^embedded ([^/]+)\//;
 
 const REREAD_MS = 10_000;
 
+const NEEDS = [
+  'authenticator',
+  'broker',
+  'cluster',
+  'collections',
+  'connected',
+  'decoding',
+  'deps',
+  'devices',
+  'fleet',
+  'latest',
+  'meshTime',
+  'openNotifications',
+  'owns',
+  'readings',
+  'scopes',
+  'settings',
+  'shards',
+  'state',
+  'store',
+  'switches',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /** Anomaly detection, and the users' alert rules. */
-export const alerts: Feature<Running & { service: AlertService }> = {
+export const alerts = defineFeature({
   name: 'alerts',
+  needs: NEEDS,
   start(site) {
     const { config, broker, state } = site;
     const anomalies = new Alerts({ gatewayId: config.id, config: config.anomalies, publish: broker.publish });
@@ -45,7 +75,7 @@ export const alerts: Feature<Running & { service: AlertService }> = {
     void site.devices.labels.load();
     engine.start();
     return {
-      service,
+      provides: { alerts: service },
       routes: (app) => alertRoutes(app, service, site.devices.inPath, site),
       observe(batch, from, to) {
         engine.excursions.note(batch, from, to);
@@ -79,7 +109,7 @@ export const alerts: Feature<Running & { service: AlertService }> = {
       close: () => engine.stop(),
     };
   },
-};
+});
 
 async function followEdit(event: EditEvent, site: string, service: AlertService, { detector }: Alerts) {
   if (event.kind === 'moveSeen') {
@@ -95,9 +125,9 @@ async function followEdit(event: EditEvent, site: string, service: AlertService,
   }
 }
 
-function createService(site: Site, anomalies: Alerts): AlertService {
+function createService(site: Given, anomalies: Alerts): AlertService {
   const { config, deps, clock, state, readings, owns } = site;
-  const { agreement, author, timeTrust } = site.cluster;
+  const { agreement, author } = site.cluster;
   const { delivery } = readings.recovered;
   const downtime = new DowntimeWatch(site);
   let percent: number | undefined;
@@ -121,14 +151,14 @@ function createService(site: Site, anomalies: Alerts): AlertService {
     publicUrl: () => linkBase(site.settings.current.publicUrl, localUrl()),
     people: { accounts: () => site.authenticator.directory, facts: () => site.scopes.facts() },
     machines: config.machines,
-    sites: () => site.connected?.directory?.contacts(),
+    sites: () => site.connected()?.directory?.contacts(),
     keys: config,
     storage: () => ({ stored: readings.recovered.tally.written.stored, fault: storageFault() }),
     alongside: (engine) => downtime.run(engine),
-    automationProblems: () => site.switches?.problems(),
+    automationProblems: () => site.switches()?.problems(),
     agreement,
     author,
-    openNotifications: site.features.get(notifications)!.open,
+    openNotifications: site.openNotifications()!,
     archive: outputOf(config.store).language === 'influxql' ? new EventArchive(site) : undefined,
     clock,
     random: deps.random.fork('alerts'),
@@ -159,7 +189,7 @@ function createService(site: Site, anomalies: Alerts): AlertService {
     get seenLagMs() {
       return lagMs + restartLagMs(savedDevices, clock.monotonicMs() - startedMs);
     },
-    trust: timeTrust,
+    trust: site.meshTime.trust,
     detector: () => anomalies.detector,
     report: async () => {
       const journals = delivery.journals.all.filter(({ state }) => state !== 'lost');

@@ -3,7 +3,7 @@ import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertRule } from '../../../core/protocol/alerts/alert-rules.ts';
 import { router } from '../../api/router.ts';
 import { openSource } from '../../history/index.ts';
-import { type Site, TypedLimits } from '../../wiring/index.ts';
+import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { invalid } from '../notifications/index.ts';
 import { ALERT_RULES } from './collection.ts';
 import type { AlertService } from './index.ts';
@@ -14,7 +14,7 @@ export function alertRoutes(
   app: FastifyInstance,
   service: AlertService,
   inPath: (params: { site: string; device: string }) => string,
-  site: Pick<Site, 'config' | 'clock' | 'devices' | 'settings'>,
+  site: Needs<'devices' | 'settings'>,
 ): void {
   const { config, clock, devices } = site;
   const route = router(app, { invalid });
@@ -24,7 +24,7 @@ export function alertRoutes(
     ...shown(saved, user),
     warnings: [...saved.warnings, ...shortWaits(service.engine.mirror.rules.get(saved.name), devices)],
   });
-  const back = alertWriteBacks(service, { config, clock });
+  const back = alertWriteBacks(service, site);
   route(ALERTS.view, async ({ sees, query, user }, { identity }) => {
     const view = await service.view(sees, query.units, identity, query);
     return { ...view, rules: view.rules.map((rule) => shown(rule, user)) };

@@ -8,7 +8,7 @@ import type { AlertSilenceRequest } from '../../../core/protocol/index.ts';
 import { DAY_MS } from '../../../core/time/index.ts';
 import { placeOf, refuseMasked, writeBack } from '../../api/write-back.ts';
 import { revisionOf } from '../../collections/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { decryptDestinations } from '../notifications/index.ts';
 import { ALERT_RULES, HEARTBEAT } from './collection.ts';
 import { ruleOf, settingsOf } from './core/index.ts';
@@ -61,7 +61,7 @@ export async function withSilences(
   }
 }
 
-export function alertWriteBacks(alerts: AlertService, { config, clock }: Pick<Site, 'config' | 'clock'>) {
+export function alertWriteBacks(alerts: AlertService, { config, clock }: Needs) {
   const recordOf = (name = '') => alerts.collections.of(ALERT_RULES).get(name);
   const rule = writeBack({
     view: alertRuleSchema.extend({ destinations: z.array(z.looseObject({})) }),

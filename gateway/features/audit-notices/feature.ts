@@ -4,7 +4,7 @@ import { messageOf } from '../../../core/errors/index.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import { auditLogOf } from '../../api/index.ts';
 import { type AuditEntry, auditedTransaction, auditLogLines, HEAD_KEY } from '../../cluster/audit-log/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { voidInstallLine } from '../pi/feature.ts';
 
 const SETTLE_MS = 50;
@@ -13,10 +13,13 @@ const RETRY_MS = 1_000;
 const RECENT_ENTRIES = 200;
 const RECENT_MS = 120_000;
 
-/** On the leader, turns the brokers' and stores' notices (core/accounts/audit-notices.ts) into audit entries, at least once each. */
-export const auditNotices: Feature = { name: 'audit-notices', start };
+const NEEDS = ['admin', 'broker', 'cluster', 'collections', 'devices'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(site: Site): Running {
+/** On the leader, turns the brokers' and stores' notices (core/accounts/audit-notices.ts) into audit entries, at least once each. */
+export const auditNotices = defineFeature({ name: 'audit-notices', needs: NEEDS, start });
+
+function start(site: Given): Running {
   const [{ broker, clock, cluster, devices }, log] = [site, auditLogOf(site.admin)];
   let [isLeader, isBusy] = [false, false];
   const recentEntries = async (): Promise<AuditEntry[]> => {

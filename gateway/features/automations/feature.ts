@@ -5,9 +5,8 @@ import { stateFile } from '../../../core/files/index.ts';
 import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../../core/protocol/index.ts';
 import { repeat, systemClock } from '../../../core/time/index.ts';
 import { migratedAutomationsFile } from '../../../migrations/automations.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running, type Switches } from '../../wiring/index.ts';
 import type { ProbeState } from '../alerts/core/index.ts';
-import { notifications } from '../notifications/feature.ts';
 import { AutomationService, Engine, MeshEffects, RuleBook, type Saved, Tap } from './index.ts';
 import { isConfirmed, SCHEDULE_ERROR_MS_MAX, thisMachine, waitForTimeMs } from './power-cut.ts';
 import { automationRoutes } from './routes.ts';
@@ -15,12 +14,31 @@ import { automationRoutes } from './routes.ts';
 /** How often a doubted time is checked again. */
 const TIME_CHECK_MS = 5_000;
 
-/** Rules that turn switches on and off. */
-export const automations: Feature = { name: 'automations', start };
+const NEEDS = [
+  'authenticator',
+  'broker',
+  'claims',
+  'cluster',
+  'collections',
+  'decoding',
+  'devices',
+  'fleet',
+  'inputs',
+  'latest',
+  'meshTime',
+  'notifications',
+  'readings',
+  'settings',
+  'state',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-async function start(site: Site): Promise<Running> {
+/** Rules that turn switches on and off. */
+export const automations = defineFeature({ name: 'automations', needs: NEEDS, start });
+
+async function start(site: Given): Promise<Running> {
   const { config, clock, log, cluster, fleet, readings, devices, decoding, latest } = site;
-  const { agreement, author, timeTrust } = cluster;
+  const [{ agreement, author }, { meshTime }] = [cluster, site];
   const file = stateFile(
     join(config.dataDir, 'automations.json'),
     { parse: (json) => json as Saved, migrate: migratedAutomationsFile },
@@ -49,7 +67,7 @@ async function start(site: Site): Promise<Running> {
   const effects: MeshEffects = new MeshEffects({
     site: config.site,
     keys: config,
-    sender: site.features.get(notifications)!.service!.relay,
+    sender: site.notifications()!.relay,
     connector: site.broker.connector,
     clock,
     shadows: fleet.shadows,
@@ -69,7 +87,7 @@ async function start(site: Site): Promise<Running> {
     },
     transport: agreement.transport,
     clock,
-    isTimeKnown: () => !cluster.mayBeBehind,
+    isTimeKnown: () => !meshTime.mayBeBehind,
     directory: {
       ...directory,
       entry: (device) => effects.outages.apply(directory.entry(device)),
@@ -124,7 +142,7 @@ async function start(site: Site): Promise<Running> {
   site.collections.add(book.collection);
   const stopped = new AbortController();
   const following = book.follow(stopped.signal);
-  const unsubscribe = timeTrust.onStep((step) => {
+  const unsubscribe = meshTime.trust.onStep((step) => {
     // Someone has set the clocks. A small correction may only settle a difference between the wrong clocks of several nodes.
     if (step.cause === 'operator' || (step.cause === 'correction' && step.byMs > SCHEDULE_ERROR_MS_MAX))
       engine.trustTime();
@@ -148,7 +166,7 @@ async function start(site: Site): Promise<Running> {
     },
     clock,
   });
-  site.switches = {
+  const switches: Switches = {
     isConnected: () => effects.isConnected,
     problems: () => service.problems(),
     urgentShards: () => tap.urgentShards(),
@@ -156,6 +174,7 @@ async function start(site: Site): Promise<Running> {
     resume: () => engine.resume(),
   };
   return {
+    provides: { switches },
     routes: (app) => automationRoutes(app, site, service),
     hasRules: () => engine.isInUse,
     async onEdit(event) {

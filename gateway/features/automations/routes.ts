@@ -7,7 +7,7 @@ import { amountOf } from '../../../core/protocol/amounts.ts';
 import { adminAccess } from '../../api/admin-access.ts';
 import { router } from '../../api/router.ts';
 import { openSource } from '../../history/index.ts';
-import { type Site, TypedLimits } from '../../wiring/index.ts';
+import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { withoutPayloads } from './actions.ts';
 import type { AutomationService } from './index.ts';
 import { scopedView } from './views.ts';
@@ -15,7 +15,7 @@ import { automationWriteBack } from './write-back.ts';
 
 export function automationRoutes(
   app: FastifyInstance,
-  parts: Pick<Site, 'config' | 'clock' | 'devices' | 'settings'>,
+  parts: Needs<'devices' | 'settings'>,
   automations: AutomationService,
 ): void {
   const { config, clock } = parts;

@@ -5,15 +5,26 @@ import { boardSchema, visibleBoards } from '../../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
 import { untilDone } from '../../../core/time/index.ts';
 import { actorOf, adminAccess, assertConsole, type Route, refuseMasked, router, writeBack } from '../../api/index.ts';
-import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
+import { defineFeature, importedAmong, type Needs, type Running } from '../../wiring/index.ts';
 import { Boards } from './boards.ts';
 
 const RETRY_MS = 1_000;
 
-/** The boards on which users pin values, charts and switches. */
-export const boards: Feature = { name: 'boards', start };
+const NEEDS = [
+  'authenticator',
+  'authority',
+  'collections',
+  'connected',
+  'currentAuthority',
+  'deps',
+  'devices',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(own: Site): Running {
+/** The boards on which users pin values, charts and switches. */
+export const boards = defineFeature({ name: 'boards', needs: NEEDS, start });
+
+function start(own: Given): Running {
   const { config, collections } = own;
   const [{ directory }, { entry, ownName }] = [own.authenticator, own.devices];
   const { assertAdmin } = adminAccess(config);
@@ -25,7 +36,7 @@ function start(own: Site): Running {
     ownName,
     removalOf: (ownName: string) => recordOf(ownName)?.removedIssue ?? 0,
     atSite(site: string, device: string) {
-      const item = own.connected?.directory?.devices(site).get(device);
+      const item = own.connected()?.directory?.devices(site).get(device);
       if (item === undefined || item.removal === null) return undefined;
       return { ownName: item.ownName ?? device, removal: item.removal ?? 0, merged: item.merged ?? [] };
     },
@@ -46,7 +57,7 @@ function start(own: Site): Running {
   };
 }
 
-function serve(route: Route, all: Boards, gateway: Site): void {
+function serve(route: Route, all: Boards, gateway: Needs<'currentAuthority'>): void {
   const own = gateway.config.site;
   route(BOARDS.list, async ({ query, sees }, { identity }) => {
     const list = await all.list(query.local);

@@ -14,17 +14,20 @@ import { OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
 import { CLAIMS } from '../../pipeline/ingest/index.ts';
-import type { Feature, Finding, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Finding, type Needs, type Running } from '../../wiring/index.ts';
 
 const SETTLE_MS = 100;
 const RETRY_MS = 2_000;
 const FAILURES_MAX = 5;
 const LISTED_MAX = 5;
 
-/** Reports device names that two sources, such as two bridges, both use, and sends the brokers the names that tell those devices apart. */
-export const bridgedNames: Feature = { name: 'bridged-names', start };
+const NEEDS = ['authenticator', 'broker', 'claims', 'declarations', 'devices', 'state'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(own: Site): Running {
+/** Reports device names that two sources, such as two bridges, both use, and sends the brokers the names that tell those devices apart. */
+export const bridgedNames = defineFeature({ name: 'bridged-names', needs: NEEDS, start });
+
+function start(own: Given): Running {
   const { config, clock, claims, devices, state } = own;
   const { directory } = own.authenticator;
   const all = () =>

@@ -6,16 +6,19 @@ import { auditedExpiriesMs } from '../../../migrations/certificates.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { auditLogLines } from '../../cluster/audit-log/index.ts';
 import { brokersOf } from '../../config.ts';
-import type { Feature, Finding, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Finding, type Needs, type Running } from '../../wiring/index.ts';
 
 const LISTED_MAX = 5;
 const LOOK_UP_AFTER_MS = 10_000;
 const ADVICE = ' Renew with `lattice device rotate NAME --certificate`; `lattice device list` shows every date.';
 
-/** Reports the devices' client certificates that have expired or soon will, as one problem. It has no work without certificates. */
-export const certificates: Feature = { name: 'certificates', start };
+const NEEDS = ['authenticator', 'cluster', 'devices'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(site: Site): Running {
+/** Reports the devices' client certificates that have expired or soon will, as one problem. It has no work without certificates. */
+export const certificates = defineFeature({ name: 'certificates', needs: NEEDS, start });
+
+function start(site: Given): Running {
   const { clock, log, devices } = site;
   const { directory } = site.authenticator;
   const [expiriesMs, unknown] = [new Map<string, number>(), new Set<string>()];
@@ -61,7 +64,7 @@ function start(site: Site): Running {
 }
 
 /** Dates the certificates of `devices`, whose accounts have no expiry for them, from the audit log. */
-async function recordAuditedExpiries({ config, cluster, authenticator }: Site, devices: string[]): Promise<void> {
+async function recordAuditedExpiries({ config, cluster, authenticator }: Given, devices: string[]): Promise<void> {
   if (devices.length === 0) return;
   const { directory } = authenticator;
   const records = devices.map((device) => [device, directory.records.get(device)] as const);

@@ -3,13 +3,14 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { CLIENTS } from '../../../core/operations/clients.ts';
 import { type ClientsQuery, firstClients } from '../../../core/protocol/mqtt/clients.ts';
 import { adminAccess, router } from '../../api/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 
 const BROKER_TIMEOUT_MS = 3_000;
 
 /** Lists the MQTT clients of the site's brokers. Each request asks the brokers; nothing is tracked in between. */
-export const clients: Feature = {
+export const clients = defineFeature({
   name: 'clients',
+  needs: ['broker'],
   start: (site) => ({
     routes: (app) =>
       router(app)(CLIENTS.list, ({ query }, { identity }) => {
@@ -17,9 +18,9 @@ export const clients: Feature = {
         return askBrokers(site, { ...query, user: { username, role } });
       }),
   }),
-};
+});
 
-async function askBrokers({ config, broker: { feed } }: Site, clients: ClientsQuery) {
+async function askBrokers({ config, broker: { feed } }: Needs<'broker'>, clients: ClientsQuery) {
   const listed = await feed.request({ type: 'origins' }, BROKER_TIMEOUT_MS);
   if (listed.type !== 'origins') throw new LatticeError('UNREACHABLE', `${config.id} is not connected to a broker.`);
   // The federation does not know a broker that has never been linked.

@@ -4,20 +4,31 @@ import { deviceKey } from '../../../core/protocol/index.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import { factsOf } from '../../history/index.ts';
 import { keepMsOf } from '../../jobs/rollups/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { ConsumptionJob, openTargets } from './index.ts';
 
 const NAME = 'consumption';
 /** Gathers a burst of changes into one run. */
 const SETTLE_MS = 1_000;
 
+const NEEDS = ['decoding', 'deps', 'devices', 'leaderTasks', 'settings', 'state'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /**
  * Computes consumption from cumulative metrics, such as an energy meter's total, and stores it as a series for Grafana. The leader gateway
  * does so on a schedule, and after stored readings are edited or a setting changes.
  */
-export const consumption: Feature = { name: NAME, start };
+export const consumption = defineFeature({ name: NAME, needs: NEEDS, start });
 
-function start({ config, deps: { clock }, cluster, decoding, devices, state }: Site): Running | undefined {
+function start({
+  config,
+  deps: { clock },
+  leaderTasks,
+  settings: siteSettings,
+  decoding,
+  devices,
+  state,
+}: Given): Running | undefined {
   const { site, jobs } = config;
   const { settings } = state;
   if (jobs.consumption === 'off') return undefined;
@@ -42,23 +53,23 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   });
   let isAfterChange = false;
   const changed: OnDemandTimer = new OnDemandTimer(clock, SETTLE_MS, () => {
-    if (cluster.leaderTasks.tryRun(NAME, () => changed.arm())) isAfterChange = true;
+    if (leaderTasks.tryRun(NAME, () => changed.arm())) isAfterChange = true;
   });
   settings.onChange(() => changed.arm());
-  cluster.settings.onChange(({ timeZone }) => {
+  siteSettings.onChange(({ timeZone }) => {
     if (timeZone !== decoding.timeZone) changed.arm();
   });
-  cluster.settings.onRecord(() => {
-    if (JSON.stringify(cluster.settings.record.meters ?? meters) !== JSON.stringify(meters)) changed.arm();
+  siteSettings.onRecord(() => {
+    if (JSON.stringify(siteSettings.record.meters ?? meters) !== JSON.stringify(meters)) changed.arm();
   });
-  cluster.leaderTasks.addJob({
+  leaderTasks.addJob({
     name: NAME,
     schedule: jobs.consumption,
     async run({ signal, isAskedFor, progress }) {
       const hasBudget = !isAskedFor || isAfterChange;
       isAfterChange = false;
       // A cached list may not be loaded yet, and the job deletes the consumption of a power that has no role.
-      meters = (await cluster.settings.read({ signal })).meters ?? meters;
+      meters = (await siteSettings.read({ signal })).meters ?? meters;
       bulkWork.running++;
       return job.run(signal, hasBudget, progress).finally(() => bulkWork.running--);
     },
@@ -66,7 +77,7 @@ function start({ config, deps: { clock }, cluster, decoding, devices, state }: S
   return {
     onEdit(event) {
       // Runs the job now if this gateway leads. If not, the leader's scheduled runs find the imported readings.
-      if (event.kind === 'import') cluster.leaderTasks.tryRun(NAME);
+      if (event.kind === 'import') leaderTasks.tryRun(NAME);
       if (event.kind !== 'history') return;
       job.noteEdited(event.devices);
       changed.arm();

@@ -13,15 +13,19 @@ import { chunksOf } from '../../../core/structures/index.ts';
 import * as admin from '../../admin/index.ts';
 import { adminAccess, assertDirect, router } from '../../api/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { assertDevice, importedAmong, type Site } from '../../wiring/index.ts';
+import { assertDevice, importedAmong, type Needs } from '../../wiring/index.ts';
 import { filterDevices } from './filter.ts';
 
 const RUNNING_MS = 60_000;
 /** The topic filters that find a batch's retained messages must fit in one MQTT packet. */
 const FORGOTTEN_AT_ONCE = 500;
 
+type Given = Needs<
+  'admin' | 'alerts' | 'authenticator' | 'devices' | 'features' | 'fleet' | 'readings' | 'requestAudit' | 'state'
+>;
+
 /** The sorted names of the devices that a bulk change applies to. */
-export async function selected(parts: Site, { pattern, devices, ...filter }: Selection): Promise<string[]> {
+export async function selected(parts: Given, { pattern, devices, ...filter }: Selection): Promise<string[]> {
   const isFiltered = (filter.where?.[0] ?? filter.state ?? filter.battery) !== undefined;
   if (!isFiltered && pattern === undefined) {
     if (devices === undefined) throw new LatticeError('USAGE', 'Give a selector, a pattern or `devices`.');
@@ -46,7 +50,7 @@ export async function selected(parts: Site, { pattern, devices, ...filter }: Sel
 }
 
 /** The routes that add devices, and change or revoke their logins. */
-export function accountRoutes(app: FastifyInstance, parts: Site): void {
+export function accountRoutes(app: FastifyInstance, parts: Given): void {
   const { config, devices, authenticator } = parts;
   const [{ site, siteKey }, { clock }] = [config, parts.admin];
   const { assertAdmin, describe, accountSite } = adminAccess(config);

@@ -29,7 +29,7 @@ import {
 import { actorOf, auditedRequest, auditLogOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { Collection } from '../../collections/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { selected } from './account-routes.ts';
 import { filterDevices } from './filter.ts';
 import { underKnownNames } from './known-names.ts';
@@ -37,10 +37,14 @@ import { planRow, type RowPlan } from './row-plan.ts';
 
 const READS_AT_ONCE = 100;
 
+type Given = Needs<
+  'admin' | 'alerts' | 'authenticator' | 'devices' | 'features' | 'fleet' | 'readings' | 'requestAudit' | 'state'
+>;
+
 /** The routes that read and change many devices at once. */
 export function batchRoutes(
   app: FastifyInstance,
-  parts: Site,
+  parts: Given,
   writesOfMove: (user: string) => WritesOfMove,
   checkLimits: (user: string, change: Parameters<WritesOfMove>[0]) => void,
 ): void {

@@ -4,23 +4,23 @@ import type { Device, DeviceDetails } from '../../../core/operations/device-view
 import { isMeshName, SIMULATED_BOOT } from '../../../core/protocol/index.ts';
 import { outputOf, quoteLiteral } from '../../../core/store-client/index.ts';
 import { waitAtMost } from '../../../core/time/index.ts';
-import type { Site } from '../../wiring/index.ts';
-import { inputs } from '../inputs/feature.ts';
-import { metrics } from '../metrics/feature.ts';
+import type { Needs } from '../../wiring/index.ts';
 import type { DeviceView, Row, Viewer } from './view.ts';
 
 /** A note that takes longer than this is left out. */
 const NOTE_WAIT_MS = 4_000;
 
+type Given = Needs<'devices' | 'inputRules' | 'inspector' | 'metrics' | 'store'>;
+
 /** A device by its name or label, with what explains its missing or doubtful values. Throws ACCOUNT_NOT_FOUND, USAGE. */
 export async function deviceDetails(
-  parts: Site,
+  parts: Given,
   view: DeviceView,
   { site, name }: { site: string; name: string },
   viewer: Viewer,
   user: Identity,
 ): Promise<DeviceDetails> {
-  const { devices, features, config, clock, inspector } = parts;
+  const { devices, config, clock, inspector } = parts;
   let found = isMeshName(name) ? await view.rows({}, viewer, site, [name]) : undefined;
   // Only a label needs a search through all devices.
   if (!found?.rows.length) found = await view.rows({}, viewer, site);
@@ -39,7 +39,7 @@ export async function deviceDetails(
       details.isUnwatched ||= await hasDirectWrites(parts, device);
     },
     async () => {
-      const all = isOwn ? features.get(metrics)?.metrics : undefined;
+      const all = isOwn ? parts.metrics() : undefined;
       const views =
         (await all?.listImported(device.device, viewer.sees)) ?? all?.list(device.device, viewer.sees) ?? [];
       details.assumedUnits = views.flatMap(({ metric, unit, isUnitAssumed }) =>
@@ -48,7 +48,7 @@ export async function deviceDetails(
     },
     // As at their own routes, a user with a scope gets neither unread topics nor rejections.
     async () => {
-      const listed = isOwn && !viewer.sees ? await features.get(inputs)?.inputs.list(user) : undefined;
+      const listed = isOwn && !viewer.sees ? await parts.inputRules()?.list(user) : undefined;
       const unread = listed?.unread ?? [];
       details.unread = unread.filter(({ account, keys }) => account === own || (keys && own.startsWith(`${account}.`)));
     },
@@ -74,7 +74,7 @@ function named(rows: Row[], name: string): Row {
 }
 
 /** Whether one of the device's latest points bypassed the gateways, which write `tq` with each reading. */
-async function hasDirectWrites({ config, store }: Site, { site, device }: Device): Promise<boolean> {
+async function hasDirectWrites({ config, store }: Needs<'store'>, { site, device }: Device): Promise<boolean> {
   if (!outputOf(config.store).isEmbedded) return false;
   const of = `site = ${quoteLiteral(site)} AND device = ${quoteLiteral(device)}`;
   const [series] = await store.query(

@@ -7,8 +7,14 @@ import { type WritesOfMove, writeLabelPoints } from '../../admin/index.ts';
 import { actorOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { own } from '../../devices/registry/quantity.ts';
-import { assertDevice, type Feature, importedAmong, type Running, type Site, TypedLimits } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
+import {
+  assertDevice,
+  defineFeature,
+  importedAmong,
+  type Needs,
+  type Running,
+  TypedLimits,
+} from '../../wiring/index.ts';
 import { listBatteries } from '../alerts/index.ts';
 import { accountRoutes } from './account-routes.ts';
 import { batchRoutes } from './batch-routes.ts';
@@ -26,10 +32,32 @@ const ADVICE = {
   changes: 'more are not ranked: add memory or a node',
 };
 
-/** The devices' logins, labels and locations. The leader copies the labels to the stores, for Grafana. */
-export const devices: Feature = { name: 'devices', start };
+const NEEDS = [
+  'admin',
+  'alerts',
+  'authenticator',
+  'cluster',
+  'collections',
+  'copies',
+  'deps',
+  'devices',
+  'features',
+  'fleet',
+  'inputRules',
+  'inspector',
+  'metrics',
+  'readings',
+  'requestAudit',
+  'settings',
+  'state',
+  'store',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(parts: Site): Running {
+/** The devices' logins, labels and locations. The leader copies the labels to the stores, for Grafana. */
+export const devices = defineFeature({ name: 'devices', needs: NEEDS, start });
+
+function start(parts: Given): Running {
   const { config, clock, log, cluster, admin, collections, devices, fleet, readings, state, store, copies } = parts;
   const [{ site }, { docsMax }, { agreement }] = [config, config.state, cluster];
   const stopped = new AbortController();
@@ -59,11 +87,11 @@ function start(parts: Site): Running {
         (user: string): WritesOfMove =>
         (change) => {
           checkLimits(user, change);
-          return parts.features.get(alerts)?.service?.writesOfMove(change) ?? [];
+          return parts.alerts()?.writesOfMove(change) ?? [];
         };
       /** Throws USAGE for an attribute that becomes a rule's limit, and lacks its unit or has a wrong one. */
       const checkLimits = (user: string, { device, before, after }: Parameters<WritesOfMove>[0]): void => {
-        for (const { when, until = '', selector } of parts.features.get(alerts)?.service?.state.rules.values() ?? []) {
+        for (const { when, until = '', selector } of parts.alerts()?.state.rules.values() ?? []) {
           const covers = (facts: typeof after): boolean =>
             selects(selector, device, { ...devices.factsOf(device), ...facts });
           for (const limit of [when, until].filter((text) => text.includes('@') && covers(after)).flatMap(limitsIn)) {

@@ -3,27 +3,33 @@ import type { DeviceFilter, DeviceQuery } from '../../../core/operations/device-
 import { factsOfListed, searched, sortedDevices } from '../../../core/protocol/devices/listing.ts';
 import { factOf, locationKey, matchesWhere, SIMULATOR } from '../../../core/protocol/index.ts';
 import { inSlices } from '../../../core/structures/index.ts';
-import type { Site } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { batteryOf } from '../alerts/index.ts';
 import { stateReader, withAlerts } from './state.ts';
 import { DeviceView, type Row } from './view.ts';
 
 export const isTest = ({ meta, location }: Row): boolean => meta?.manufacturer === SIMULATOR && !location;
 
+type Given = Needs<'alerts' | 'authenticator' | 'devices' | 'features' | 'fleet' | 'readings' | 'state'>;
+
 /** The sorted names of the site's devices that a change by selector applies to. Devices with only imported history are not among them. */
-export async function filterDevices(site: Site, filter: DeviceFilter, sees?: Sees): Promise<string[]> {
+export async function filterDevices(site: Given, filter: DeviceFilter, sees?: Sees): Promise<string[]> {
   const query = { ...filter, imported: 'omit' } as const;
   const { rows } = await new DeviceView(site).rows(query, { sees, isOperator: true }, site.config.site);
   return (await selected(site, rows, query, sees)).map(({ device }) => device);
 }
 
 /** The rows that pass a query, in its order. */
-export async function selected(site: Site, all: Row[], query: DeviceQuery, sees?: Sees): Promise<Row[]> {
+export async function selected(
+  site: Needs<'alerts' | 'devices' | 'features' | 'state'>,
+  all: Row[],
+  query: DeviceQuery,
+  sees?: Sees,
+): Promise<Row[]> {
   const { where, state, battery, search, location, tests, sort, order = 'asc' } = query;
-  const { devices, features } = site;
+  const { devices, alerts } = site;
   const needsAlerts = state !== undefined || sort === 'state' || sort === 'worst';
-  const firing = needsAlerts ? await features.get(alerts)?.service?.firing(sees) : [];
+  const firing = needsAlerts ? await alerts()?.firing(sees) : [];
   const [alertsOf, reader] = [Map.groupBy(firing ?? [], ({ device }) => device), stateReader(site)];
   const stateOf = (row: Row) => withAlerts(reader.stateOf(row), row.lastSeenMs, alertsOf.get(row.device));
   const hasState = (row: Row): boolean => {

@@ -2,7 +2,7 @@ import { isProbe } from '../../../core/protocol/index.ts';
 import { type ImportedDevice, importedDevices, outputOf } from '../../../core/store-client/index.ts';
 import { waitAtMost } from '../../../core/time/index.ts';
 import { openSource } from '../../history/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 
 /** A list of devices waits no longer than this for each response of the store. */
 const STORE_WAIT_MS = 3_000;
@@ -11,12 +11,12 @@ const KEPT = { leastMs: 10_000, factor: 20 };
 
 /** The devices that have stored history but have never sent a reading. Only the store knows them. */
 export class ImportedDevices {
-  readonly #site: Site;
+  readonly #site: Needs<'devices' | 'state'>;
   #last: ImportedDevice[] | undefined;
   #dueMs = Number.NEGATIVE_INFINITY;
   #refresh: Promise<unknown> | undefined;
 
-  constructor(site: Site) {
+  constructor(site: Needs<'devices' | 'state'>) {
     this.#site = site;
   }
 

@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { descriptorOf } from '../../../core/inputs/index.ts';
 import type { BatchRow } from '../../../core/operations/device-batches.ts';
 import { deviceId, prefixedName } from '../../../core/protocol/index.ts';
-import { importedAmong, type Site } from '../../wiring/index.ts';
+import { importedAmong, type Needs } from '../../wiring/index.ts';
 import { stemOf } from './new-name.ts';
 
 /* Finds the device that a name from a user or from another system's list stands for, so that it gets no twin without readings. */
@@ -17,7 +17,7 @@ const RADIOS = [
 ] as const;
 
 /** Throws ACCOUNT_EXISTS if a new name differs from that of a device only in case. */
-export async function assertNoTwin(site: Site, name: string): Promise<void> {
+export async function assertNoTwin(site: Needs<'authenticator' | 'devices'>, name: string): Promise<void> {
   if (site.devices.has(name)) return;
   const imported = await importedAmong(site);
   if (imported.includes(name)) return;
@@ -36,7 +36,10 @@ export async function assertNoTwin(site: Site, name: string): Promise<void> {
 }
 
 /** The rows under the names that their devices have on this site, or will have once they report. */
-export function underKnownNames({ devices, authenticator }: Site, rows: readonly BatchRow[]): BatchRow[] {
+export function underKnownNames(
+  { devices, authenticator }: Needs<'authenticator' | 'devices'>,
+  rows: readonly BatchRow[],
+): BatchRow[] {
   let names: Map<string, string> | undefined;
   const parents = new Set<string>();
   const known = (name: string): string | undefined => {

@@ -9,7 +9,7 @@ import { auditLogOf } from '../../api/audit.ts';
 import { Collection } from '../../collections/index.ts';
 import { devicesIn } from '../../edits/index.ts';
 import { createStore } from '../../outputs/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 
 /** Latin letters that Unicode does not decompose. */
 const LETTERS: Record<string, string> = { ß: 'ss', æ: 'ae', œ: 'oe', ø: 'o', ł: 'l', đ: 'd', ð: 'd', þ: 'th', ı: 'i' };
@@ -28,12 +28,14 @@ export function stemOf(label: string): string {
   return (isUnfit ? `device-${words}` : words).slice(0, STEM_LENGTH_MAX).replace(/-$/, '');
 }
 
+type Given = Needs<'admin' | 'authenticator' | 'deps' | 'devices' | 'fleet'>;
+
 /**
  * Derives an unused device name from a label, so that a new device inherits no history, login or location. Saving the label reserves the
  * name against a concurrent request. Throws ACCOUNT_EXISTS if a device has the label, and the errors of the stores.
  */
 export async function reserveName(
-  site: Site,
+  site: Given,
   { label, kind, dryRun }: Output<typeof DEVICES.reserve, 'body'>,
   actor: object,
 ) {

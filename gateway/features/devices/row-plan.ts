@@ -5,7 +5,7 @@ import { isHttpKind } from '../../../core/inputs/index.ts';
 import type { BatchRow, RowOutcome } from '../../../core/operations/device-batches.ts';
 import { type DeviceSettings, isProbe } from '../../../core/protocol/index.ts';
 import { grantsOfRow, kindOfAccount, withChange } from '../../admin/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 
 export interface RowPlan {
   outcome: RowOutcome;
@@ -15,7 +15,7 @@ export interface RowPlan {
   settings?: DeviceSettings;
 }
 
-interface Sources extends Pick<Site, 'devices' | 'fleet'> {
+interface Sources extends Needs<'devices' | 'fleet'> {
   directory: AccountDirectory;
   /** Undefined if every row has the kind `none`. */
   editor: AccountEditor | undefined;

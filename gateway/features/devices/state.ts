@@ -1,13 +1,13 @@
 import { type Liveness, livenessOf, SILENCE_MS } from '../../../core/liveness/index.ts';
 import type { DEVICE_STATES } from '../../../core/protocol/index.ts';
 import type { DeviceLimits, Presence } from '../../devices/live-state/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import type { Firing } from '../alerts/index.ts';
 
 export type DeviceState = Exclude<(typeof DEVICE_STATES)[number], 'alarm'>;
 
 /** Judges devices at the present time. Builds a device's entry, which is slow, only if it may be silent. */
-export function stateReader(site: Site) {
+export function stateReader(site: Needs<'devices' | 'features' | 'state'>) {
   const { devices, state, config } = site;
   const [away, nowMs] = [site.features.with('isAway'), site.clock.wallMs()];
   const isAway = ({ site, device }: Presence): boolean =>

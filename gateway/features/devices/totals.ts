@@ -4,8 +4,7 @@ import type { DeviceCounts, DeviceTotals } from '../../../core/operations/totals
 import { factOf, locationKey } from '../../../core/protocol/index.ts';
 import { inSlices } from '../../../core/structures/index.ts';
 import { delay } from '../../../core/time/index.ts';
-import type { Site } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
+import type { Needs } from '../../wiring/index.ts';
 import type { Firing } from '../alerts/index.ts';
 import { isTest } from './filter.ts';
 import { type DeviceState, stateReader, withAlerts } from './state.ts';
@@ -32,7 +31,11 @@ const isUrgent = ({ severity, isSilenced, isMissing, isSilence }: Firing): boole
   severity === 'critical' && !isSilenced && !isMissing && !isSilence;
 const noDevices = (): DeviceCounts => ({ total: 0, online: 0, silent: 0, offline: 0, never: 0, alarm: 0, urgent: 0 });
 
-export function deviceTotals(site: Site, view: DeviceView, stopped: AbortSignal) {
+export function deviceTotals(
+  site: Needs<'alerts' | 'devices' | 'features' | 'state'>,
+  view: DeviceView,
+  stopped: AbortSignal,
+) {
   let shared: Promise<Counted[]> | undefined;
   const take = async (): Promise<Counted[]> => {
     const startMs = site.clock.monotonicMs();
@@ -45,7 +48,7 @@ export function deviceTotals(site: Site, view: DeviceView, stopped: AbortSignal)
   };
   return async ({ limit, offset }: { limit: number; offset: number }, sees?: Sees): Promise<DeviceTotals> => {
     shared ??= take();
-    const [all, firing] = await Promise.all([shared, site.features.get(alerts)?.service?.firing(sees)]);
+    const [all, firing] = await Promise.all([shared, site.alerts()?.firing(sees)]);
     const { locations, ...sum } = tally(
       all,
       Map.groupBy(firing ?? [], ({ device }) => device),
@@ -55,7 +58,7 @@ export function deviceTotals(site: Site, view: DeviceView, stopped: AbortSignal)
   };
 }
 
-async function census(site: Site, view: DeviceView): Promise<Counted[]> {
+async function census(site: Needs<'devices' | 'features' | 'state'>, view: DeviceView): Promise<Counted[]> {
   const { rows, lacks } = await view.rows(
     { imported: 'cached' },
     { sees: undefined, isOperator: false },

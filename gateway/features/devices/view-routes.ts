@@ -9,8 +9,7 @@ import { TOTALS } from '../../../core/operations/totals.ts';
 import { inSlices } from '../../../core/structures/index.ts';
 import { notFound } from '../../api/errors.ts';
 import type { Route } from '../../api/router.ts';
-import type { Site } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { deviceDetails } from './details.ts';
 import { filterDevices, selected } from './filter.ts';
 import { deviceTotals } from './totals.ts';
@@ -22,9 +21,25 @@ const JSON_TYPE = 'application/json; charset=utf-8';
 
 const viewerOf = ({ sees, identity }: FastifyRequest): Viewer => ({ sees, isOperator: identity?.role === 'operator' });
 
+type Given = Needs<
+  | 'admin'
+  | 'alerts'
+  | 'authenticator'
+  | 'devices'
+  | 'features'
+  | 'fleet'
+  | 'inputRules'
+  | 'inspector'
+  | 'metrics'
+  | 'readings'
+  | 'requestAudit'
+  | 'state'
+  | 'store'
+>;
+
 /** Serves the lists and counts of devices, and single devices. */
-export function viewRoutes(route: Route, parts: Site, view: DeviceView, stopped: AbortSignal): void {
-  const { devices, config, features } = parts;
+export function viewRoutes(route: Route, parts: Given, view: DeviceView, stopped: AbortSignal): void {
+  const { devices, config, features, alerts } = parts;
   const otherSites = ({ sees }: Viewer): string[] => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX));
   async function page(query: DeviceQuery, viewer: Viewer, site?: string, names?: string) {
     const { rows: all, lacks } = await view.rows(query, viewer, site, names?.split(','));
@@ -79,7 +94,7 @@ export function viewRoutes(route: Route, parts: Site, view: DeviceView, stopped:
     return [...new Set(devices.labels.locations().flatMap(([device, name]) => (sees?.(device) === false ? [] : name)))];
   });
   route(TOTALS.alarms, async ({ sees }) => {
-    const firing = await features.get(alerts)?.service?.firing(sees);
+    const firing = await alerts()?.firing(sees);
     return { devices: [...new Set(firing?.map(({ device }) => device))] };
   });
 }

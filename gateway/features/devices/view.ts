@@ -6,8 +6,7 @@ import { displayNameOf, type ListedDevice } from '../../../core/protocol/devices
 import { deviceKey, isProbe, meshTopic, SIMULATOR, withoutSecrets } from '../../../core/protocol/index.ts';
 import type { ImportedDevice } from '../../../core/store-client/index.ts';
 import { filterRecords, inSlices } from '../../../core/structures/index.ts';
-import type { Member, Site } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
+import type { Member, Needs } from '../../wiring/index.ts';
 import { ImportedDevices } from './imported.ts';
 import { stateReader, withAlerts } from './state.ts';
 
@@ -20,14 +19,16 @@ export interface Viewer {
 }
 type Lacks = DevicePage['lacks'];
 
+type Given = Needs<'alerts' | 'authenticator' | 'devices' | 'features' | 'fleet' | 'readings' | 'state'>;
+
 /** Joins what the site knows of its devices: the replicated live state, the accounts, the labels and the store's imported history. */
 export class DeviceView {
   readonly imported: ImportedDevices;
-  readonly #site: Site;
+  readonly #site: Given;
   /** The account prefixes of all devices as of the last full list, so that a lookup by name needs no scan. */
   #parents = new Set<string>();
 
-  constructor(site: Site) {
+  constructor(site: Given) {
     this.#site = site;
     this.imported = new ImportedDevices(site);
   }
@@ -94,9 +95,9 @@ export class DeviceView {
 
   /** Returns a function that builds a row's view, as of now. A brief view needs none of the device's values, and is far cheaper. */
   async builder({ sees, isOperator }: Viewer, isBrief = false): Promise<(row: Row) => Device> {
-    const { devices, config, features, authenticator, readings, state } = this.#site;
+    const { devices, config, alerts, authenticator, readings, state } = this.#site;
     const { directory } = authenticator;
-    const service = features.get(alerts)?.service;
+    const service = alerts();
     // A gateway that has started without a quorum may lack the rules, and lists its devices all the same.
     const firing = service?.engine.mirror.revision ? await service.firing(sees) : [];
     const [alertsOf, reader] = [Map.groupBy(firing, ({ device }) => device), stateReader(this.#site)];

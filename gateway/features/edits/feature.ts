@@ -22,9 +22,15 @@ import {
   usesOf,
 } from '../../edits/index.ts';
 import { createStore, type TimeSeriesStore } from '../../outputs/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { fieldChanges } from '../alerts/core/index.ts';
 import { editRoutes } from './routes.ts';
+
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    edits: SiteEdits;
+  }
+}
 
 const TICK_MS = 250;
 /** The pause between the leader's rounds while an edit waits for something that is offline. */
@@ -37,15 +43,33 @@ const FETCHED_INTERVALS = 1.25;
 /** After this long, a renamed device's gateway copies its values again, in case another gateway's older copy has replaced them. */
 const CARRY_AGAIN_MS = 3_000;
 
+const NEEDS = [
+  'admin',
+  'broker',
+  'cluster',
+  'collections',
+  'decoding',
+  'deps',
+  'devices',
+  'features',
+  'fleet',
+  'owns',
+  'readings',
+  'requestAudit',
+  'settings',
+  'state',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /**
  * Deletions, renames and merges. The leader applies them to the stores. Each gateway corrects its live state, and reports which stores
  * still lack readings that it buffered before the edit.
  */
-export const edits: Feature<Running & { service: SiteEdits }> = { name: 'edits', start: (site) => new Edits(site) };
+export const edits = defineFeature({ name: 'edits', needs: NEEDS, start: (site) => new Edits(site) });
 
 class Edits implements Running {
-  readonly service: SiteEdits;
-  readonly #site: Site;
+  readonly provides: { edits: SiteEdits };
+  readonly #site: Given;
   readonly #state: FleetState;
   readonly #stores: ReturnType<typeof editedStores>;
   readonly #reader: TimeSeriesStore & { database: string };
@@ -63,7 +87,7 @@ class Edits implements Running {
   #tick: Promise<unknown> | undefined;
   #isStopped = false;
 
-  constructor(site: Site) {
+  constructor(site: Given) {
     const { config, deps, cluster, fleet } = site;
     this.#site = site;
     this.#state = site.state;
@@ -74,7 +98,7 @@ class Edits implements Running {
     this.#timer = new OnDemandTimer(deps.clock, TICK_MS, () => {
       this.#tick ??= this.#guarded(this.#step(), () => (this.#tick = undefined));
     });
-    this.service = new SiteEdits({
+    const service = new SiteEdits({
       config,
       log: fleet.edits,
       names: fleet.names,
@@ -101,6 +125,7 @@ class Edits implements Running {
         ),
       start: (move, add) => this.#start(move, add),
     });
+    this.provides = { edits: service };
     fleet.edits.onChange = () => void (this.#isStopped || this.#timer.arm());
     this.#stops.push(cluster.agreement.onMembers((names) => (this.#members = names)));
     this.#stops.push(cluster.agreement.onLeadership((token) => this.#lead(token !== undefined)));
@@ -109,7 +134,7 @@ class Edits implements Running {
 
   routes(app: FastifyInstance): void {
     const { fleet, admin } = this.#site;
-    editRoutes(app, { service: this.service, log: fleet.edits, names: fleet.names }, admin, this.#site);
+    editRoutes(app, { service: this.provides.edits, log: fleet.edits, names: fleet.names }, admin, this.#site);
   }
 
   async stop(): Promise<void> {

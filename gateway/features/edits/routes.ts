@@ -7,7 +7,7 @@ import type { AdminApi } from '../../api/admin.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';
 import type { DeviceNames, EditLog, Requester, SiteEdits } from '../../edits/index.ts';
-import { type Site, TypedLimits } from '../../wiring/index.ts';
+import { type Needs, TypedLimits } from '../../wiring/index.ts';
 
 export const accountsOf = ({ users, records }: AccountDirectory): Pick<Requester, 'hubs' | 'roleOf'> => ({
   hubs: [...records].flatMap(([name, { acl }]) => (acl?.publish?.length ? name : [])),
@@ -18,7 +18,7 @@ export function editRoutes(
   app: FastifyInstance,
   { service, log, names }: { service: SiteEdits; log: EditLog; names: DeviceNames },
   api: AdminApi,
-  parts: Pick<Site, 'settings' | 'devices'>,
+  parts: Needs<'settings' | 'devices'>,
 ): void {
   const { site } = api.config;
   const { directory } = api.authenticator;

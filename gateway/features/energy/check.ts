@@ -4,11 +4,13 @@ import { type Meter, meaningOf, meterMeaningOf } from '../../../core/history/ind
 import { metricOf } from '../../../core/protocol/index.ts';
 import { isSumOfFlows, sumRefusal } from '../../devices/registry/index.ts';
 import { factsOf, fieldsOf } from '../../history/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
 
+type Given = Needs<'connected' | 'decoding' | 'devices' | 'settings' | 'state'>;
+
 /** Throws USAGE unless the metric can have the role, in `givenUnit` or else in its own unit. */
-export async function checkMeter(site: Site, { device, metric, role }: Meter, givenUnit?: string): Promise<void> {
+export async function checkMeter(site: Given, { device, metric, role }: Meter, givenUnit?: string): Promise<void> {
   const view = await siteViewOf(site);
   if (typeof view.device(device)?.metrics[metric] !== 'number') {
     const stored = [...(await fieldsOf(view, device))].flatMap(([name, isNumber]) => (isNumber ? name : []));

@@ -17,10 +17,9 @@ import type { Quota } from '../../../core/structures/index.ts';
 import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
 import { assertRevision, revisionOf, withRevision } from '../../collections/index.ts';
 import { factsOf, openSource, storedMetric } from '../../history/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { openStored, readOnce } from '../consumption/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
-import { metrics } from '../metrics/feature.ts';
 import { balanceOf } from './balance.ts';
 import { checkMeter } from './check.ts';
 import { METER_LIST } from './collection.ts';
@@ -30,16 +29,20 @@ const METERS_MAX = 100;
 const BALANCES_MAX = 16;
 const READ_TIMEOUT_MS = 1_000;
 
+const NEEDS = ['collections', 'connected', 'decoding', 'devices', 'metrics', 'settings', 'state'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /** The meters' roles, and the balance that the Energy page shows. */
-export const energy: Feature = {
+export const energy = defineFeature({
   name: 'energy',
+  needs: NEEDS,
   start: (site) => ({
     routes: (app) =>
       serve(router(app, adminAccess(site.config)), site, quotasOf(app).of('energy balances', BALANCES_MAX)),
   }),
-};
+});
 
-function serve(route: Route, site: Site, running: Quota): void {
+function serve(route: Route, site: Given, running: Quota): void {
   const change = async (act: string, details: Record<string, string>, edit: (all: Meter[]) => Meter[]) => ({
     meters: shown(await site.collections.of(METER_LIST).change('', { act, details }, (all = []) => edit(all))),
   });
@@ -63,9 +66,7 @@ function serve(route: Route, site: Site, running: Quota): void {
         );
       if (unit === undefined) return save();
       // The role is saved after the unit is checked and before it is set, so that a refusal of either changes nothing.
-      await site.features
-        .get(metrics)
-        ?.metrics.set(body.device, { metric: body.metric, unit }, (set) => save().then(set));
+      await site.metrics()?.set(body.device, { metric: body.metric, unit }, (set) => save().then(set));
       return { meters: shown(await readMeters(site)) };
     },
     writeBack({ view: revisionQuery }),
@@ -129,7 +130,7 @@ function unchanged(all: Meter[], id: string, revision: string | undefined): Mete
 }
 
 /** Reads the meters that the user may see, with their roles. Without a quorum, it falls back to this gateway's cached copy. */
-async function readMeters({ settings }: Site, sees: Sees = () => true): Promise<Meter[]> {
+async function readMeters({ settings }: Needs<'settings'>, sees: Sees = () => true): Promise<Meter[]> {
   const { meters } = await settings.read({ timeoutMs: READ_TIMEOUT_MS }).catch(() => {
     if (settings.state === 'unloaded') throw new LatticeError('UNREACHABLE', "The meters' roles are not loaded yet.");
     return settings.record;

@@ -13,7 +13,7 @@ import { DAY_MS } from '../../../core/time/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import { recordIn } from '../../collections/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { FLEET_TOKENS, type FleetToken, PI_REQUESTS, type PiRequest } from './collection.ts';
 
 /*
@@ -33,7 +33,7 @@ const isUndecided = ({ issue, isRejected }: PiRequest): boolean => issue === und
 const notWaiting = (id: string): LatticeError =>
   new LatticeError('ACCOUNT_NOT_FOUND', `No Pi waits with the id ${id}.`);
 
-export function enrolments(site: Pick<Site, 'collections' | 'clock' | 'config' | 'authority'>) {
+export function enrolments(site: Needs<'collections' | 'authority'>) {
   const { collections, clock, config } = site;
   const [tokens, requests] = [collections.of(FLEET_TOKENS), collections.of(PI_REQUESTS)];
   const hashOf = (text: string): string => derivedPassword(config.siteKey, 'device', `enrolment/${text}`);

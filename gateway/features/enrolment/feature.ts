@@ -8,22 +8,24 @@ import { ENROLMENT, type WaitingPi } from '../../../core/operations/enrolment.ts
 import { changeLabel, editDevices } from '../../admin/index.ts';
 import { auditedRequest, auditLogOf } from '../../api/audit.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
-import { edits } from '../edits/feature.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { accountsOf } from '../edits/routes.ts';
 import { enrolments } from './enrolments.ts';
 
 const REQUESTS_MAX = 64;
 
-/** Lets the Pis of a fleet image ask for a login, and operators approve them. */
-export const enrolment: Feature = {
-  name: 'enrolment',
-  start: (site) => ({ routes: (app) => routes(app, site), tokens: (read) => enrolments(site).list(read) }),
-};
+const NEEDS = ['admin', 'alerts', 'authority', 'collections', 'devices', 'edits'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function routes(app: FastifyInstance, site: Site): void {
-  const { config, admin, devices, features } = site;
+/** Lets the Pis of a fleet image ask for a login, and operators approve them. */
+export const enrolment = defineFeature({
+  name: 'enrolment',
+  needs: NEEDS,
+  start: (site) => ({ routes: (app) => routes(app, site), tokens: (read) => enrolments(site).list(read) }),
+});
+
+function routes(app: FastifyInstance, site: Given): void {
+  const { config, admin, devices, alerts, edits } = site;
   const { assertAdmin, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
   const inFlight = quotasOf(app).of('enrolment requests', REQUESTS_MAX);
@@ -87,8 +89,7 @@ function routes(app: FastifyInstance, site: Site): void {
         const { hubs, roleOf } = accountsOf(editor.directory);
         const who = { user, hubs, roleOf: (name: string) => (name === login ? 'device' : roleOf(name)) };
         const rename = (dryRun: boolean) =>
-          device !== present &&
-          features.get(edits)?.service.rename(present, { to: device, dryRun }, { ...who, audit: (start) => start() });
+          device !== present && edits()?.rename(present, { to: device, dryRun }, { ...who, audit: (start) => start() });
         // An unusable name must leave the Pi waiting, and an earlier login valid.
         try {
           await rename(true);
@@ -110,7 +111,7 @@ function routes(app: FastifyInstance, site: Site): void {
             device,
             { ...(label !== undefined && { label }), ...(location !== undefined && { location }) },
             { act: DEVICES.label.audit, details: { site: config.site, ...actorOf(request) } },
-            (change) => features.get(alerts)?.service?.writesOfMove(change) ?? [],
+            (change) => alerts()?.writesOfMove(change) ?? [],
           );
         // Last, so that the first reading already finds the name and the location.
         await enrolments(site).decide(id, { issue });

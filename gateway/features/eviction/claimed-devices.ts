@@ -1,7 +1,7 @@
 import { deviceKey, METRICS, matchesPattern } from '../../../core/protocol/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { SHADOWS } from '../../devices/shadows/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 
 /*
  * A device is claimed, and so protected from eviction, if its name occurs anywhere in the site's records. A plain text search may protect a
@@ -20,11 +20,13 @@ const PAGE_KEYS = 200;
 /** A pattern or metric that matches more candidates than this, as `radio.*` may, is too broad to protect them from eviction. */
 const PATTERN_MATCHES_MAX = 100;
 
+type Given = Needs<'authenticator' | 'fleet' | 'readings' | 'state'>;
+
 /**
  * The `devices` that must not be evicted because the site's records, such as rules, accounts, settings or open alerts, refer to them.
  * Rejects if the KV store has no quorum.
  */
-export async function claimedAmong(site: Site, group: Coordinator, devices: readonly string[]): Promise<Set<string>> {
+export async function claimedAmong(site: Given, group: Coordinator, devices: readonly string[]): Promise<Set<string>> {
   const { config, state, authenticator, fleet, readings } = site;
   const words = new Set<string>();
   const read = (text: string): void => {

@@ -6,21 +6,24 @@ import { OnDemandTimer } from '../../../core/time/index.ts';
 import { withBrokers } from '../../admin/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { brokersOf } from '../../config.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { claimedAmong } from './claimed-devices.ts';
 
 const ROUND_MS = { usual: 60_000, soon: 1_000 };
 /** The most devices that one round evicts, since deleting them blocks ingestion. */
 const PER_ROUND_MAX = 1_000;
 
+const NEEDS = ['authenticator', 'cluster', 'devices', 'features', 'fleet', 'readings', 'state'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /**
  * When the site nears its limit on devices, CRDT documents or metric names, the leader removes passers-by from the registry. These are
  * devices that were heard only briefly, such as a passing car's tyre sensor, and that no rule or other record names. Their readings stay,
  * and they are added again if they report.
  */
-export const eviction: Feature = { name: 'eviction', start };
+export const eviction = defineFeature({ name: 'eviction', needs: NEEDS, start });
 
-function start(site: Site): Running {
+function start(site: Given): Running {
   const { clock, log, state, authenticator } = site;
   const { agreement } = site.cluster;
   let isLeader = false;
@@ -49,7 +52,7 @@ function start(site: Site): Running {
   };
 }
 
-async function evict(site: Site, group: Coordinator, onEvicted: (count: number) => void): Promise<void> {
+async function evict(site: Given, group: Coordinator, onEvicted: (count: number) => void): Promise<void> {
   const { config, state } = site;
   const surplus = (isKept?: (device: string) => boolean) => state.budget.surplus(config.site, isKept);
   if (surplus().length === 0) return;
@@ -73,7 +76,7 @@ async function evict(site: Site, group: Coordinator, onEvicted: (count: number) 
  * Drops third-party devices from the local registry once they are gone from the CRDT state. They are sharded by topic, so the gateway that
  * ingests them may not get the removal message.
  */
-function forgetRemoved({ state, readings, features }: Site): void {
+function forgetRemoved({ state, readings, features }: Needs<'features' | 'readings' | 'state'>): void {
   const { registry } = readings.live;
   state.budget.invalidate();
   for (const { row, input, isUnsaved, lastSeenMs } of registry.devices()) {

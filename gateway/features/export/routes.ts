@@ -17,7 +17,7 @@ import { bulkWork } from '../../../core/process/index.ts';
 import { describeError } from '../../api/errors.ts';
 import { router } from '../../api/router.ts';
 import { factsOf, openSource, type SiteView } from '../../history/index.ts';
-import { type Site, TypedLimits } from '../../wiring/index.ts';
+import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import { openStored } from '../consumption/index.ts';
 
 /** Limit on concurrent exports, since each holds a page of readings in memory. Further requests are refused. */
@@ -26,7 +26,7 @@ const EXPORTS_MAX = 32;
 /** Finds the site that a request names. Throws SITE_NOT_FOUND if it is unknown or outside the scope. */
 export type SiteLookup = (name: string | undefined, scope?: Scope, sees?: SiteView['sees']) => Promise<SiteView>;
 
-export function exportRoutes(app: FastifyInstance, lookUp: SiteLookup, site: Pick<Site, 'settings' | 'devices'>): void {
+export function exportRoutes(app: FastifyInstance, lookUp: SiteLookup, site: Needs<'settings' | 'devices'>): void {
   const running = quotasOf(app).of('exports', EXPORTS_MAX);
   router(app)(EXPORT.readings, ({ body: typed, user, sees }, { identity }, reply) => {
     const body = new TypedLimits(site, {

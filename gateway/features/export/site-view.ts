@@ -3,7 +3,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { hasRoleIn } from '../../../core/history/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import type { Records, SiteView } from '../../history/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { readPrices } from '../prices/prices.ts';
 
 const CAVEAT = 'These readings came from another site, without its alerts, notes and changes.';
@@ -13,22 +13,24 @@ const NO_RECORDS: Records = {
   history: () => ({ entries: [], lost: [], units: [], acks: [], events: [], gaps: [], caveat: CAVEAT }),
 };
 
+type Given = Needs<'connected' | 'decoding' | 'devices' | 'settings' | 'state'>;
+
 /** Finds a site by name: this site, a site connected to this hub, or a bridged site. Throws SITE_NOT_FOUND if it is unknown or hidden. */
-export async function siteViewOf(site: Site, name = site.config.site, scope?: Scope, sees?: Sees): Promise<SiteView> {
+export async function siteViewOf(site: Given, name = site.config.site, scope?: Scope, sees?: Sees): Promise<SiteView> {
   const hasRole = (device: string, metric: string) => hasRoleIn(site.settings.record.meters ?? [], device, metric);
   if (name === site.config.site) return { ...localView(site, name), sees, hasRole };
-  const view = seesSite(scope, name, site.config.site) && site.connected?.view(name);
+  const view = seesSite(scope, name, site.config.site) && site.connected()?.view(name);
   if (view) return view;
   // A site that reports over an MQTT bridge is visible only to unrestricted users. A restricted user's `scope` cannot grant it, since a
   // scope lists only this site's devices and the sites connected to this hub.
-  if (scope === undefined && !site.connected?.has(name) && site.devices.otherSites().includes(name)) {
+  if (scope === undefined && !site.connected()?.has(name) && site.devices.otherSites().includes(name)) {
     // Omits this site's labels, prices and rules, which do not apply to a bridged device even if it has the same name as a local one.
     return { ...localView(site, name), labelOf: () => undefined, prices: async () => [], records: NO_RECORDS };
   }
   throw new LatticeError('SITE_NOT_FOUND', `No connected site is named ${JSON.stringify(name)}.`);
 }
 
-function localView({ config: { store }, clock, decoding, devices, settings, state }: Site, site: string): SiteView {
+function localView({ config: { store }, clock, decoding, devices, settings, state }: Given, site: string): SiteView {
   return {
     site,
     store,

@@ -6,53 +6,88 @@ import { HUB, HUB_KEYS, HUB_MEMBERS, type HubMember, hubMemberSchema } from '../
 import type { Revocable } from '../../../core/operations/tokens.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
-import { type Feature, type OnDemand, onDemand, type Site } from '../../wiring/index.ts';
+import {
+  type ConnectedSites,
+  defineFeature,
+  type Feature,
+  type Needs,
+  type OnDemand,
+  onDemand,
+} from '../../wiring/index.ts';
 import { MEMBERS } from './collection.ts';
 import { deletionRoutes } from './deletions/routes.ts';
 import type { Hub } from './hub.ts';
 import type { Member } from './members.ts';
 import type { ReceiverFactory } from './receiver.ts';
 
-export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature<OnDemand<Hub>> => ({
-  name: 'hub',
-  start(site) {
-    const loaded = onDemand(site, HUB_KEYS.enabled, async () => new (await import('./hub.ts')).Hub(site, receivers));
-    site.connected = {
-      // The hub loads on demand. Until it has loaded, the site's name is looked up in the shared CRDT state instead.
-      has: (name) =>
-        (loaded.current?.members.get(name) ?? site.state.shared.state.doc(HUB_MEMBERS, name)) !== undefined,
-      get directory() {
-        return loaded.current?.sites?.directory;
-      },
-      view(name) {
-        const member = loaded.current?.members.get(name);
-        return member && loaded.current?.sites?.view(member);
-      },
-    };
-    return Object.assign(loaded, {
-      routes: (app: FastifyInstance) => serve(app, site, loaded),
-      tokens: (read: ReadOptions) => openInvitations(site, loaded, read),
-    });
-  },
-});
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    hub: OnDemand<Hub>;
+  }
+}
+
+const NEEDS = [
+  'admin',
+  'authority',
+  'cluster',
+  'collections',
+  'copies',
+  'currentAuthority',
+  'decoding',
+  'deps',
+  'devices',
+  'features',
+  'meshTime',
+  'readings',
+  'state',
+  'store',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
+export const hubWith = (receivers?: readonly ReceiverFactory[]): Feature =>
+  defineFeature({
+    name: 'hub',
+    needs: NEEDS,
+    start(site) {
+      const loaded = onDemand(site, HUB_KEYS.enabled, async () => new (await import('./hub.ts')).Hub(site, receivers));
+      const connected: ConnectedSites = {
+        // The hub loads on demand. Until it has loaded, the site's name is looked up in the shared CRDT state instead.
+        has: (name) =>
+          (loaded.current?.members.get(name) ?? site.state.shared.state.doc(HUB_MEMBERS, name)) !== undefined,
+        get directory() {
+          return loaded.current?.sites?.directory;
+        },
+        view(name) {
+          const member = loaded.current?.members.get(name);
+          return member && loaded.current?.sites?.view(member);
+        },
+      };
+      return Object.assign(loaded, {
+        provides: { hub: loaded, connected },
+        routes: (app: FastifyInstance) => serve(app, site, loaded),
+        tokens: (read: ReadOptions) => openInvitations(site, loaded, read),
+      });
+    },
+  });
 
 /** Makes this site a hub, which receives other sites' data. The code is loaded only once an operator has invited a site to connect. */
 export const hub = hubWith();
 
 /** Stores what Grafana needs to show a hub's sites. It runs apart, so that its failure does not stop the hub. */
-export const hubGrafana: Feature = {
+export const hubGrafana = defineFeature({
   name: 'hub-grafana',
+  needs: ['cluster', 'copies', 'hub', 'state', 'store'],
   start: (site) =>
     onDemand(site, HUB_KEYS.enabled, async () => {
       const { GrafanaWriter } = await import('./grafana/writer.ts');
       return new GrafanaWriter(site, () => {
-        const { sites, members } = site.features.get(hub)?.current ?? {};
+        const { sites, members } = site.hub()?.current ?? {};
         return { directory: sites?.directory, members: members?.list() ?? [] };
       });
     }),
-};
+});
 
-async function openInvitations(site: Site, loaded: OnDemand<Hub>, read: ReadOptions): Promise<Revocable[]> {
+async function openInvitations(site: Given, loaded: OnDemand<Hub>, read: ReadOptions): Promise<Revocable[]> {
   const { records } = await site.collections.of<Member>(MEMBERS).read(read);
   const isOpen = (each: Member): boolean =>
     each.state === 'invited' && site.clock.wallMs() <= each.expiresMs && !isVoid(each, each.invitedMs, site.authority);
@@ -72,7 +107,7 @@ async function openInvitations(site: Site, loaded: OnDemand<Hub>, read: ReadOpti
   }));
 }
 
-function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Hub>): void {
+function serve(app: FastifyInstance, site: Given, loaded: OnDemand<Hub>): void {
   const route = router(app, adminAccess(site.config));
   const quotas = quotasOf(app);
   async function change(request: FastifyRequest, name: string, { quota, ...rest }: Partial<HubMember>) {

@@ -4,7 +4,7 @@ import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
 import { SECTION, type Section } from '../../../core/hub/sections.ts';
 import type { Quotas } from '../../../core/structures/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { deletionsReceiver } from './deletions/deletions.ts';
 import { serveRequest } from './endpoint.ts';
 import { historyReceivers } from './history/receiver.ts';
@@ -28,17 +28,31 @@ const RECEIVERS: readonly ReceiverFactory[] = [
   deletionsReceiver,
 ];
 
+type Given = Needs<
+  | 'admin'
+  | 'cluster'
+  | 'collections'
+  | 'copies'
+  | 'currentAuthority'
+  | 'deps'
+  | 'features'
+  | 'meshTime'
+  | 'readings'
+  | 'state'
+  | 'store'
+>;
+
 /** Runs the hub role on one gateway: it authenticates connected sites' requests and passes each section of a request to its receiver. */
 export class Hub implements ReceiverContext {
   readonly members: Members;
   readonly parts: Receiver[] = [];
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #factories: readonly ReceiverFactory[];
   readonly #sessions: Sessions;
   readonly #lineage: Lineage;
   #loggedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(site: Site, factories = RECEIVERS) {
+  constructor(site: Given, factories = RECEIVERS) {
     this.#site = site;
     this.#factories = factories;
     this.members = new Members(site);

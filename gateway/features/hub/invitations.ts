@@ -6,13 +6,15 @@ import { formatToken, idOf, newSecret } from '../../../core/hub/token.ts';
 import { hostOf, isLoopback, tlsUrl, withHost } from '../../../core/net/index.ts';
 import { HUB } from '../../../core/operations/hub.ts';
 import { adminAccess } from '../../api/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { Members } from './members.ts';
 
 const URLS_MAX = 8;
 
+type Given = Needs<'admin' | 'authority' | 'collections' | 'currentAuthority' | 'devices' | 'state'>;
+
 export async function invite(
-  site: Site,
+  site: Given,
   { name, validMs, replace, quota, urls: given }: Output<typeof HUB.invite, 'body'>,
   actor: Record<string, string>,
   members = new Members(site),
@@ -56,7 +58,7 @@ function warningsOf(urls: string[], listenHost: string): string[] {
 }
 
 /** The URLs at which sites can reach the hub's nodes, starting with this node's. */
-function ownUrls({ config }: Site): string[] {
+function ownUrls({ config }: Needs): string[] {
   const { gateways, deviceHosts: [host] = [] } = adminAccess(config).describe();
   return gateways.slice(0, URLS_MAX).map(({ id, http }) => {
     const url = host && (id === config.id || isLoopback(hostOf(http))) ? withHost(http, host) : http;

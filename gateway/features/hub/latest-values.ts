@@ -3,7 +3,7 @@ import type { Item } from '../../../core/hub/state.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';
 import { MEASUREMENTS, textField } from '../../../core/protocol/index.ts';
 import { MetricsQlReader, outputOf, quoteIdentifier } from '../../../core/store-client/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 
 /*
  * Latest values are queried from the store rather than tracked as readings arrive. All of a hub's nodes share the store, and it already
@@ -21,7 +21,7 @@ export type Latest = Map<string, { timeMs: number; value: number | string }>;
 const fieldOf = (metric: string, type: string): string => (type === 'string' ? textField(metric) : metric);
 
 export async function latestValues(
-  { config, clock, store }: Site,
+  { config, clock, store }: Needs<'store'>,
   site: string,
   devices: Item<'device'>[],
 ): Promise<Latest> {

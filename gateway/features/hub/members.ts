@@ -9,7 +9,7 @@ import { auditLogOf } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { type Followed, follow } from '../../cluster/coordination/index.ts';
 import { recordIn } from '../../collections/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { MEMBERS } from './collection.ts';
 
 const FLUSH_TIMEOUT_MS = 10_000;
@@ -21,17 +21,19 @@ const placeOf = (name: string, id: string, mark: 'key' | 'revoked') => ({
   leaf: `=${mark}-${id}`,
 });
 
+type Given = Needs<'admin' | 'collections' | 'currentAuthority' | 'state'>;
+
 /**
  * The invited sites, with one KV entry each. The use of an invitation token and the revocation of a site are also recorded in the CRDT
  * state, which overrides the KV entry, so that restoring etcd or ZooKeeper from a snapshot undoes neither.
  */
 export class Members {
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #records = new Map<string, Member>();
   #isCurrent = false;
   readonly #inTurn = serial();
 
-  constructor(site: Site) {
+  constructor(site: Given) {
     this.#site = site;
   }
 

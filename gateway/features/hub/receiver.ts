@@ -1,6 +1,6 @@
 import type { HubMember, HubQuota } from '../../../core/operations/hub.ts';
 import type { Span } from '../../../core/time/index.ts';
-import type { Running, Site } from '../../wiring/index.ts';
+import type { Needs, Running } from '../../wiring/index.ts';
 
 export interface Sender {
   /** The site's name on the hub, as given in its invitation. */
@@ -43,7 +43,9 @@ export interface ReceiverContext {
   receiver<R extends Receiver>(kind: number): R | undefined;
 }
 
+type Given = Needs<'admin' | 'cluster' | 'copies' | 'deps' | 'features' | 'meshTime' | 'readings' | 'state' | 'store'>;
+
 export type ReceiverFactory = (
-  site: Site,
+  site: Given,
   context: ReceiverContext,
 ) => Receiver | Receiver[] | Promise<Receiver | Receiver[]>;

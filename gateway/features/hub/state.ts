@@ -7,7 +7,7 @@ import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../../core/o
 import { waitAtMost } from '../../../core/time/index.ts';
 import type { UnitSystem } from '../../../core/units/index.ts';
 import { openSource, type SiteView } from '../../history/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { DescriptionChanges } from './description-changes.ts';
 import { SiteDirectory } from './directory.ts';
 import { describeHistory } from './eras.ts';
@@ -25,19 +25,21 @@ const LIST_TIMEOUT_MS = 5_000;
 /** How long a live reading may take from a site to the hub's store. */
 const TRANSIT_MS = 180_000;
 
+type Given = Needs<'meshTime' | 'state' | 'store'>;
+
 /** Receives the `state` section of each site's requests, which describes its devices and alerts, and answers queries about the sites. */
 export class StateReceiver implements Receiver {
   readonly kind = SECTION.state;
   readonly directory: SiteDirectory;
   readonly changes: DescriptionChanges;
   openDeletion: ((from: Sender) => string) | undefined;
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #members: ReceiverContext['members'];
   readonly #nodes: NodeStates;
   readonly #past: PastDescriptions;
   readonly #share: TimeShare;
 
-  constructor(site: Site, context: ReceiverContext) {
+  constructor(site: Given, context: ReceiverContext) {
     const [{ clock }, { members }] = [site, context];
     [this.#site, this.#members, this.#nodes] = [site, members, new NodeStates(site.state.shared, clock)];
     this.#share = new TimeShare(clock);
@@ -49,7 +51,7 @@ export class StateReceiver implements Receiver {
   }
 
   get #knowsTime(): boolean {
-    return this.#site.cluster.knowsTime && !this.#site.cluster.mayBeBehind;
+    return this.#site.meshTime.isKnown && !this.#site.meshTime.mayBeBehind;
   }
 
   async onContact(from: Sender): Promise<void> {

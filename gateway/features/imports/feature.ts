@@ -4,16 +4,19 @@ import { IMPORT } from '../../../core/operations/adding.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { aborted } from '../../../core/time/index.ts';
 import { auditedRequest, router } from '../../api/index.ts';
-import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
+import { defineFeature, importedAmong, type Needs, type Running } from '../../wiring/index.ts';
 import { fullEdits, recentEdits } from '../edits/routes.ts';
 import type { Upload } from './upload.ts';
 
 const IMPORT_MS_MAX = 240_000;
 
-/** Files of history that an operator uploads, one at a time. The code for that is loaded on first use. */
-export const dataImport: Feature = { name: 'import', start };
+const NEEDS = ['admin', 'authenticator', 'decoding', 'devices', 'features', 'fleet'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(parts: Site): Running {
+/** Files of history that an operator uploads, one at a time. The code for that is loaded on first use. */
+export const dataImport = defineFeature({ name: 'import', needs: NEEDS, start });
+
+function start(parts: Given): Running {
   const { config, admin, clock, decoding, devices, features, fleet } = parts;
   const { site, store, buffer } = config;
   let running: AbortController | undefined;

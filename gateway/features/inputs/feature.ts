@@ -16,16 +16,38 @@ import type { Clock } from '../../../core/time/index.ts';
 import { auditedRequest, type Route, router, writeBack } from '../../api/index.ts';
 import { inputProblems } from '../../devices/registry/index.ts';
 import { watchOffDelays } from '../../pipeline/ingest/index.ts';
-import { type Feature, type Running, type Site, trialName } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { withoutInvalid } from '../metrics/invalid-values.ts';
 import { SiteInputs } from './site-inputs.ts';
+
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    inputRules: SiteInputs;
+  }
+}
+
+const NEEDS = [
+  'admin',
+  'broker',
+  'declarations',
+  'decoding',
+  'devices',
+  'inputs',
+  'inspector',
+  'liveDeclarations',
+  'owns',
+  'readings',
+  'trialName',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
 /**
  * Manages the rules for reading other programs' MQTT topics, decodes sample messages without storing them, and reports the faults that
  * devices declare for their own inputs.
  */
-export const inputs: Feature<Running & { inputs: SiteInputs }> = {
+export const inputs = defineFeature({
   name: 'inputs',
+  needs: NEEDS,
   start(site) {
     const { config, clock, declarations, liveDeclarations, broker, readings, devices, owns } = site;
     const options = { site: config.site, clock, owns };
@@ -46,7 +68,7 @@ export const inputs: Feature<Running & { inputs: SiteInputs }> = {
     });
     const inputs = siteInputs(site);
     return {
-      inputs,
+      provides: { inputRules: inputs },
       routes: (app) => serve(router(app), site, inputs),
       findings: () =>
         [...readings.live.registry.devices()].flatMap((live) => {
@@ -60,11 +82,11 @@ export const inputs: Feature<Running & { inputs: SiteInputs }> = {
       },
     };
   },
-};
+});
 
 const trialAt = (clock: Clock) => ({ receivedMs: Math.round(clock.wallMs()), isTrial: true });
 
-function siteInputs(site: Site): SiteInputs {
+function siteInputs(site: Given): SiteInputs {
   const { clock, decoding } = site;
   const config = site.config.inputs;
   return new SiteInputs({
@@ -77,7 +99,7 @@ function siteInputs(site: Site): SiteInputs {
       return device?.input === 'rule' ? [] : Object.keys(device?.metrics ?? {});
     },
     explain(message, addedRules) {
-      const sharedName = (device: string): string => trialName(site, device, message.account);
+      const sharedName = (device: string): string => site.trialName(device, message.account);
       const options = { ...decoding, sharedName, inputsConfig: withRules(config, addedRules) };
       const result = explainMessage(
         { ...trialAt(clock), ...message, addedRules },
@@ -89,7 +111,7 @@ function siteInputs(site: Site): SiteInputs {
   });
 }
 
-function serve(route: Route, site: Site, inputs: SiteInputs): void {
+function serve(route: Route, site: Given, inputs: SiteInputs): void {
   const { clock, decoding, declarations, admin } = site;
   const config = site.config.inputs;
   const userOf = ({ identity }: FastifyRequest): Identity => identity as Identity;
@@ -121,7 +143,7 @@ function serve(route: Route, site: Site, inputs: SiteInputs): void {
   route(INPUTS.remove, ({ body, query }, request) =>
     inputs.remove(userOf(request), body.topic, auditOf(request), query.revision),
   );
-  route(DEVICES.storedName, ({ query: q }) => ({ device: site.devices.nameOf(trialName(site, q.device, q.account)) }));
+  route(DEVICES.storedName, ({ query: q }) => ({ device: site.devices.nameOf(site.trialName(q.device, q.account)) }));
   route(DEVICES.decode, ({ body: { topic, payloadBase64 } }) => {
     const inputsConfig = withRules(config, site.readings.intake.addedRules);
     const message = { topic, payload: Buffer.from(payloadBase64, 'base64'), account: '', ...trialAt(clock) };

@@ -8,7 +8,7 @@ import type { Declaration } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { DeviceChange } from '../../metrics/index.ts';
 import { Column, type ReadingBatch, Shape } from '../../series/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { misfitsOf } from './misfits.ts';
 import { refuse } from './site-metrics.ts';
 
@@ -44,15 +44,17 @@ function groupOf({ meta, rule }: DeviceEntry): Group | undefined {
 
 const isSameGroup = (one: Group, other?: Group): boolean => one.model === other?.model && one.rule === other?.rule;
 
+type Given = Needs<'collections' | 'devices' | 'state'>;
+
 /** Lists the metrics whose unit is unknown, and applies the confirmations that cover several devices. */
 export class Confirmations {
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #timer: OnDemandTimer;
   /** The devices that have sent a new set of fields, or contradicted a guess. */
   #due = new Set<string>();
   #listed: { units: Promise<UnknownUnit[]>; untilMs: number } | undefined;
 
-  constructor(site: Site) {
+  constructor(site: Given) {
     this.#site = site;
     this.#timer = new OnDemandTimer(site.clock, APPLY_DELAY_MS, () => this.#applyDue(), 'coarse');
     site.state.settings.onChange(() => {

@@ -1,20 +1,38 @@
 import { deviceMetaSchema } from '../../../core/protocol/index.ts';
 import { fieldsOf, storedMetric } from '../../history/index.ts';
 import { Calibration, FormulaStage, FormulaTasks, forEachOutOfRange } from '../../metrics/index.ts';
-import { type Feature, importedAmong, type Running, type Site } from '../../wiring/index.ts';
-import { scopeFacts } from '../scope-facts/feature.ts';
+import { defineFeature, importedAmong, type Needs, type Running } from '../../wiring/index.ts';
 import { Confirmations } from './confirmations.ts';
 import { InvalidValues } from './invalid-values.ts';
 import { metricRoutes } from './routes.ts';
 import { SiteFormulas } from './site-formulas.ts';
 import { SiteMetrics } from './site-metrics.ts';
 
-type RunningMetrics = Running & { metrics: SiteMetrics };
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    metrics: SiteMetrics;
+  }
+}
+
+const NEEDS = [
+  'admin',
+  'authenticator',
+  'beforeFormula',
+  'broker',
+  'collections',
+  'devices',
+  'inspector',
+  'owns',
+  'readings',
+  'settings',
+  'state',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
 /** The users' settings of metrics (calibration, valid range, unit) and the metrics that formulas compute. */
-export const metrics: Feature<RunningMetrics> = { name: 'metrics', start };
+export const metrics = defineFeature({ name: 'metrics', needs: NEEDS, start });
 
-function start(parts: Site): RunningMetrics {
+function start(parts: Given): Running {
   const { config, clock, state, devices, readings, inspector, broker, owns, admin } = parts;
   const { site, store } = config;
   const { settings } = state;
@@ -57,8 +75,7 @@ function start(parts: Site): RunningMetrics {
     create: (name) =>
       state.noteMeta(site, name, deviceMetaSchema.parse({ name, manufacturer: 'Lattice', model: 'Virtual device' })),
     forget: (removed) => tasks.forget(removed),
-    guard: (device, metric, formula, apply) =>
-      parts.features.get(scopeFacts)?.beforeFormula(device, metric, formula, apply) ?? apply(),
+    guard: (device, metric, formula, apply) => parts.beforeFormula()?.(device, metric, formula, apply) ?? apply(),
   });
   const invalid = new InvalidValues({
     settings,
@@ -68,7 +85,7 @@ function start(parts: Site): RunningMetrics {
   readings.stages.push(new Calibration(() => settings), invalid, new FormulaStage(() => state));
   const confirmations = new Confirmations(parts);
   return {
-    metrics,
+    provides: { metrics },
     routes: (app) => metricRoutes(app, devices.inPath, { metrics, formulas, confirmations }, admin, parts),
     observe(batch, from, to) {
       forEachOutOfRange(batch, from, to, (...value) => state.noteOutOfRange(...value));

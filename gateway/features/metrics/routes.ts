@@ -5,7 +5,7 @@ import { type AuditParts, auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';
 import { writeBack } from '../../api/write-back.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
-import { type Site, TypedLimits } from '../../wiring/index.ts';
+import { type Needs, TypedLimits } from '../../wiring/index.ts';
 import type { Confirmations } from './confirmations.ts';
 import type { SiteFormulas } from './site-formulas.ts';
 import { type Audit, refuse, type SiteMetrics } from './site-metrics.ts';
@@ -15,7 +15,7 @@ export function metricRoutes(
   deviceOf: (params: { site: string; device: string }) => string,
   { metrics, formulas, confirmations }: { metrics: SiteMetrics; formulas: SiteFormulas; confirmations: Confirmations },
   parts: AuditParts,
-  site: Pick<Site, 'settings' | 'devices'>,
+  site: Needs<'settings' | 'devices'>,
 ): void {
   const route = router(app, {
     invalid: (error) =>

@@ -3,12 +3,16 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { assertKeyNotReplaced } from '../../../core/local-mesh/index.ts';
 import { NODES, type NodeAdmin } from '../../../core/operations/nodes.ts';
 import { actorOf, adminAccess, auditedRequest, confirmOperator, router } from '../../api/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 
 /** Lets the console list, add, replace and remove the site's machines. */
-export const nodes: Feature = { name: 'nodes', start: (site) => ({ routes: (app) => serve(app, site) }) };
+export const nodes = defineFeature({
+  name: 'nodes',
+  needs: ['admin', 'deps'],
+  start: (site) => ({ routes: (app) => serve(app, site) }),
+});
 
-function serve(app: FastifyInstance, { config, admin, deps }: Site): void {
+function serve(app: FastifyInstance, { config, admin, deps }: Needs<'admin' | 'deps'>): void {
   const route = router(app, adminAccess(config));
   const nodeAdmin = (): NodeAdmin => {
     if (deps.nodeAdmin) return deps.nodeAdmin;

@@ -4,17 +4,34 @@ import { timeMsOf } from '../../../core/history/index.ts';
 import { NOTES, type Note, noteSchema } from '../../../core/operations/notes.ts';
 import { actorOf, type Route, router, writeBack } from '../../api/index.ts';
 import { devicesIn } from '../../edits/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
 import { Notes } from './notes.ts';
 
 /** How far in the future a note's time may be, to allow for a browser whose clock is ahead. */
 const AHEAD_MS_MAX = 300_000;
 
-/** The notes on charts and in reports. They outlast deleted readings, since they explain the gap. */
-export const notes: Feature = { name: 'notes', start: (site) => ({ routes: (app) => serve(router(app), site) }) };
+const NEEDS = [
+  'authenticator',
+  'collections',
+  'connected',
+  'decoding',
+  'devices',
+  'fleet',
+  'settings',
+  'state',
+  'store',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-export function notesOf(site: Site): Notes {
+/** The notes on charts and in reports. They outlast deleted readings, since they explain the gap. */
+export const notes = defineFeature({
+  name: 'notes',
+  needs: NEEDS,
+  start: (site) => ({ routes: (app) => serve(router(app), site) }),
+});
+
+export function notesOf(site: Given): Notes {
   return new Notes(site.collections.deps, (device) => reusedSinceMs(site, device));
 }
 
@@ -22,7 +39,7 @@ export function notesOf(site: Site): Notes {
  * When a device of this name was last removed, if the name is in use again; otherwise 0. The time comes from the device's account, which
  * records a removal even while no gateway runs.
  */
-function reusedSinceMs({ authenticator, clock, devices, fleet }: Site, device: string): number {
+function reusedSinceMs({ authenticator, clock, devices, fleet }: Given, device: string): number {
   const { isRemoved, removedIssue = 0 } = authenticator.directory.records.get(devices.ownName(device)) ?? {};
   const atMs = removedIssue * 1_000;
   const isInUse = !isRemoved || (devices.entry(device)?.lastSeenMs ?? 0) >= atMs;
@@ -31,7 +48,7 @@ function reusedSinceMs({ authenticator, clock, devices, fleet }: Site, device: s
   return isInUse && atMs <= clock.wallMs() && fleet.names.mergedWith(device, atMs).length === 0 ? atMs : 0;
 }
 
-function serve(route: Route, site: Site): void {
+function serve(route: Route, site: Given): void {
   const { config, devices, settings, store, clock } = site;
   const all = notesOf(site);
   const exists = async (device: string) =>

@@ -1,43 +1,52 @@
-import type { Feature, Running } from '../../wiring/index.ts';
+import { defineFeature } from '../../wiring/index.ts';
 import { type Host, Notifications } from './notifications.ts';
 import { contactRoutes } from './routes.ts';
 
-interface Started extends Running {
-  /** Undefined until the alerts feature calls `open`. */
-  service?: Notifications;
-  open(host: Host): Notifications;
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    /** Undefined until the alerts feature, whose engine hosts the outbox, calls `openNotifications`. */
+    notifications: Notifications;
+    openNotifications: (host: Host) => Notifications;
+  }
 }
 
 /** Contacts, and the delivery of messages to people and programs. */
-export const notifications: Feature<Started> = {
+export const notifications = defineFeature({
   name: 'notifications',
+  needs: ['authenticator', 'broker', 'cluster', 'collections', 'copies', 'deps', 'meshTime', 'settings', 'store'],
   start(site) {
     const { config, clock, deps, cluster } = site;
-    const started: Started = {
-      open(host) {
-        const options = {
-          site: config.site,
-          keys: config,
-          group: cluster.agreement.coordinator,
-          transport: cluster.agreement.transport,
-          author: cluster.author,
-          siteContact: () => site.settings.current.notify,
-          hasSettings: () => site.settings.state !== 'unloaded',
-          people: { accounts: () => site.authenticator.directory },
-          publish: site.broker.publish,
-          stores: [site.store, ...site.copies],
-          clock,
-          trust: cluster.timeTrust,
-          random: deps.random.fork('notifications'),
-          log: deps.log,
-        };
-        started.service = new Notifications(options, host);
-        for (const each of started.service.collections.all) site.collections.add(each);
-        return started.service;
-      },
-      routes: (app) => started.service && contactRoutes(app, started.service),
-      findings: () => started.service?.contacts.findings() ?? [],
+    let service: Notifications | undefined;
+    const open = (host: Host): Notifications => {
+      const options = {
+        site: config.site,
+        keys: config,
+        group: cluster.agreement.coordinator,
+        transport: cluster.agreement.transport,
+        author: cluster.author,
+        siteContact: () => site.settings.current.notify,
+        hasSettings: () => site.settings.state !== 'unloaded',
+        people: { accounts: () => site.authenticator.directory },
+        publish: site.broker.publish,
+        stores: [site.store, ...site.copies],
+        clock,
+        trust: site.meshTime.trust,
+        random: deps.random.fork('notifications'),
+        log: deps.log,
+      };
+      service = new Notifications(options, host);
+      for (const each of service.collections.all) site.collections.add(each);
+      return service;
     };
-    return started;
+    return {
+      provides: {
+        openNotifications: open,
+        get notifications() {
+          return service;
+        },
+      },
+      routes: (app) => service && contactRoutes(app, service),
+      findings: () => service?.contacts.findings() ?? [],
+    };
   },
-};
+});

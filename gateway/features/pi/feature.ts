@@ -18,26 +18,29 @@ import { editDevices } from '../../admin/index.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import type { ErrorHandler } from '../../api/errors.ts';
 import { adminAccess, router } from '../../api/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { setupRoutes } from './setup.ts';
 import { INSTALL_TOKENS, installTokens } from './tokens.ts';
 
 const REQUESTS_MAX = 32;
 const RETRY_MS = 1_000;
 
-/** Installs the shim on a running Pi, by a line that its owner pastes there. */
-export const pi: Feature = { name: 'pi', start };
+const NEEDS = ['admin', 'authenticator', 'broker', 'collections', 'deps', 'devices', 'fleet'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-const tokensOf = ({ collections, clock, config }: Site) =>
+/** Installs the shim on a running Pi, by a line that its owner pastes there. */
+export const pi = defineFeature({ name: 'pi', needs: NEEDS, start });
+
+const tokensOf = ({ collections, clock, config }: Needs<'collections'>) =>
   installTokens(collections.of(INSTALL_TOKENS), clock, config.siteKey);
 
 /** A lock-out's notice outlives its undo, so it voids an earlier line even if no gateway had a quorum, or ran, between the two. */
-export async function voidInstallLine(site: Site, { act, details }: AuditNotice): Promise<void> {
+export async function voidInstallLine(site: Needs<'collections'>, { act, details }: AuditNotice): Promise<void> {
   if (act === 'device.lock-out')
     await tokensOf(site).voidBefore(String(details['device']), Number(details['issuedSince']), details.performedMs);
 }
 
-function start(site: Site): Running {
+function start(site: Given): Running {
   const [{ directory }, stopped] = [site.authenticator, new AbortController()];
   const followLockOut = (login: string): void => {
     const lockOut = directory.lockOuts.get(login);
@@ -60,7 +63,7 @@ const refusalScript: ErrorHandler = (error, _request, reply) => {
   return reply.type('text/plain').send(`printf '%s\\n' ${shellQuote(text)} >&2; exit 1\n`);
 };
 
-function routes(app: FastifyInstance, parts: Site): void {
+function routes(app: FastifyInstance, parts: Given): void {
   const { config, admin, devices, deps } = parts;
   const { site, siteKey, tls } = config;
   const { required, assertAdmin, describe, accountSite } = adminAccess(config);

@@ -11,7 +11,7 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { PI, type PiInstaller, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import type { Route } from '../../api/router.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 
 /** Leaves room for other settings in a shadow request of 8 KiB. */
 const QUEUE_BYTES_MAX = 7_000;
@@ -23,8 +23,10 @@ interface SetupDeps {
   hasInstallLine: (login: string) => Promise<boolean>;
 }
 
+type Given = Needs<'admin' | 'devices' | 'fleet'>;
+
 /** Reads and changes a Pi's sensors and inputs, through its shadow. */
-export function setupRoutes(route: Route, parts: Site, { installer, hasInstallLine }: SetupDeps): void {
+export function setupRoutes(route: Route, parts: Given, { installer, hasInstallLine }: SetupDeps): void {
   const { config, devices, fleet, admin } = parts;
   const { site } = config;
 

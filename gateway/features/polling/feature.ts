@@ -2,15 +2,27 @@ import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { POLLING } from '../../../core/operations/adding.ts';
 import { adminAccess, router } from '../../api/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import type { PollingService } from './service.ts';
 
 const PREVIEWS_MAX = 4;
 
-/** Reads Modbus and HTTP devices. The code for that is loaded once an account has polling settings. */
-export const polling: Feature = { name: 'polling', start };
+const NEEDS = [
+  'admin',
+  'authenticator',
+  'broker',
+  'cluster',
+  'decoding',
+  'devices',
+  'requestAudit',
+  'switches',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(site: Site): Running {
+/** Reads Modbus and HTTP devices. The code for that is loaded once an account has polling settings. */
+export const polling = defineFeature({ name: 'polling', needs: NEEDS, start });
+
+function start(site: Given): Running {
   const { config, clock, log, cluster, broker, devices, decoding, authenticator } = site;
   const accounts = authenticator.directory;
   let service: PollingService | undefined;
@@ -30,7 +42,7 @@ function start(site: Site): Running {
       accounts,
       // The automations' separate broker connection (`switches`) counts too. Polling thus continues, and automations can still control
       // polled switches, while the broker refuses the gateway's main connection.
-      isBrokerUp: () => broker.client.isUp || site.switches?.isConnected() === true,
+      isBrokerUp: () => broker.client.isUp || site.switches()?.isConnected() === true,
       nameOf: devices.nameOf,
       latestOf: (account) => {
         const { metrics = {}, settings, meta } = devices.entry(devices.nameOf(account)) ?? {};

@@ -11,7 +11,7 @@ import { auditDetails, type PollOptions, pollingOf } from '../../../core/polling
 import { valuesOf } from '../../../core/protocol/index.ts';
 import { auditedGrants, editDevices } from '../../admin/index.ts';
 import { adminAccess, assertDirect, auditedRequest } from '../../api/index.ts';
-import { assertDevice, type Site } from '../../wiring/index.ts';
+import { assertDevice, type Needs } from '../../wiring/index.ts';
 import type { PollingService } from './service.ts';
 
 type Params = Output<typeof POLLING.add, 'params'>;
@@ -20,7 +20,7 @@ type Input = { params: Params; body: Settings };
 
 /** Adds a polled device, or changes its settings. */
 export function save(
-  site: Site,
+  site: Needs<'admin' | 'authenticator' | 'devices' | 'requestAudit'>,
   {
     params,
     body: { acl, ...body },
@@ -65,7 +65,12 @@ function assertNew(editor: AccountEditor, device: string, own: string): void {
 }
 
 /** Polls a device once to test its settings. This is audited, since it makes the gateway connect to an address that the caller chooses. */
-export async function preview(site: Site, input: Input, request: FastifyRequest, service: PollingService) {
+export async function preview(
+  site: Needs<'admin' | 'decoding' | 'devices'>,
+  input: Input,
+  request: FastifyRequest,
+  service: PollingService,
+) {
   const { config, admin, clock, decoding } = site;
   const accounts = adminAccess(config).accountSite();
   const device = site.devices.inPath(input.params);
@@ -86,7 +91,7 @@ export async function preview(site: Site, input: Input, request: FastifyRequest,
 }
 
 /** Applies a request to a device's polling settings. Throws USAGE with a message that starts with the invalid field's name. */
-function settingsOf({ config }: Site, editor: AccountEditor, device: string, body: Settings) {
+function settingsOf({ config }: Needs, editor: AccountEditor, device: string, body: Settings) {
   const { gateways: all, nodes } = adminAccess(config).describe();
   const gateways = [config, ...all.filter(({ id }) => id !== config.id)];
   const options: PollOptions = {};

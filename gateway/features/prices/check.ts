@@ -18,7 +18,7 @@ import type { PriceRequest } from '../../../core/operations/prices.ts';
 import { deviceKey, metricOf, unitInName } from '../../../core/protocol/index.ts';
 import { asExported, isSumOfFlows, sumRefusal } from '../../devices/registry/index.ts';
 import { factsOf, isStoredNumber, storedMetric } from '../../history/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 
 type Given = Omit<Price, 'per'> & { per?: string | undefined };
 
@@ -52,7 +52,11 @@ export function withKeptTerms(typed: PriceRequest & { from: string }, all: reado
 }
 
 /** Adds the default unit. Throws USAGE if a part of the price could never apply. */
-export async function checkedPrice(site: Site, typed: Given, meters: readonly Meter[] = []): Promise<Price> {
+export async function checkedPrice(
+  site: Needs<'devices' | 'state'>,
+  typed: Given,
+  meters: readonly Meter[] = [],
+): Promise<Price> {
   const given = await withStoredNames(site, typed);
   const { quantity, device, metric, meter, standing, credit } = withDefaults(
     [{ ...given, per: '' }],
@@ -87,7 +91,7 @@ export async function checkedPrice(site: Site, typed: Given, meters: readonly Me
 }
 
 /** A copy that names its metrics in the Unicode form in which they are stored. */
-async function withStoredNames({ config, clock, devices }: Site, typed: Given): Promise<Given> {
+async function withStoredNames({ config, clock, devices }: Needs<'devices'>, typed: Given): Promise<Given> {
   const copy = structuredClone(typed);
   for (const name of [copy, ...namesIn({ ...copy, per: '' })]) {
     const { device, metric } = name;
@@ -98,7 +102,7 @@ async function withStoredNames({ config, clock, devices }: Site, typed: Given): 
 }
 
 async function find(
-  { config, clock, devices, state }: Site,
+  { config, clock, devices, state }: Needs<'devices' | 'state'>,
   { device, metric }: MetricName,
   noun: string,
   meters: readonly Meter[] = [],

@@ -6,17 +6,18 @@ import { storedName } from '../../../core/protocol/index.ts';
 import { revisionQuery } from '../../../core/protocol/records.ts';
 import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
 import { assertRevision, revisionOf, withRevision } from '../../collections/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { checkedPrice, withKeptTerms } from './check.ts';
 import { changePrices, PRICE_LIST, readRecord } from './prices.ts';
 
 /** Manages the prices from which an export computes costs. A removed device keeps its prices, as it keeps its history. */
-export const prices: Feature = {
+export const prices = defineFeature({
   name: 'prices',
+  needs: ['collections', 'devices', 'settings', 'state'],
   start: (site) => ({ routes: (app) => serve(router(app, adminAccess(site.config)), site) }),
-};
+});
 
-function serve(route: Route, site: Site): void {
+function serve(route: Route, site: Needs<'collections' | 'devices' | 'settings' | 'state'>): void {
   route(PRICES.list, async ({ sees }) => {
     const all = (await readRecord(site.settings))?.prices;
     if (all !== undefined) return { prices: all.flatMap((price) => (sees ? shown(price, sees) : withRevision(price))) };

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { stateFile } from '../../../core/files/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { DAY_MS } from '../../../core/time/units.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { type DiskHistory, diskHistorySchema, fullInDays, withSample } from './forecast.ts';
 
 /**
@@ -15,10 +15,10 @@ const EXPIRY_FACTOR = 1.25;
 /** Forecasts when this node's disk is full, whatever fills it. */
 export class DiskWatch {
   fullInDays: number | undefined;
-  readonly #site: Site;
+  readonly #site: Needs<'settings' | 'store'>;
   #history: DiskHistory | undefined;
 
-  constructor(site: Site) {
+  constructor(site: Needs<'settings' | 'store'>) {
     this.#site = site;
   }
 

@@ -7,7 +7,7 @@ import { bucketStart, DAY_MS, HOUR_MS, OnDemandTimer, type Span } from '../../..
 import { countStore, type Expired, withDeleted } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import type { Survey } from './survey.ts';
 
 /*
@@ -21,8 +21,10 @@ const marginOf = (keepMs: number): number => Math.min(keepMs / 4, 7 * DAY_MS);
 const KV = { timeoutMs: 2_000 };
 const SAVE_LATE_MS = 1_000;
 
+type Given = Needs<'cluster' | 'connected' | 'deps' | 'settings'>;
+
 export class ExpiryCount {
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #survey: Survey;
   readonly #stopped = new AbortController();
   readonly #timers: Record<'advance' | 'saveLate', OnDemandTimer>;
@@ -31,7 +33,7 @@ export class ExpiryCount {
   readonly #late = { points: 0, numbered: 0 };
   #advancing: Promise<void> | undefined;
 
-  constructor(site: Site, survey: Survey) {
+  constructor(site: Given, survey: Survey) {
     [this.#site, this.#survey] = [site, survey];
     this.#timers = {
       advance: new OnDemandTimer(site.clock, HOUR_MS, () => this.advance()),
@@ -100,7 +102,8 @@ export class ExpiryCount {
   }
 
   async #advance(reader: EngineReader): Promise<void> {
-    const { config, clock, settings, connected } = this.#site;
+    const { config, clock, settings } = this.#site;
+    const connected = this.#site.connected();
     const [{ record, version }, nowMs, omitsSite] = [
       this.#saved,
       clock.wallMs(),

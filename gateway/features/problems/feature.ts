@@ -1,21 +1,38 @@
 import { messageOf } from '../../../core/errors/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
-import type { Feature, Running } from '../../wiring/index.ts';
-import { alerts } from '../alerts/feature.ts';
-import { notifications } from '../notifications/feature.ts';
+import { defineFeature } from '../../wiring/index.ts';
 import { CHECK_MS, DiskWatch, ExpiryCount, Notifier, Survey, SuspectCheck } from './index.ts';
+
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    diskWatch: DiskWatch;
+  }
+}
 
 /**
  * Notifies the site's contact of the problems that make `lattice status` fail, and of a filling disk. The periodic check runs only while
  * the site has a contact.
  */
-export const problems: Feature<Running & { disk: DiskWatch }> = {
+export const problems = defineFeature({
   name: 'problems',
+  needs: [
+    'alerts',
+    'cluster',
+    'connected',
+    'deps',
+    'devices',
+    'expiry',
+    'notifications',
+    'readings',
+    'settings',
+    'status',
+    'store',
+  ],
   start(site) {
     const { settings, clock, cluster, log } = site;
-    const service = site.features.get(alerts)?.service;
-    const outbox = site.features.get(notifications)?.service;
+    const service = site.alerts();
+    const outbox = site.notifications();
     if (service === undefined || outbox === undefined) return undefined;
     const { mirror } = outbox.host;
     const disk = new DiskWatch(site);
@@ -24,7 +41,6 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     const suspects = new SuspectCheck(site, survey);
     suspects.start();
     const expiry = new ExpiryCount(site, survey);
-    site.expiry = expiry;
     expiry.start();
     let isStopped = false;
     const isNeeded = (): boolean => (notifier.contact ?? notifier.toldContact) !== undefined;
@@ -43,7 +59,7 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
     outbox.host.onChange(wake);
     wake();
     return {
-      disk,
+      provides: { diskWatch: disk, expiry },
       observe: (batch, from, to) => expiry.observe(batch, from, to),
       status: () => ({ countsExpiry: expiry.current && true }),
       close: () => expiry.stop(),
@@ -60,4 +76,4 @@ export const problems: Feature<Running & { disk: DiskWatch }> = {
       },
     };
   },
-};
+});

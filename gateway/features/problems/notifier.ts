@@ -3,7 +3,7 @@ import { fullText } from '../../../core/operations/settings.text.ts';
 import { type Problem, verdictOf } from '../../../core/protocol/verdict.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { Operation } from '../../cluster/coordination/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { type AlertService, deviceLabel, noDataFindings } from '../alerts/index.ts';
 import {
   type Notifications,
@@ -31,13 +31,13 @@ const RETURNED = 'This has happened again, so you will hear of its end once it s
 
 /** Sends the site's problems to its contact. It keeps its state beside the outbox's records, which work without a quorum or a disk. */
 export class Notifier {
-  readonly #site: Site;
+  readonly #site: Needs<'devices'>;
   readonly #alerts: AlertService;
   readonly #notifications: Notifications;
   readonly #survey: Survey;
   #tracker = new Tracker();
 
-  constructor(site: Site, alerts: AlertService, notifications: Notifications, survey: Survey) {
+  constructor(site: Needs<'devices'>, alerts: AlertService, notifications: Notifications, survey: Survey) {
     [this.#site, this.#alerts, this.#notifications, this.#survey] = [site, alerts, notifications, survey];
   }
 

@@ -10,20 +10,22 @@ import {
   readStoreDamage,
 } from '../../../core/store-client/index.ts';
 import { countStore } from '../../api/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 
 const TIMEOUT_MS = 5_000;
 const COUNT_EVERY_MS = 3_600_000;
 
 type Written = Parameters<typeof storeShortfall>[0];
 
+type Given = Needs<'connected' | 'expiry' | 'store'>;
+
 /** Checks whether the stores are down, damaged or missing readings. It uses cheap queries, and never scans all stored readings. */
 export class StoreCheck {
-  readonly #site: Site;
+  readonly #site: Given;
   #damage: string[] = [];
   #counted = { atMs: Number.NEGATIVE_INFINITY, lacks: 0 };
 
-  constructor(site: Site) {
+  constructor(site: Given) {
     this.#site = site;
   }
 
@@ -61,7 +63,8 @@ export class StoreCheck {
   }
 
   async #count(written: Written): Promise<number> {
-    const { config, store, clock, expiry, connected } = this.#site;
+    const { config, store, clock } = this.#site;
+    const [expiry, connected] = [this.#site.expiry(), this.#site.connected()];
     if (config.admin?.meshDir === undefined || !outputOf(config.store).isEmbedded) return 0;
     if (expiry?.current) {
       const count = await countStore(config, clock, connected?.directory && connected.has, expiry.current);

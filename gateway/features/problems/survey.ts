@@ -5,7 +5,7 @@ import { brokerHealthSchema } from '../../../core/protocol/status/health.ts';
 import type { SiteFacts } from '../../../core/protocol/verdict.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
-import { holdsFloatingAddress, type Site, wholeStatus } from '../../wiring/index.ts';
+import { holdsFloatingAddress, type Needs } from '../../wiring/index.ts';
 import type { DiskWatch } from './disk-watch.ts';
 import { StoreCheck } from './store-check.ts';
 
@@ -33,14 +33,16 @@ export interface Surveyed {
   unheard: string[];
 }
 
+type Given = Needs<'connected' | 'deps' | 'expiry' | 'readings' | 'status' | 'store'>;
+
 /** Collects the same facts as `lattice status`, over the gateways' own connections, which need no broker, store, disk or quorum. */
 export class Survey {
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #disk: DiskWatch;
   readonly #store: StoreCheck;
   readonly #rpc: Rpc;
 
-  constructor(site: Site, transport: Transport, disk: DiskWatch) {
+  constructor(site: Given, transport: Transport, disk: DiskWatch) {
     [this.#site, this.#disk, this.#store] = [site, disk, new StoreCheck(site)];
     const [random, limits] = [site.deps.random.fork('problems'), { answerAgeMsMax: TIMEOUT_MS }];
     this.#rpc = new Rpc({ ...site.deps, random, limits, transport, channel: 'problems' });
@@ -103,7 +105,7 @@ export class Survey {
     const { config, clock, readings } = this.#site;
     const gap = readStoreGap(config.admin?.meshDir ?? config.dataDir);
     return {
-      status: await wholeStatus(this.#site, { syncs: false }),
+      status: await this.#site.status({ syncs: false }),
       brokers: [...readings.brokerHealth.values()].filter(
         ({ heardMs }) => clock.monotonicMs() - heardMs < HEALTH_AGE_MS_MAX,
       ),

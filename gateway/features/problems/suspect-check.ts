@@ -3,11 +3,13 @@ import { suspectsOf } from '../../../core/protocol/status/delivery.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import type { Timer } from '../../../core/time/index.ts';
 import { countStore, withDeleted } from '../../api/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import type { Survey } from './survey.ts';
 
 /** The pause between checks doubles from `minMs`. It is also long enough for the checks to take at most `share` of the time. */
 const PAUSE = { minMs: 10_000, maxMs: 3_600_000, share: 0.02 };
+
+type Given = Needs<'connected' | 'expiry' | 'readings'>;
 
 /**
  * Shrinks the allowance for possible retries, which would otherwise hide a loss of as many readings for good. If the store holds more
@@ -15,7 +17,7 @@ const PAUSE = { minMs: 10_000, maxMs: 3_600_000, share: 0.02 };
  * back: it would otherwise keep as many suspects open, and pass as retries.
  */
 export class SuspectCheck {
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #survey: Survey;
   #pauseMs = PAUSE.minMs;
   #tookMs = 0;
@@ -23,7 +25,7 @@ export class SuspectCheck {
   #firstExchange: Timer | undefined;
   #isStopped = false;
 
-  constructor(site: Site, survey: Survey) {
+  constructor(site: Given, survey: Survey) {
     this.#site = site;
     this.#survey = survey;
   }
@@ -67,13 +69,14 @@ export class SuspectCheck {
 
   /** Resolves with whether another check would be of no use. */
   async #check(): Promise<boolean> {
-    const { config, clock, readings, connected } = this.#site;
+    const { config, clock, readings } = this.#site;
+    const connected = this.#site.connected();
     if (outputOf(config.store).language === undefined) return true;
     const { delivery: own } = readings.recovered;
     if (own.journals.all.some(({ state }) => state === 'unreachable')) return false;
     const startMs = clock.monotonicMs();
     // Counts the store first, so that the gateways' counts include every reading that it has.
-    const count = await countStore(config, clock, connected?.directory && connected.has, this.#site.expiry?.current);
+    const count = await countStore(config, clock, connected?.directory && connected.has, this.#site.expiry()?.current);
     this.#tookMs = clock.monotonicMs() - startMs;
     if (count.mayHaveExpired || count.mayCountTwice) return true;
     const { facts, nodes } = await this.#survey.run(this.#peers);

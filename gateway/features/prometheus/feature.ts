@@ -6,17 +6,24 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { waitAtMost } from '../../../core/time/index.ts';
 import { router } from '../../api/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 
 /** How long a scrape waits to read the device labels from the cluster. After that, as without a quorum, it uses this node's copy. */
 const LABELS_TIMEOUT_MS = 2_000;
 /** Limits concurrent scrapes, since each holds a whole page in memory. */
 const SCRAPES_MAX = 16;
 
-/** The devices' latest values, for Prometheus to scrape. */
-export const prometheus: Feature = { name: 'prometheus', start: (site) => ({ routes: (app) => serve(app, site) }) };
+const NEEDS = ['devices', 'state'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function serve(app: FastifyInstance, { config: { site }, clock, state, devices: { live, labels } }: Site): void {
+/** The devices' latest values, for Prometheus to scrape. */
+export const prometheus = defineFeature({
+  name: 'prometheus',
+  needs: NEEDS,
+  start: (site) => ({ routes: (app) => serve(app, site) }),
+});
+
+function serve(app: FastifyInstance, { config: { site }, clock, state, devices: { live, labels } }: Given): void {
   function* devices(response: { destroyed: boolean }, sees: Sees | undefined) {
     for (const [device] of [...state.devices.lastSeen(site)]) {
       if (response.destroyed) return;

@@ -1,7 +1,7 @@
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { repeat } from '../../../core/time/index.ts';
 import type { Collection } from '../../collections/index.ts';
-import type { Feature, Finding } from '../../wiring/index.ts';
+import { defineFeature, type Finding } from '../../wiring/index.ts';
 
 const CHECK_MS = 60_000;
 /** A collection that was intact is read again only once in this many checks. */
@@ -9,8 +9,9 @@ const INTACT_EVERY = 60;
 const NAMED_MAX = 10;
 
 /** Reports the records that the collections skip because they cannot be read. */
-export const recordCheck: Feature = {
+export const recordCheck = defineFeature({
   name: 'record-check',
+  needs: ['collections'],
   start({ clock, collections }) {
     const found = new Map<Collection, Finding[]>();
     let checks = 0;
@@ -28,4 +29,4 @@ export const recordCheck: Feature = {
     });
     return { findings: () => [...found.values()].flat(), stop: () => timer.cancel() };
   },
-};
+});

@@ -7,17 +7,21 @@ import { encryptStream } from '../../../core/files/index.ts';
 import { RECOVERY, type Work } from '../../../core/operations/recovery.ts';
 import { adminAccess, confirmedRequest, router } from '../../api/index.ts';
 import { readRecoveryKey, spawnCommand } from '../../jobs/backups/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { readingsRoutes } from './readings.ts';
 import { RevocationWriter } from './revocations.ts';
 
 const TICKET_MS = 3_600_000;
 
+const NEEDS = ['admin', 'authenticator', 'cluster', 'decoding', 'deps', 'fleet', 'leaderTasks'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /** Downloads a backup, restores one on a new installation, brings back readings, and tells the backups of revocations. */
-export const recovery: Feature = {
+export const recovery = defineFeature({
   name: 'recovery',
+  needs: NEEDS,
   start(site) {
-    const backups = site.cluster.leaderTasks.backups;
+    const backups = site.leaderTasks.backups;
     const revocations = backups && new RevocationWriter(site, backups);
     revocations?.start();
     return {
@@ -30,13 +34,13 @@ export const recovery: Feature = {
       close: () => revocations?.stop(),
     };
   },
-};
+});
 
 function refuse(reason: string): never {
   throw new LatticeError('REFUSED_FOR_SAFETY', reason);
 }
 
-function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Site): void {
+function serve(app: FastifyInstance, { config, admin, clock, leaderTasks, deps }: Given): void {
   const route = router(app, adminAccess(config));
   const restorer = () => deps.restorer ?? refuse('This site can only be restored from the command line.');
   let allowed: { ticket: string; user: string; recoveryKey: string; untilMs: number } | undefined;
@@ -45,7 +49,7 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Si
 
   route(RECOVERY.allowDownload, ({ body, user }, request) =>
     confirmedRequest(admin, request, body.password, async () => {
-      const backups = cluster.leaderTasks.backups ?? refuse('A site with hand-written configurations has no backups.');
+      const backups = leaderTasks.backups ?? refuse('A site with hand-written configurations has no backups.');
       const granted = { ticket: randomUUID(), recoveryKey: await backups.recoveryKey() };
       allowed = { ...granted, user, untilMs: clock.monotonicMs() + TICKET_MS };
       download.problem = undefined;
@@ -73,7 +77,7 @@ function serve(app: FastifyInstance, { config, admin, clock, cluster, deps }: Si
     async function* whole(): AsyncGenerator<Uint8Array> {
       yield* output;
       await ended;
-      void cluster.leaderTasks.backups?.made({ isOffDisk: true, needsKey: false }).catch(() => {});
+      void leaderTasks.backups?.made({ isOffDisk: true, needsKey: false }).catch(() => {});
     }
     // The command encrypts a snapshot's files one by one, so that a restore can read them in any order.
     return Readable.from(isSnapshot ? whole() : encryptStream(readRecoveryKey(allowed.recoveryKey), whole()));

@@ -10,10 +10,12 @@ import { READINGS_BACK, type ReadingsBack } from '../../../core/operations/readi
 import type { Work } from '../../../core/operations/recovery.ts';
 import { adminAccess, auditedRequest, router } from '../../api/index.ts';
 import { spawnCommand } from '../../jobs/backups/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
+
+type Given = Needs<'admin' | 'decoding' | 'fleet' | 'leaderTasks'>;
 
 /** Serves `lattice restore --readings`, and runs it for the console. */
-export function readingsRoutes(app: FastifyInstance, { config, admin, cluster, decoding, fleet }: Site): void {
+export function readingsRoutes(app: FastifyInstance, { config, admin, leaderTasks, decoding, fleet }: Given): void {
   const [route, meshDir, closed] = [router(app, adminAccess(config)), config.admin?.meshDir, new AbortController()];
   let work: Work & { result?: ReadingsBack } = {};
   app.addHook('onClose', async () => closed.abort());
@@ -27,9 +29,7 @@ export function readingsRoutes(app: FastifyInstance, { config, admin, cluster, d
   );
   route(READINGS_BACK.start, async ({ body }, request) => {
     const { source, device = [], from, to, dryRun } = body;
-    const [place, input] = source
-      ? [isAbsolute(source) && source]
-      : ((await cluster.leaderTasks.backups?.destination()) ?? []);
+    const [place, input] = source ? [isAbsolute(source) && source] : ((await leaderTasks.backups?.destination()) ?? []);
     if (!place || !meshDir) throw new LatticeError('USAGE', 'Give the full path of the folder that has the backups.');
     const flags = [
       ...device.map((name) => `--device=${name}`),

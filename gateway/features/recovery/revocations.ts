@@ -20,7 +20,7 @@ import {
   type ScheduledBackups,
   whyUnwritable,
 } from '../../jobs/backups/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { BOARD_RECORDS } from '../boards/boards.ts';
 
 type Entry = Pick<KeyValue, 'key' | 'value'>;
@@ -47,9 +47,11 @@ export function withoutGrants<T extends Entry>(entry: T, revoked: ReadonlySet<st
   return withFields(entry, links ? { links } : { state: 'revoked' });
 }
 
+type Given = Needs<'authenticator' | 'cluster' | 'deps'>;
+
 /** Writes the site's logins to each place of its backups that this node can reach, whenever they change. */
 export class RevocationWriter {
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #backups: ScheduledBackups;
   readonly #stopped = new AbortController();
   /** By KV prefix. Undefined until the site has a backup. */
@@ -62,7 +64,7 @@ export class RevocationWriter {
   #retry: Timer | undefined;
   #running: Promise<void> | undefined;
 
-  constructor(site: Site, backups: ScheduledBackups) {
+  constructor(site: Given, backups: ScheduledBackups) {
     [this.#site, this.#backups] = [site, backups];
   }
 

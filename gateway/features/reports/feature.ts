@@ -6,8 +6,7 @@ import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../..
 import { actorOf, auditLogOf, router, writeBack } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { notifications } from '../notifications/feature.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { sendMail } from '../notifications/index.ts';
 import { MAILS_KEY, mailsIn, ReportMails } from './index.ts';
 import { reportOf } from './report.ts';
@@ -17,8 +16,20 @@ const NAME = 'report-mails';
 const RUNNING_MAX = 32;
 
 /** Serves the monthly report on a device's readings, which the console calls a record. */
-export const report: Feature = {
+export const report = defineFeature({
   name: 'report',
+  needs: [
+    'alerts',
+    'authenticator',
+    'collections',
+    'connected',
+    'decoding',
+    'devices',
+    'fleet',
+    'settings',
+    'state',
+    'store',
+  ],
   start: (site) => ({
     routes(app) {
       const running = quotasOf(app).of('reports', RUNNING_MAX);
@@ -28,18 +39,37 @@ export const report: Feature = {
       });
     },
   }),
-};
+});
+
+const NEEDS = [
+  'admin',
+  'alerts',
+  'authenticator',
+  'cluster',
+  'collections',
+  'connected',
+  'decoding',
+  'deps',
+  'devices',
+  'fleet',
+  'notifications',
+  'settings',
+  'state',
+  'store',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
 /** E-mails the monthly reports. The job has a separate JobRunner, which runs only while at least one such e-mail is configured. */
-export const reportMails: Feature = { name: NAME, start };
+export const reportMails = defineFeature({ name: NAME, needs: NEEDS, start });
 
-function start(site: Site): Running {
+function start(site: Given): Running {
   const { config, clock, log, cluster } = site;
   const [audit, { agreement }, stopping] = [auditLogOf(site.admin), cluster, new AbortController()];
   const deps = {
     random: site.deps.random.fork(NAME),
     stopped: stopping.signal,
-    timeZone: (name?: string) => (name && site.connected?.directory?.timeZone(name)) || site.settings.current.timeZone,
+    timeZone: (name?: string) =>
+      (name && site.connected()?.directory?.timeZone(name)) || site.settings.current.timeZone,
   };
   const mails = new ReportMails({ ...audit, ...deps, clock, send: (mail) => send(site, mail) });
   const job: Job = { name: NAME, schedule: '5 * * * *', run: ({ signal }) => mails.sendDue(signal) };
@@ -99,8 +129,8 @@ function start(site: Site): Running {
   };
 }
 
-function addressOf(site: Site, contact: string) {
-  const destination = site.features.get(notifications)?.service?.contacts.destinationOf(contact);
+function addressOf(site: Needs<'notifications'>, contact: string) {
+  const destination = site.notifications()?.contacts.destinationOf(contact);
   if (destination?.channel === 'email') return destination;
   throw new LatticeError(
     'USAGE',
@@ -108,7 +138,7 @@ function addressOf(site: Site, contact: string) {
   );
 }
 
-async function send(site: Site, { id, contact, subject, nextMonth: month }: ReportMail): Promise<string | undefined> {
+async function send(site: Given, { id, contact, subject, nextMonth: month }: ReportMail): Promise<string | undefined> {
   const report = await reportOf(site, { ...subject, month });
   const text = [...reportSummary(report), 'Open the attached page to read or print the whole record.\n'].join('\n\n');
   const attachments = [{ filename: reportFileName(report), content: reportHtml(report) }];

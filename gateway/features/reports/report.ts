@@ -19,9 +19,8 @@ import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../..
 import { union } from '../../../core/time/index.ts';
 import { displayUnit, markedUnit } from '../../../core/units/index.ts';
 import { factsOf, openSource, type Records, type SiteView } from '../../history/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import { isErrorValue, measuredBy } from '../alerts/core/index.ts';
-import { alerts } from '../alerts/feature.ts';
 import { deviceLog } from '../alerts/index.ts';
 import { siteViewOf } from '../export/site-view.ts';
 import { notesOf } from '../notes/feature.ts';
@@ -32,8 +31,21 @@ import { meterSections } from './meters.ts';
 const UNKNOWN = 'The alert rules are unknown for some of these readings. To check them, give your own limits.';
 const SECTIONS_MAX = 12;
 
+type Given = Needs<
+  | 'alerts'
+  | 'authenticator'
+  | 'collections'
+  | 'connected'
+  | 'decoding'
+  | 'devices'
+  | 'fleet'
+  | 'settings'
+  | 'state'
+  | 'store'
+>;
+
 /** Throws USAGE, SETTINGS_NOT_LOADED, or the error of the store or the KV store. */
-export async function reportOf(site: Site, request: ReportRequest, scope?: Scope, sees?: Sees): Promise<Report> {
+export async function reportOf(site: Given, request: ReportRequest, scope?: Scope, sees?: Sees): Promise<Report> {
   const { config, clock, devices, settings } = site;
   if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The time zone is not known yet.');
   const view = await siteViewOf(site, request.site, scope, sees);
@@ -189,8 +201,8 @@ function limitsOf(request: ReportRequest, { symbol, store }: Metric['unit'], ofR
   );
 }
 
-async function ownRecords(site: Site, range: TimeRange & { device: string }, sees?: Sees): Promise<Records> {
-  const past = await site.features.get(alerts)?.service?.ofDevice(range, site.fleet.edits.edits, sees);
+async function ownRecords(site: Given, range: TimeRange & { device: string }, sees?: Sees): Promise<Records> {
+  const past = await site.alerts()?.ofDevice(range, site.fleet.edits.edits, sees);
   const pasts = past ? [{ ...past, ...range }] : [];
   const events = rulesOf(pasts, range, site.devices.entry(range.device)).covered(past?.events ?? []);
   const named = events

@@ -3,7 +3,7 @@ import { BACKUPS } from '../../../core/operations/backups.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import type { Feature } from '../../wiring/index.ts';
+import { defineFeature } from '../../wiring/index.ts';
 
 /** The operations by which an operator frees disk space. They need some free space first, since a quorum of nodes must save them. */
 const FREEING = new Set<unknown>([SETTINGS.preview, SETTINGS.set, EDITS.delete, BACKUPS.set]);
@@ -17,8 +17,9 @@ const COPYING = new Set<unknown>([EDITS.rename, EDITS.merge]);
  * Before an operation that frees space, has each store with a full disk release part of its reserved space. Also refuses renames and merges
  * on such a disk, since they copy history.
  */
-export const reserve: Feature = {
+export const reserve = defineFeature({
   name: 'reserve',
+  needs: [],
   start: ({ config: { store, buffer } }) => ({
     routes(app) {
       if (!outputOf(store).isEmbedded) return;
@@ -33,4 +34,4 @@ export const reserve: Feature = {
       });
     },
   }),
-};
+});

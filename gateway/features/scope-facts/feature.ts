@@ -8,7 +8,7 @@ import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import { delay, OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 
 const SETTLE_MS = 50;
 const RETRY_MS = 1_000;
@@ -19,19 +19,24 @@ const RETRY_MS = 1_000;
 const FAILURES_MAX = 5;
 const PUBLISHED_MS_MAX = 10_000;
 
-interface RunningFacts extends Running {
-  /** Calls `apply` once the brokers know what a formula reads, so that no result precedes the facts that hide it. Throws UNREACHABLE. */
-  beforeFormula<T>(device: string, metric: string, formula: string, apply: () => Promise<T>): Promise<T>;
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    /** Calls `apply` once the brokers know what a formula reads, so that no result precedes the facts that hide it. Throws UNREACHABLE. */
+    beforeFormula<T>(device: string, metric: string, formula: string, apply: () => Promise<T>): Promise<T>;
+  }
 }
+
+const NEEDS = ['authenticator', 'cluster', 'devices', 'scopes', 'state'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
 /**
  * While any user is restricted to some devices (has a scope), publishes what brokers and stores need to enforce that: device locations,
  * metric formulas and renames, in the FACTS_ACCOUNT record. Every gateway writes the record when its own data changes, since there may be
  * no leader. Only the leader also overwrites a record that merely differs from its data, so that gateways cannot loop.
  */
-export const scopeFacts: Feature<RunningFacts> = { name: 'scope-facts', start };
+export const scopeFacts = defineFeature({ name: 'scope-facts', needs: NEEDS, start });
 
-function start({ config, clock, authenticator: { directory }, cluster, devices, scopes, state }: Site): RunningFacts {
+function start({ config, clock, authenticator: { directory }, cluster, devices, scopes, state }: Given): Running {
   // A deny must follow a device's renames too.
   const needsFacts = (name: string): boolean =>
     directory.users.has(name) && !!(directory.users.get(name)?.scope ?? directory.records.get(name)?.acl?.deny.length);
@@ -108,17 +113,19 @@ function start({ config, clock, authenticator: { directory }, cluster, devices, 
   update();
   return {
     onEdit: ({ kind }) => kind === 'moveSeen' && update(),
-    beforeFormula(device, metric, formula, apply) {
-      if (scoped.size === 0) return apply();
-      return state.settings.whilePlanned(deviceKey(config.site, device), metric, formula, async () => {
-        const deadlineMs = clock.monotonicMs() + PUBLISHED_MS_MAX;
-        while (!(await isPublished(device, metric))) {
-          if (clock.monotonicMs() > deadlineMs)
-            throw new LatticeError('UNREACHABLE', 'The brokers have not learned which users may see this metric.');
-          await delay(clock, SETTLE_MS);
-        }
-        return apply();
-      });
+    provides: {
+      beforeFormula(device, metric, formula, apply) {
+        if (scoped.size === 0) return apply();
+        return state.settings.whilePlanned(deviceKey(config.site, device), metric, formula, async () => {
+          const deadlineMs = clock.monotonicMs() + PUBLISHED_MS_MAX;
+          while (!(await isPublished(device, metric))) {
+            if (clock.monotonicMs() > deadlineMs)
+              throw new LatticeError('UNREACHABLE', 'The brokers have not learned which users may see this metric.');
+            await delay(clock, SETTLE_MS);
+          }
+          return apply();
+        });
+      },
     },
     findings: () => [
       ...(failures < FAILURES_MAX ? [] : [findingOf('PUBLISH_REFUSED', { aspect: 'scopes' }, { cause })]),

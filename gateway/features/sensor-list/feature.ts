@@ -1,12 +1,15 @@
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { openSource } from '../../history/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { pricesIn } from '../prices/prices.ts';
 import { SensorListWriter } from './index.ts';
 
+const NEEDS = ['cluster', 'copies', 'devices', 'readings', 'settings', 'state', 'store'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /** The leader stores each sensor's label, unit and quantity, for Grafana. */
-export const sensorList: Feature = { name: 'sensor-list', start };
+export const sensorList = defineFeature({ name: 'sensor-list', needs: NEEDS, start });
 
 function start({
   config,
@@ -19,7 +22,7 @@ function start({
   store,
   copies,
   settings,
-}: Site): Running | undefined {
+}: Given): Running | undefined {
   if (outputOf(config.store).language === undefined) return undefined;
   const { site } = config;
   const { labels, entryIn } = devices;

@@ -16,21 +16,31 @@ import { VERSION } from '../../../core/version.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router, writeBack } from '../../api/index.ts';
 import { othersIn, sharedRefusal } from '../../outputs/index.ts';
 import { changeSettings, checkChange, countBefore, growthPerDay, SETTING_KEYS } from '../../settings/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { checklist } from '../checklist/feature.ts';
-import { notifications } from '../notifications/feature.ts';
-import { problems } from '../problems/feature.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 
 const READ_TIMEOUT_MS = 2_000;
 const APPLY_AFTER_MS = 1_000;
 
-/** Shows and changes the site's settings. Other features read them from `Site.settings`. */
-export const siteSettings: Feature = { name: 'settings', start };
+const NEEDS = [
+  'admin',
+  'cluster',
+  'deps',
+  'diskWatch',
+  'isChecklistShown',
+  'leaderTasks',
+  'notifications',
+  'settings',
+  'store',
+] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start(site: Site): Running {
-  const { config, settings, cluster, deps } = site;
+/** Shows and changes the site's settings. Other features read them from the `settings` service. */
+export const siteSettings = defineFeature({ name: 'settings', needs: NEEDS, start });
+
+function start(site: Given): Running {
+  const { config, settings, leaderTasks, deps } = site;
   const apply: OnDemandTimer = new OnDemandTimer(deps.clock, APPLY_AFTER_MS, () => {
-    cluster.leaderTasks.tryRun('retention', () => apply.arm());
+    leaderTasks.tryRun('retention', () => apply.arm());
   });
   settings.onChange((before) => {
     if (before.retentionDays !== settings.current.retentionDays) apply.arm();
@@ -56,10 +66,10 @@ function invalid(error: ZodError): LatticeError {
   return new LatticeError('USAGE', faults.join(' '), { facts: { ...schemaFacts(error), fields: labels.slice(0, 1) } });
 }
 
-function serve(route: Route, site: Site): void {
+function serve(route: Route, site: Given): void {
   const { config, settings, store, clock } = site;
   const assertApplies = async ({ retentionDays, notify }: SettingsChange): Promise<void> => {
-    if (notify) await site.features.get(notifications)?.service?.contacts.check(notify);
+    if (notify) await site.notifications()?.contacts.check(notify);
     if (retentionDays && !hasPolicies(config.store))
       throw new LatticeError('USAGE', 'This site uses an external database; set the retention there.');
     const mayShare = Number(retentionDays) > 0 && !outputOf(config.store).isEmbedded;
@@ -70,7 +80,7 @@ function serve(route: Route, site: Site): void {
       throw new LatticeError('USAGE', 'settings.yaml turns retention off (gateway.jobs.retention).');
   };
   const withContact = (view: SettingsView): SettingsView => {
-    const notify = site.features.get(notifications)?.service?.contacts.siteContactOf(view.saved.notify);
+    const notify = site.notifications()?.contacts.siteContactOf(view.saved.notify);
     return { ...view, settings: { ...view.settings, notify } };
   };
   route(SETTINGS.get, async ({ query }) => {
@@ -88,7 +98,7 @@ function serve(route: Route, site: Site): void {
       await assertApplies(body);
       const log = auditLogOf(site.admin);
       const view = await changeSettings({ ...log, clock, settings }, body, actorOf(request), query.revision);
-      if (body.timeZone !== undefined) await site.cluster.leaderTasks.backups?.setTimeZone(view.settings.timeZone);
+      if (body.timeZone !== undefined) await site.leaderTasks.backups?.setTimeZone(view.settings.timeZone);
       return withContact(view);
     },
     writeBack({ view: SETTINGS.get.response, under: 'saved' }),
@@ -107,7 +117,7 @@ function serve(route: Route, site: Site): void {
     if (settings.state === 'unloaded') throw new LatticeError('SETTINGS_NOT_LOADED', 'The units are not loaded yet.');
     // The response also says whether to show the setup checklist. The console requests the units on every page load anyway, so it needs no
     // extra request to learn that the checklist is hidden.
-    const isShown = request.identity?.role === 'operator' && site.features.get(checklist)?.isShown();
+    const isShown = request.identity?.role === 'operator' && site.isChecklistShown()?.();
     const hasChecklist = (isShown && adminAccess(config).admits(request)) || undefined;
     return { own: settings.record.unitsOf(user), site: settings.current.units, hasChecklist };
   });
@@ -118,7 +128,7 @@ function serve(route: Route, site: Site): void {
   route(SETTINGS.node, () => usageOf(site));
 }
 
-async function usageOf({ config, store, clock, features }: Site): Promise<NodeUsage> {
+async function usageOf({ config, store, clock, diskWatch }: Needs<'diskWatch' | 'store'>): Promise<NodeUsage> {
   const { id, machines, dataDir, admin } = config;
   const node = machines?.[id] ?? id;
   const stores = config.store.group?.members.length ?? 1;
@@ -137,7 +147,7 @@ async function usageOf({ config, store, clock, features }: Site): Promise<NodeUs
   // Ingestion stops at the buffer's reserve, before the disk is quite full.
   const roomBytes = Math.max(0, freeBytes - config.buffer.freeBytesMin);
   const byStore = growthBytesPerDay && growthBytesPerDay > 0 ? roomBytes / growthBytesPerDay : undefined;
-  const fullInDays = features.get(problems)?.disk.fullInDays ?? byStore;
+  const fullInDays = diskWatch()?.fullInDays ?? byStore;
   const storeRetentionDays = keepMs === Number.POSITIVE_INFINITY ? 'forever' : keepMs && keepMs / DAY_MS;
   return { node, version: VERSION, usedBytes, freeBytes, hasStore, growthBytesPerDay, fullInDays, storeRetentionDays };
 }

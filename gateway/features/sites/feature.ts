@@ -4,24 +4,22 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { addGauge } from '../../../core/net/http/index.ts';
 import { SITE_HEALTHS, SITES, type SiteSummary } from '../../../core/operations/sites.ts';
 import { router } from '../../api/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
-import { hub } from '../hub/feature.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import type { StateReceiver } from '../hub/state.ts';
-import { uplink } from '../uplink/feature.ts';
 
-const receiverOf = ({ features }: Site) => features.get(hub)?.current?.sites;
+const receiverOf = ({ hub }: Needs<'hub'>) => hub()?.current?.sites;
 
 /** Shows a hub's sites in the API, in `status` and as metrics. */
-export const sites: Feature = { name: 'sites', start };
+export const sites = defineFeature({ name: 'sites', needs: ['hub', 'uplink'], start });
 
-function start(site: Site): Running {
+function start(site: Needs<'hub' | 'uplink'>): Running {
   const all = (): SiteSummary[] | undefined => receiverOf(site)?.list(() => true);
   /**
    * Waits for the hub feature to load, so that a starting hub does not appear to have no sites. A site that sends to a hub skips the wait,
    * and so responds even without a quorum.
    */
   const loaded = async (): Promise<StateReceiver | undefined> => {
-    if (!receiverOf(site) && !site.features.get(uplink)?.current) await site.features.get(hub)?.refresh();
+    if (!receiverOf(site) && !site.uplink()?.current) await site.hub()?.refresh();
     return receiverOf(site);
   };
   return {
@@ -33,7 +31,7 @@ function start(site: Site): Running {
         return { ...countsOf(found), sites: found.slice(offset).slice(0, limit) };
       });
       router(app)(SITES.get, async ({ params: { name }, query }, { identity }) => {
-        const [receiver, member] = [await loaded(), site.features.get(hub)?.current?.members.get(name)];
+        const [receiver, member] = [await loaded(), site.hub()?.current?.members.get(name)];
         if (receiver && member && seesSite(identity?.scope, name, site.config.site))
           return receiver.detail(member, query.units);
         throw new LatticeError('SITE_NOT_FOUND', `This hub has no site named ${name}.`);

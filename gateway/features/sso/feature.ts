@@ -7,7 +7,7 @@ import { editDevices } from '../../admin/index.ts';
 import { actorOf, adminAccess, auditedRequest, refuseMasked, router, writeBack } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { revisionOf, type Target } from '../../collections/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { SIGN_ON } from './collection.ts';
 import { admit, discover, readmit, reconcile } from './index.ts';
 import { RecentLogins } from './recent-logins.ts';
@@ -16,7 +16,11 @@ const GROUPS_MAX = 100;
 type Next = (old: SsoSettings | undefined) => SsoSettings | undefined;
 
 /** Single sign-on. The gateway talks to the provider, so the console never has the client secret and cannot invent a user. */
-export const sso: Feature = { name: 'sso', start: (site) => ({ routes: (app) => serve(app, site) }) };
+export const sso = defineFeature({
+  name: 'sso',
+  needs: ['admin', 'collections', 'settings'],
+  start: (site) => ({ routes: (app) => serve(app, site) }),
+});
 
 function refuse(reason: string): never {
   throw new LatticeError('USAGE', reason);
@@ -30,7 +34,7 @@ function checkGroups(groups: SsoSettings['groups']): void {
 const configured = (settings?: SsoSettings): SsoSettings =>
   settings ?? refuse('No provider is set; see `lattice sso set`.');
 
-function serve(app: FastifyInstance, site: Site): void {
+function serve(app: FastifyInstance, site: Needs<'admin' | 'collections' | 'settings'>): void {
   const { config, admin, clock } = site;
   const { assertAdmin, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });

@@ -4,14 +4,21 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { unreachableText } from '../../../core/operations/tokens.text.ts';
 import { type Revocable, TOKENS, type TokenList } from '../../../core/operations/tokens.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 
 const QUORUM_WAIT_MS = 2_000;
 
-/** Lists and revokes the nodes' join tokens, and the tokens and links of every feature. */
-export const tokens: Feature = { name: 'tokens', start: (site) => ({ routes: (app) => serve(app, site) }) };
+const NEEDS = ['deps', 'features', 'requestAudit'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function serve(app: FastifyInstance, site: Site): void {
+/** Lists and revokes the nodes' join tokens, and the tokens and links of every feature. */
+export const tokens = defineFeature({
+  name: 'tokens',
+  needs: NEEDS,
+  start: (site) => ({ routes: (app) => serve(app, site) }),
+});
+
+function serve(app: FastifyInstance, site: Given): void {
   const route = router(app, adminAccess(site.config));
   route(TOKENS.list, async (): Promise<TokenList> => {
     const { tokens, unreachable } = await gather(site);
@@ -34,7 +41,7 @@ function serve(app: FastifyInstance, site: Site): void {
   });
 }
 
-async function gather({ features, deps }: Site): Promise<{ tokens: Revocable[]; unreachable: string[] }> {
+async function gather({ features, deps }: Given): Promise<{ tokens: Revocable[]; unreachable: string[] }> {
   // Falls back to this gateway's copy, so that a join token can be revoked without a quorum.
   const stored = features
     .with('tokens')

@@ -4,14 +4,17 @@ import { PROXIES_ACCOUNT } from '../../../core/net/http/index.ts';
 import { OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 
 const DELAY_MS = 1_000;
 
-/** Sends the site's trusted proxies to the brokers. Only the leader writes, since another gateway's settings may be outdated. */
-export const trustedProxies: Feature = { name: 'trusted-proxies', start };
+const NEEDS = ['authenticator', 'cluster', 'settings'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
 
-function start({ config, clock, log, settings, cluster, authenticator: { directory } }: Site): Running {
+/** Sends the site's trusted proxies to the brokers. Only the leader writes, since another gateway's settings may be outdated. */
+export const trustedProxies = defineFeature({ name: 'trusted-proxies', needs: NEEDS, start });
+
+function start({ config, clock, log, settings, cluster, authenticator: { directory } }: Given): Running {
   let isLeader = false;
   const isDue = (): boolean =>
     isLeader &&

@@ -15,13 +15,16 @@ import {
   reachableUrls,
 } from '../../devices/artifacts/index.ts';
 import { canUpdate, type Evidence, mayRunApps, outcomeIn, Rollouts } from '../../devices/rollouts/index.ts';
-import type { Feature, Running, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { programTargets } from './program-targets.ts';
 import { prunePrograms } from './prune-programs.ts';
 import { artifactRoutes, rolloutRoutes } from './routes.ts';
 
+const NEEDS = ['cluster', 'deps', 'devices', 'fleet', 'state'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /** Over-the-air updates: the stored releases (artifacts), and their rollouts to devices. */
-export const updates: Feature = { name: 'updates', start };
+export const updates = defineFeature({ name: 'updates', needs: NEEDS, start });
 
 async function start({
   config,
@@ -32,7 +35,7 @@ async function start({
   fleet: { shadows },
   state,
   devices,
-}: Site): Promise<Running> {
+}: Given): Promise<Running> {
   const { id, site } = config;
   const { agreement, sites, membership } = cluster;
   const { transport, coordinator: group } = agreement;

@@ -7,7 +7,7 @@ import { type Credential, credentialOf, credentialSchema, parseToken } from '../
 import { HUB, HUB_KEYS, type UplinkStatus } from '../../../core/operations/hub.ts';
 import { auditLogOf } from '../../api/index.ts';
 import { auditedTransaction } from '../../cluster/audit-log/index.ts';
-import type { Site } from '../../wiring/index.ts';
+import type { Needs } from '../../wiring/index.ts';
 import type { SourceFactory } from './source.ts';
 import { Uplink } from './uplink.ts';
 
@@ -17,27 +17,47 @@ const FLUSH_TIMEOUT_MS = 10_000;
 const savedSchema = credentialSchema.extend({ connectedMs: z.number() });
 type Actor = Record<string, string>;
 
-const read = ({ config }: Site, value = '') => savedSchema.safeParse(decryptSecret(PURPOSE, value, config)).data;
+const read = ({ config }: Needs, value = '') => savedSchema.safeParse(decryptSecret(PURPOSE, value, config)).data;
 /**
  * The CRDT entry which records that the site has disconnected from its hub. It is kept outside the KV store (etcd or ZooKeeper), since
  * restoring a snapshot of that store would bring back the hub credential, and so reconnect the site.
  */
 const endOf = (id: string) => ({ collection: 'hub-enrolment', key: id, leaf: '=ended' });
-const hasEnded = (site: Site, id: string): boolean => site.state.shared.state.leaf(endOf(id))?.value === true;
+const hasEnded = (site: Needs<'state'>, id: string): boolean => site.state.shared.state.leaf(endOf(id))?.value === true;
 
-export function uplinkOf(site: Site, value: string, sources?: readonly SourceFactory[]): Uplink | undefined {
+type Given = Needs<
+  | 'admin'
+  | 'alerts'
+  | 'authenticator'
+  | 'cluster'
+  | 'collections'
+  | 'connected'
+  | 'decoding'
+  | 'deps'
+  | 'devices'
+  | 'fleet'
+  | 'livenessOf'
+  | 'readings'
+  | 'settings'
+  | 'shards'
+  | 'state'
+  | 'status'
+  | 'store'
+>;
+
+export function uplinkOf(site: Given, value: string, sources?: readonly SourceFactory[]): Uplink | undefined {
   const saved = read(site, value);
   if (saved === undefined) throw new LatticeError('HUB_REFUSED', "This site's credential for its hub is unreadable.");
   return hasEnded(site, saved.id) ? undefined : new Uplink(site, saved, sources);
 }
 
-function shakeHands(site: Site, credential: Credential): Promise<void> {
+function shakeHands(site: Needs, credential: Credential): Promise<void> {
   const client = new HubClient(credential, { node: site.config.id, clock: site.clock });
   return client.enrol().finally(() => client.close());
 }
 
 /** Whether the link works now. A healthy `state` may be minutes old, so it is confirmed with a handshake. */
-async function isWorking(site: Site, credential: Credential, state = 'connecting'): Promise<boolean> {
+async function isWorking(site: Needs, credential: Credential, state = 'connecting'): Promise<boolean> {
   if (!['connecting', 'connected', 'over-quota'].includes(state)) return false;
   const tries = await Promise.allSettled(
     credential.urls.map((url) => shakeHands(site, { ...credential, urls: [url] })),
@@ -45,7 +65,12 @@ async function isWorking(site: Site, credential: Credential, state = 'connecting
   return tries.some(({ status }) => status === 'fulfilled');
 }
 
-export async function connect(site: Site, token: string, actor: Actor, state?: UplinkStatus['state']): Promise<void> {
+export async function connect(
+  site: Needs<'admin' | 'state'>,
+  token: string,
+  actor: Actor,
+  state?: UplinkStatus['state'],
+): Promise<void> {
   const { config, clock } = site;
   const credential = credentialOf(parseToken(token), config.siteKey);
   const { id, name, urls, hubKey } = credential;
@@ -70,7 +95,7 @@ export async function connect(site: Site, token: string, actor: Actor, state?: U
   if (!succeeded) throw new LatticeError('USAGE', "Someone else has just changed this site's hub.");
 }
 
-export async function disconnect(site: Site, actor: Actor): Promise<void> {
+export async function disconnect(site: Needs<'admin' | 'state'>, actor: Actor): Promise<void> {
   const entry = await auditLogOf(site.admin).group.get(key);
   if (entry === undefined) throw new LatticeError('USAGE', 'This site is not connected to a hub.');
   const saved = read(site, entry.value);

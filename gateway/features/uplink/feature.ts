@@ -4,27 +4,54 @@ import { timeRangeOf } from '../../../core/history/index.ts';
 import { HUB, HUB_KEYS, type UplinkStatus } from '../../../core/operations/hub.ts';
 import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
 import { actorOf, adminAccess, auditedRequest, router } from '../../api/index.ts';
-import { type Feature, type OnDemand, onDemand, type Site } from '../../wiring/index.ts';
+import { defineFeature, type Feature, type Needs, type OnDemand, onDemand } from '../../wiring/index.ts';
 import type { HistorySource } from './history/source.ts';
 import type { SourceFactory } from './source.ts';
 import type { Uplink } from './uplink.ts';
 
+declare module '../../wiring/feature.ts' {
+  interface Provided {
+    uplink: OnDemand<Uplink>;
+  }
+}
+
 const load = () => import('./enrolment.ts');
 
-export const uplinkWith = (sources?: readonly SourceFactory[]): Feature<OnDemand<Uplink>> => ({
-  name: 'uplink',
-  start(site) {
-    const loaded = onDemand(site, HUB_KEYS.uplink, async (value) => (await load()).uplinkOf(site, value, sources));
-    loaded.routes = (app) => serve(app, site, loaded);
-    loaded.onEdit = ({ kind }) => kind === 'import' && loaded.current?.history?.noteChanged();
-    return loaded;
-  },
-});
+export const uplinkWith = (sources?: readonly SourceFactory[]): Feature =>
+  defineFeature({
+    name: 'uplink',
+    needs: [
+      'admin',
+      'alerts',
+      'authenticator',
+      'cluster',
+      'collections',
+      'connected',
+      'decoding',
+      'deps',
+      'devices',
+      'fleet',
+      'livenessOf',
+      'readings',
+      'settings',
+      'shards',
+      'state',
+      'status',
+      'store',
+    ],
+    start(site) {
+      const loaded = onDemand(site, HUB_KEYS.uplink, async (value) => (await load()).uplinkOf(site, value, sources));
+      loaded.provides = { uplink: loaded };
+      loaded.routes = (app) => serve(app, site, loaded);
+      loaded.onEdit = ({ kind }) => kind === 'import' && loaded.current?.history?.noteChanged();
+      return loaded;
+    },
+  });
 
 /** Sends this site's data to its hub. It loads when the site connects to one. */
 export const uplink = uplinkWith();
 
-function serve(app: FastifyInstance, site: Site, loaded: OnDemand<Uplink>): void {
+function serve(app: FastifyInstance, site: Needs<'admin' | 'decoding' | 'state'>, loaded: OnDemand<Uplink>): void {
   const route = router(app, adminAccess(site.config));
   const status = async (): Promise<UplinkStatus> => (await loaded.refresh())?.describe() ?? { state: 'none' };
   route(HUB.uplink, () => loaded.current?.describe() ?? status());

@@ -1,4 +1,4 @@
-import type { Running, Site } from '../../wiring/index.ts';
+import type { Needs, Running } from '../../wiring/index.ts';
 
 export interface Outgoing {
   body: Uint8Array;
@@ -37,4 +37,24 @@ export interface SourceContext {
   source<S extends Source>(kind: number): S | undefined;
 }
 
-export type SourceFactory = (site: Site, context: SourceContext) => Source | Source[] | Promise<Source | Source[]>;
+type Given = Needs<
+  | 'admin'
+  | 'alerts'
+  | 'authenticator'
+  | 'cluster'
+  | 'collections'
+  | 'connected'
+  | 'decoding'
+  | 'deps'
+  | 'devices'
+  | 'fleet'
+  | 'livenessOf'
+  | 'readings'
+  | 'settings'
+  | 'shards'
+  | 'state'
+  | 'status'
+  | 'store'
+>;
+
+export type SourceFactory = (site: Given, context: SourceContext) => Source | Source[] | Promise<Source | Source[]>;

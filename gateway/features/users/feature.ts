@@ -21,22 +21,26 @@ import {
   router,
   writeBack,
 } from '../../api/index.ts';
-import type { Feature, Site } from '../../wiring/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { SESSIONS, sinceRestore, storeSessions } from './console-sessions.ts';
 import { importUsers } from './import.ts';
 import { INVITATIONS, invitations } from './invitations.ts';
 import { RECOVERY_CODES, recoveryCodes } from './recovery-codes.ts';
 
+const NEEDS = ['admin', 'authenticator', 'authority', 'cluster', 'collections', 'devices', 'requestAudit'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
 /** People's accounts, invitations, recovery codes and console sessions. */
-export const users: Feature = {
+export const users = defineFeature({
   name: 'users',
+  needs: NEEDS,
   start: (site) => ({
     routes: (app) => serve(app, site),
     tokens: (read) => invitations(site.collections.of(INVITATIONS), site.clock, site.authority).tokens(read),
   }),
-};
+});
 
-function serve(app: FastifyInstance, site: Site): void {
+function serve(app: FastifyInstance, site: Given): void {
   const { config, admin, clock, cluster, collections, devices, authenticator } = site;
   const meshDir = config.admin?.meshDir;
   const { assertAdmin, accountSite } = adminAccess(config);

@@ -4,7 +4,7 @@ import type { Output } from '../../../core/gateway-client/index.ts';
 import type { USES } from '../../../core/operations/uses.ts';
 import { deviceKey, isProbe, isSameText, matchesPattern } from '../../../core/protocol/index.ts';
 import { type Ref, scopeRefs } from '../../collections/index.ts';
-import { importedAmong, type Site } from '../../wiring/index.ts';
+import { importedAmong, type Needs } from '../../wiring/index.ts';
 import { readsField, selects } from '../alerts/core/index.ts';
 
 /** A rule, board, user or the like, with the names that it depends on. */
@@ -20,7 +20,10 @@ export const sentence = (head: string, all: Dependent[]): string =>
   all[0] ? `${head}: ${namesOf(all).join(', ')}. ` : '';
 
 /** Rejects without a quorum. */
-export async function dependentsOf({ collections }: Site, { users }: AccountDirectory): Promise<Dependent[]> {
+export async function dependentsOf(
+  { collections }: Needs<'collections'>,
+  { users }: AccountDirectory,
+): Promise<Dependent[]> {
   const records = await collections.uses();
   const found = records.flatMap(({ declaration, id, record, refs }) => {
     const { label, name = id } = Object(record);
@@ -39,7 +42,7 @@ export async function dependentsOf({ collections }: Site, { users }: AccountDire
 }
 
 function formulasOf(
-  { config, state: { settings }, devices }: Site,
+  { config, state: { settings }, devices }: Needs<'devices' | 'state'>,
   isListed: (device: string) => boolean,
 ): Dependent[] {
   const found = new Map<string, Ref[]>();
@@ -55,7 +58,10 @@ function formulasOf(
 /**
  * Finds the rules, boards and other records that use the query's subject, and which of them would match nothing after its removal or move.
  */
-export async function findUses(site: Site, query: Output<typeof USES.find, 'query'>) {
+export async function findUses(
+  site: Needs<'authenticator' | 'collections' | 'devices' | 'state'>,
+  query: Output<typeof USES.find, 'query'>,
+) {
   const [{ devices, authenticator }, { metric, contact, remove, moveTo }] = [site, query];
   const [stored] = await Promise.all([dependentsOf(site, authenticator.directory), devices.labels.load()]);
   const { locationOf } = devices.labels;

@@ -1,17 +1,18 @@
 import { USES } from '../../../core/operations/uses.ts';
 import { serial } from '../../../core/structures/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
-import { type Feature, importedAmong, type Site } from '../../wiring/index.ts';
+import { defineFeature, importedAmong, type Needs } from '../../wiring/index.ts';
 import { findUses, namesOf } from './dependents.ts';
 import { placesOf, RENAMING, renameLocation } from './locations.ts';
 
 /** What uses a device, metric, contact or location, and the rename of a location. */
-export const uses: Feature = {
+export const uses = defineFeature({
   name: 'uses',
+  needs: ['authenticator', 'collections', 'devices', 'state'],
   start: (site) => ({ routes: (app) => serve(router(app, adminAccess(site.config)), site) }),
-};
+});
 
-function serve(route: Route, site: Site): void {
+function serve(route: Route, site: Needs<'authenticator' | 'collections' | 'devices' | 'state'>): void {
   const inTurn = serial();
   route(USES.find, ({ query }) => findUses(site, query));
   route(USES.rename, ({ body }, request) => inTurn(() => renameLocation(site, body, actorOf(request))));

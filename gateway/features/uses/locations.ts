@@ -8,7 +8,7 @@ import { delay } from '../../../core/time/index.ts';
 import { changeAccount, editDevices, LABELS } from '../../admin/index.ts';
 import { adminAccess } from '../../api/index.ts';
 import { movedScope, type NameChange } from '../../collections/index.ts';
-import { importedAmong, type Site } from '../../wiring/index.ts';
+import { importedAmong, type Needs } from '../../wiring/index.ts';
 import { type Dependent, dependentsOf, namesOf, sentence } from './dependents.ts';
 
 /*
@@ -47,7 +47,10 @@ const emptyPlace = (name: string) => ({
 type Place = ReturnType<typeof emptyPlace>;
 
 /** Every location with its devices and the records that use it, keyed by `locationKey`. */
-export async function placesOf(site: Site, accounts: AccountDirectory): Promise<Map<string, Place>> {
+export async function placesOf(
+  site: Needs<'collections' | 'devices'>,
+  accounts: AccountDirectory,
+): Promise<Map<string, Place>> {
   const places = new Map<string, Place>();
   const at = (name?: string) =>
     name ? places.getOrInsertComputed(locationKey(name), () => emptyPlace(name)) : undefined;
@@ -93,7 +96,11 @@ function planOf(places: Map<string, Place>, { from, to, merge }: Rename, isResum
 }
 
 /** Throws USAGE or REFUSED_FOR_SAFETY before it changes anything. After any other error, repeat it. */
-export async function renameLocation(site: Site, rename: Rename, actor: Record<string, string>) {
+export async function renameLocation(
+  site: Needs<'authenticator' | 'collections' | 'devices'>,
+  rename: Rename,
+  actor: Record<string, string>,
+) {
   const [{ collections, clock, config, devices }, { from, to, merge, dryRun }] = [site, rename];
   const [accounts, labels] = [adminAccess(config).accountSite(), collections.of(LABELS)];
   const live = site.authenticator.directory;

@@ -21,7 +21,7 @@ async function laggingMirror() {
     for await (const batch of kv.watch(...given)) yield await promise.then(() => batch);
   }
   const group = { range: kv.range.bind(kv), watch };
-  const mirror = new LabelMirror(() => ({ group, clock }));
+  const mirror = new LabelMirror({ group, clock });
   onTestFinished(() => mirror.stop());
   await mirror.load();
   await kv.put(`${LABELS_PREFIX}a`, JSON.stringify({ attributes: { type: 'freezer' } }));
@@ -60,7 +60,7 @@ it('knows the saved locations after a restart while etcd or ZooKeeper is unreach
 
   const unreachable = { range: () => Promise.reject(new Error('Unreachable.')), close: async () => {} } as never;
   const group = await withSavedSettings(unreachable, options);
-  const mirror = new LabelMirror(() => ({ group, clock }));
+  const mirror = new LabelMirror({ group, clock });
   onTestFinished(() => group.close().then(() => mirror.stop()));
   await mirror.load();
   expect([mirror.isKnown, mirror.locationOf('freezer')]).toEqual([true, 'Cellar']);

@@ -11,7 +11,7 @@ import { type Declaration, revisionOf } from '../../../gateway/collections/index
 import { refsOf } from '../../../gateway/collections/names.ts';
 import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 import { notesOf } from '../../../gateway/features/notes/feature.ts';
-import { Site } from '../../../gateway/wiring/index.ts';
+import { Features, type Services } from '../../../gateway/wiring/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode, TestSite } from '../../support/in-process/index.ts';
 import { firstOf } from '../../support/tier.ts';
@@ -26,7 +26,9 @@ let node: TestNode;
 let starts: MockInstance;
 
 const gatewayOf = ({ dataDir }: TestNode) =>
-  (starts.mock.contexts as Site[]).findLast(({ config }) => config.dataDir.startsWith(dataDir))!;
+  starts.mock.calls
+    .map(([, services]) => services as Services)
+    .findLast(({ config }) => config.dataDir.startsWith(dataDir))!;
 const collectionOf = (declaration: Declaration) => gatewayOf(node).collections.of(declaration);
 const read = async (declaration: Declaration, options?: ReadOptions) =>
   (await collectionOf(declaration).read(options)).records;
@@ -54,7 +56,7 @@ async function given(device: string, ...commands: string[]): Promise<void> {
 }
 
 beforeAll(async () => {
-  starts = vi.spyOn(Site.prototype, 'start');
+  starts = vi.spyOn(Features.prototype, 'start');
   site = await TestSite.start();
   node = site.node;
 });

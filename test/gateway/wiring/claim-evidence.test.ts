@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { claimEvidence, noteMarkedSince } from '../../../gateway/wiring/claim-evidence.ts';
-import type { Site } from '../../../gateway/wiring/index.ts';
+import type { Services } from '../../../gateway/wiring/index.ts';
 
 const NODE = { 'broker-1': 'node-1', 'gateway-1': 'node-1' };
 const DAY_MS = 86_400_000;
@@ -19,7 +19,7 @@ function started(machines: object | undefined, lastSeenMs?: number) {
     state: { shared: { state, write }, devices: { known: () => [room] } },
     devices: { nameOf: String, ownName: String, entryIn: () => room },
     authenticator: { directory: { records: new Map([['room', { role: 'device' }]]) } },
-  } as unknown as Site;
+  } as unknown as Services;
   noteMarkedSince(site);
   return (seenMs = lastSeenMs, login = 'shop') => {
     room.lastSeenMs = seenMs;

@@ -4,7 +4,7 @@ import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { addGauge } from '../../../core/net/http/index.ts';
 import { FEATURES } from '../../../gateway/features/index.ts';
 import { Features } from '../../../gateway/wiring/features.ts';
-import type { Feature, Site } from '../../../gateway/wiring/index.ts';
+import { defineFeature, type Feature, type Needs } from '../../../gateway/wiring/index.ts';
 import { cleanup, credentials, SITE, startBroker } from '../../broker/support/harness.ts';
 import { gatewayAt, OPERATOR } from '../lone-gateway.ts';
 
@@ -13,6 +13,7 @@ it('calls the hooks of a feature that is only listed, and stops it while the bro
   const events: string[] = [];
   const feature = (name: string): Feature => ({
     name,
+    needs: ['broker', 'devices'],
     start: ({ devices, broker }) => ({
       routes: (app) => void app.get(`/${name}`, async () => devices.entry('lamp')?.metrics),
       observe: (batch, from) => void events.push(`${name} saw ${batch.reading(from).device}`),
@@ -23,7 +24,7 @@ it('calls the hooks of a feature that is only listed, and stops it while the bro
       close: () => events.push(`${name} closed`),
     }),
   });
-  const unused = { name: 'unused', start: () => undefined };
+  const unused = { name: 'unused', needs: [], start: () => undefined };
   const gateway = await gatewayAt(port, [feature('first'), unused, ...FEATURES, feature('last')]);
   const headers = { authorization: basicAuthHeader(OPERATOR.username, OPERATOR.password) };
   const get = async (path: string) => (await fetch(gateway.url + path, { headers })).text();
@@ -50,12 +51,30 @@ it('reports a change of a device to all features, or fails so that it is retried
   const features = new Features();
   const change = { kind: 'remove', site: SITE, device: 'lamp' } as const;
   const told: string[] = [];
-  const feature = (name: string): Feature => ({ name, start: async () => ({ onEdit: async () => told.push(name) }) });
-  const starting = features.start([feature('first'), feature('last')], {} as Site);
+  const feature = (name: string): Feature => ({
+    name,
+    needs: [],
+    start: async () => ({ onEdit: async () => told.push(name) }),
+  });
+  const starting = features.start([feature('first'), feature('last')], {});
   await expect(features.emit(change)).rejects.toThrow('still starting');
   await starting;
   await features.emit(change);
   expect(told).toEqual(['first', 'last']);
+});
+
+it('gives a feature only the services that it names, and those of other features once they have started', async () => {
+  const [services, switches] = [{ config: {}, clock: {}, log: {}, devices: {}, readings: {} }, {} as never];
+  const seen: unknown[] = [];
+  const start = vi.fn((given: Needs<'devices' | 'switches'>) => void seen.push(given.switches()));
+  const listed = [
+    defineFeature({ name: 'user', needs: ['devices', 'switches'], start }),
+    defineFeature({ name: 'provider', needs: [], start: () => ({ provides: { switches } }) }),
+  ];
+  await new Features().start(listed, services);
+  const [given] = start.mock.calls[0]!;
+  expect(Object.keys(given)).toEqual(['config', 'clock', 'log', 'devices', 'switches']);
+  expect([...seen, given.switches()]).toEqual([undefined, switches]);
 });
 
 it('gives each feature a name of its own', () => {
@@ -66,8 +85,8 @@ it('reports a removal to every feature, even if an earlier one fails', async () 
   const hooks = [vi.fn().mockRejectedValue(new Error('disk full')), vi.fn()];
   const features = new Features();
   await features.start(
-    hooks.map((onEdit, index) => ({ name: `feature-${index}`, start: () => ({ onEdit }) })),
-    {} as Site,
+    hooks.map((onEdit, index) => ({ name: `feature-${index}`, needs: [], start: () => ({ onEdit }) })),
+    {},
   );
   const removal = { kind: 'remove', site: 'home', device: 'lamp' } as const;
   await expect(features.emit(removal)).rejects.toThrow('disk full');

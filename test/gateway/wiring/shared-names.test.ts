@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { createInputRouter, inputsSchema, isAnnounceable } from '../../../core/inputs/index.ts';
 import type { Clock } from '../../../core/time/index.ts';
-import type { Site } from '../../../gateway/wiring/index.ts';
+import type { Services } from '../../../gateway/wiring/index.ts';
 import { awaitBridgeRecords } from '../../../gateway/wiring/shared-names.ts';
 
 /** How long a message waits at a gateway that has read the accounts after `readMs`, and has the record after `recordMs`. */
@@ -13,7 +13,11 @@ async function waitedMs(account: string, readMs: number, recordMs: number): Prom
     return { cancel() {} };
   };
   const directory = { records: { has: () => nowMs >= recordMs } };
-  const site = { bridges: new Set(), authenticator: { directory }, deps: { clock: { setTimer } } } as unknown as Site;
+  const site = {
+    bridges: new Set(),
+    authenticator: { directory },
+    deps: { clock: { setTimer } },
+  } as unknown as Services;
   await awaitBridgeRecords(site, [account, account], () => nowMs < readMs, new AbortController().signal);
   return nowMs;
 }

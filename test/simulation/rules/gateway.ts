@@ -36,7 +36,7 @@ export function startGateway(host: Host, scenario: Scenario) {
   const log = pino({ level: 'error' }, { write: host.onError });
   const deps = { group, clock, log, author: AUTHOR };
   const edits = { edits: state.moves };
-  const [names, labels, table] = [new DeviceNames(edits), new LabelMirror(() => deps), new SeriesTable()];
+  const [names, labels, table] = [new DeviceNames(edits), new LabelMirror(deps), new SeriesTable()];
 
   const unsaved = new Set<LiveDevice>();
   const saved = (device: string) => ({

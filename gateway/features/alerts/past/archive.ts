@@ -7,7 +7,7 @@ import { minus, type Span } from '../../../../core/time/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import { asFencedStore, influxRollupStore, isBeyondRetention, type QuerySeries } from '../../../outputs/index.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs } from '../../../wiring/index.ts';
 import { put } from '../../notifications/index.ts';
 import { type Archived, completeSinceMs, isRecorded } from '../state/device-log.ts';
 import type { Mirror } from '../state/mirror.ts';
@@ -15,7 +15,7 @@ import { ARCHIVE_KEY } from '../state/records.ts';
 
 const PAGE_ROWS = 5_000;
 
-type Host = Pick<Site, 'config' | 'store' | 'clock'>;
+type Host = Needs<'store'>;
 
 /** How far the history has been archived. */
 export const archivedOf = ({ records }: Mirror): { sequence: number; atMs: number } =>

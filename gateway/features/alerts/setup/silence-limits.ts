@@ -1,11 +1,11 @@
 import { shortWaitWarning } from '../../../../core/liveness/words.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Services } from '../../../wiring/index.ts';
 import { fieldsRead } from '../core/coverage.ts';
 import { type FactSource, isAboutDevices, isSelected, type Rule } from '../core/index.ts';
 import { ALIKE_MAX } from './warnings.ts';
 
-type Devices = Site['devices'];
+type Devices = Services['devices'];
 
 const sourceOf = ({ labels, factsOf }: Devices): FactSource => ({ locationOf: labels.locationOf, factsOf });
 

@@ -4,7 +4,7 @@ import { type HubDeletion, hubDeletionSchema } from '../../../../core/operations
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { HOUR_MS, repeat, type Timer } from '../../../../core/time/index.ts';
-import type { Finding, Site } from '../../../wiring/index.ts';
+import type { Finding, Needs } from '../../../wiring/index.ts';
 import type { EditsReceiver } from '../history/receiver.ts';
 import type { ReadingsReceiver } from '../readings/receiver.ts';
 import type { Receiver, ReceiverContext, ReceiverFactory } from '../receiver.ts';
@@ -19,6 +19,8 @@ import { Vault } from './vault.ts';
 export const deletionsReceiver: ReceiverFactory = (site, context) =>
   outputOf(site.config.store).language ? new Deletions(site, context) : [];
 
+type Given = Needs<'admin' | 'meshTime' | 'state' | 'store'>;
+
 /**
  * When a connected site deletes or changes its data, the hub keeps a copy of the old values for a while. This class lists and undoes such
  * deletions, and expires the copies. See docs/design/hub.md.
@@ -27,7 +29,7 @@ export class Deletions implements Receiver {
   /** Matches no kind of section in a site's request, so `receive` is never called. This class needs only the other hooks of a Receiver. */
   readonly kind = -1;
   readonly receive = async () => new Uint8Array();
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #context: ReceiverContext;
   readonly #records: Records;
   readonly #vault: Vault;
@@ -37,7 +39,7 @@ export class Deletions implements Receiver {
   readonly #timer: Timer;
   readonly #stopping = new AbortController();
 
-  constructor(site: Site, context: ReceiverContext) {
+  constructor(site: Given, context: ReceiverContext) {
     const { signal } = this.#stopping;
     [this.#site, this.#context, this.#records, this.#vault] = [
       site,
@@ -106,10 +108,10 @@ export class Deletions implements Receiver {
    * it to stop the site from deleting the restored readings again.
    */
   async sweep(): Promise<void> {
-    const { cluster, clock, state } = this.#site;
+    const { meshTime, clock, state } = this.#site;
     for (const deletion of this.list()) {
       if (deletion.isKept) await this.#keeper.audit(deletion, true);
-      if (cluster.timeTrust.doubt() || deletion.expiresMs > clock.wallMs() || deletion.state === 'undoing') continue;
+      if (meshTime.trust.doubt() || deletion.expiresMs > clock.wallMs() || deletion.state === 'undoing') continue;
       if (deletion.kind === 'records') {
         new RecordStore(state.shared, deletion.site).drop(deletion.id);
         this.#state.changes.drop(deletion.site, deletion.id);

@@ -12,7 +12,7 @@ import { type Serial, serial } from '../../../../core/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, inBuckets, type Span, union } from '../../../../core/time/index.ts';
 import { auditLogOf } from '../../../api/index.ts';
 import { auditedTransaction } from '../../../cluster/audit-log/index.ts';
-import type { Finding, Site } from '../../../wiring/index.ts';
+import type { Finding, Needs } from '../../../wiring/index.ts';
 import type { Guard } from '../readings/guard.ts';
 import type { Sender } from '../receiver.ts';
 import {
@@ -42,13 +42,13 @@ const BYTES_PER_VALUE = 100;
 export class Keeper {
   /** By site: the error that prevented the last undo copy. The site's deletion or overwrite waits until the copy succeeds. */
   readonly faults = new Map<string, { finding: Finding; atMs: number }>();
-  readonly #site: Site;
+  readonly #site: Needs<'admin' | 'store'>;
   readonly #records: Records;
   readonly #vault: Vault;
   readonly #signal: AbortSignal;
   readonly #queues = new Map<string, Serial>();
 
-  constructor(site: Site, records: Records, vault: Vault, signal: AbortSignal) {
+  constructor(site: Needs<'admin' | 'store'>, records: Records, vault: Vault, signal: AbortSignal) {
     [this.#site, this.#records, this.#vault, this.#signal] = [site, records, vault, signal];
   }
 

@@ -2,7 +2,7 @@ import { msOf } from '../../../../core/history/index.ts';
 import type { HubDeletion } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import { DAY_MS } from '../../../../core/time/units.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs, Services } from '../../../wiring/index.ts';
 
 export const KEEP_MS = 30 * DAY_MS;
 const COLLECTION = 'hub-deletions';
@@ -39,10 +39,10 @@ export const includes = (deletion: Deletion, point: Point): boolean =>
  */
 export class Records {
   readonly stop: () => void;
-  readonly #shared: Site['state']['shared'];
+  readonly #shared: Services['state']['shared'];
   readonly #cache = new Map<string, Deletion[]>();
 
-  constructor({ state: { shared } }: Site) {
+  constructor({ state: { shared } }: Needs<'state'>) {
     this.#shared = shared;
     this.stop = shared.state.onChange(({ collection, key }) => collection === COLLECTION && this.#cache.delete(key));
   }

@@ -2,14 +2,14 @@ import { LatticeError, phrase } from '../../../../core/errors/index.ts';
 import { timeMsOf } from '../../../../core/history/index.ts';
 import { HUB, hubDeletionSchema } from '../../../../core/operations/hub.ts';
 import { auditedRequest, type Route } from '../../../api/index.ts';
-import type { OnDemand, Site } from '../../../wiring/index.ts';
+import type { Needs, OnDemand } from '../../../wiring/index.ts';
 import type { ReceiverContext } from '../receiver.ts';
 import type { Deletions } from './deletions.ts';
 
 type Hub = Pick<OnDemand<ReceiverContext>, 'current' | 'refresh'>;
 
 /** The routes by which a hub's operator lists and undoes the deletions that connected sites have made in their data on the hub. */
-export function deletionRoutes(route: Route, site: Site, hub: Hub): void {
+export function deletionRoutes(route: Route, site: Needs<'admin' | 'decoding'>, hub: Hub): void {
   route(HUB.deletions, async ({ query }) => ({
     deletions: (await select(site, hub, query.site, query.since)).found.map((one) => hubDeletionSchema.parse(one)),
   }));
@@ -31,7 +31,7 @@ export function deletionRoutes(route: Route, site: Site, hub: Hub): void {
   });
 }
 
-async function select({ decoding, clock }: Site, hub: Hub, name?: string, since?: string) {
+async function select({ decoding, clock }: Needs<'decoding'>, hub: Hub, name?: string, since?: string) {
   const sinceMs = since === undefined ? 0 : timeMsOf(phrase`--since`, since, decoding.timeZone, clock.wallMs());
   const loaded = hub.current ?? (await hub.refresh());
   if (name !== undefined && !loaded?.members.get(name))

@@ -7,7 +7,7 @@ import type { Point, RollupLevel } from '../../../../core/protocol/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import { Archive, clauseOf, type Series } from '../../../archive/archive.ts';
 import { editedStores, levelsIn } from '../../../edits/index.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs } from '../../../wiring/index.ts';
 import { ALWAYS, assertStored } from '../history/editor.ts';
 import { dropSeries } from '../history/victoria-editor.ts';
 import { decryptPage, encryptPage } from './page-cipher.ts';
@@ -52,11 +52,11 @@ export async function encodePage(page: Page, keys: SiteKeyRing): Promise<string>
  */
 export class Vault {
   readonly archive: Archive;
-  readonly #site: Site;
+  readonly #site: Needs<'store'>;
   readonly #signal: AbortSignal;
   readonly #members: ReturnType<typeof editedStores>;
 
-  constructor(site: Site, signal: AbortSignal) {
+  constructor(site: Needs<'store'>, signal: AbortSignal) {
     [this.#site, this.#signal] = [site, signal];
     this.archive = new Archive(site.config.store, site);
     this.#members = editedStores({ store: site.config.store, copies: [] }, site);

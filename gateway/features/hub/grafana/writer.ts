@@ -6,7 +6,7 @@ import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { delay } from '../../../../core/time/index.ts';
 import { keepMsOf } from '../../../jobs/rollups/index.ts';
-import type { Finding, Site } from '../../../wiring/index.ts';
+import type { Finding, Needs } from '../../../wiring/index.ts';
 import { type ConsumptionJobOptions, openTargets } from '../../consumption/index.ts';
 import type { SiteDirectory } from '../directory.ts';
 import { pricesOver } from '../records/branches.ts';
@@ -20,14 +20,16 @@ const PAUSE_FACTOR = 4;
 
 type Sites = () => { directory: SiteDirectory | undefined; members: HubMember[] };
 
+type Given = Needs<'cluster' | 'copies' | 'state' | 'store'>;
+
 /** While this node leads the hub, it stores each connected site's sensor list and consumption, for Grafana. */
 export class GrafanaWriter {
   readonly parts = [this];
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #sites: Sites;
   #failures = new Map<SiteTask, Finding>();
 
-  constructor(site: Site, sites: Sites) {
+  constructor(site: Given, sites: Sites) {
     this.#site = site;
     this.#sites = sites;
   }

@@ -12,7 +12,7 @@ import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { bucketStart, MINUTE_MS, waitAtMost } from '../../../../core/time/index.ts';
 import { Lock, Session } from '../../../cluster/coordination/index.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs } from '../../../wiring/index.ts';
 import type { Lineage } from '../lineage/lineage.ts';
 import type { ReadingsReceiver } from '../readings/receiver.ts';
 import type { Receiver, ReceiverContext, Sender } from '../receiver.ts';
@@ -33,8 +33,10 @@ export interface EditsReceiver extends Receiver {
   rewrite(from: Sender, work: Rewrite): Promise<void> | undefined;
 }
 
+type Given = Needs<'cluster' | 'deps' | 'features' | 'readings' | 'state' | 'store'>;
+
 /** Runs one history task at a time per site, and only a few at once in total. A site repeats its request until it gets the result. */
-export function historyReceivers(site: Site, context: ReceiverContext): [EditsReceiver, Receiver] {
+export function historyReceivers(site: Given, context: ReceiverContext): [EditsReceiver, Receiver] {
   const { config, clock, cluster, deps } = site;
   const { writer, usage, drained } = context.receiver(SECTION.live) as ReadingsReceiver;
   const tasks = outputOf(config.store).language && new HistoryTasks(config, site.store, clock);

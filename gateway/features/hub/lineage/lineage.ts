@@ -5,7 +5,7 @@ import { HUB_MEMBERS } from '../../../../core/operations/hub.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import { JsonDoc } from '../../../cluster/crdt/index.ts';
-import type { Finding, Site } from '../../../wiring/index.ts';
+import type { Finding, Needs } from '../../../wiring/index.ts';
 import type { Members } from '../members.ts';
 import type { Branch, Receiver, Sender } from '../receiver.ts';
 import { Claims } from './claims.ts';
@@ -24,12 +24,12 @@ export interface Ownership {
 /** Detects when a connected site has been restored, reinstalled or cloned. It keeps its records in the hub's CRDT state. */
 export class Lineage implements Receiver {
   readonly kind = SECTION.claim;
-  readonly #site: Site;
+  readonly #site: Needs<'deps' | 'state'>;
   readonly #members: Pick<Members, 'get' | 'list'>;
   readonly #unflushed = new Set<string>();
   readonly #claims = new Map<string, Claims>();
 
-  constructor(site: Site, members: Pick<Members, 'get' | 'list'>) {
+  constructor(site: Needs<'deps' | 'state'>, members: Pick<Members, 'get' | 'list'>) {
     this.#site = site;
     this.#members = members;
   }

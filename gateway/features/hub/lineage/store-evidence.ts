@@ -1,14 +1,14 @@
 import { outputOf } from '../../../../core/store-client/index.ts';
 import { HOUR_MS, waitAtMost } from '../../../../core/time/index.ts';
 import { Archive } from '../../../archive/archive.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs } from '../../../wiring/index.ts';
 import type { Member } from '../members.ts';
 import type { Evidence } from './claims.ts';
 
 const QUERY_TIMEOUT_MS = 5_000;
 
 /** Checks a connecting site's past in the hub's store: whether readings may already exist under its name. */
-export async function evidenceOf(site: Site, member: Member): Promise<Evidence> {
+export async function evidenceOf(site: Needs<'deps'>, member: Member): Promise<Evidence> {
   // The hub may have no record of an enrolment's history although the site has long been sending, so the enrolment's age decides.
   const isNew = Math.abs(site.clock.wallMs() - (member.connectedMs ?? 0)) < HOUR_MS;
   // Earlier readings may exist under the site's name if its invitation replaced another one, or if the hub uses an external store, which a
@@ -18,8 +18,10 @@ export async function evidenceOf(site: Site, member: Member): Promise<Evidence> 
   return { isNew, hasPast };
 }
 
+type Given = Needs<'deps'>;
+
 /** Undefined if the store does not answer. */
-async function ask<T>({ config, deps, clock }: Site, query: (archive: Archive) => Promise<T>): Promise<T | undefined> {
+async function ask<T>({ config, deps, clock }: Given, query: (archive: Archive) => Promise<T>): Promise<T | undefined> {
   if (outputOf(config.store).language === undefined) return undefined;
   const archive = new Archive(config.store, deps);
   let answer: T | undefined;

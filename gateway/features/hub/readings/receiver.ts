@@ -10,7 +10,7 @@ import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { hasPolicies, outputOf } from '../../../../core/store-client/index.ts';
 import { Cache } from '../../../../core/structures/index.ts';
 import { repeat } from '../../../../core/time/index.ts';
-import { type Finding, noteLateWrite, type Site } from '../../../wiring/index.ts';
+import { type Finding, type Needs, noteLateWrite } from '../../../wiring/index.ts';
 import type { Receiver } from '../receiver.ts';
 import { copyBarrier } from './copy-barrier.ts';
 import { COPY_QUEUE, CopyQueue } from './copy-queue.ts';
@@ -34,8 +34,10 @@ const LATEST_MS = 4_102_444_800_000;
 const EMBEDDED_LIMITS = { devicesMax: DEVICES_MAX, namesMax: 3_000 };
 const EXTERNAL_LIMITS = { devicesMax: 1_000_000, namesMax: 100_000 };
 
+type Given = Needs<'cluster' | 'copies' | 'deps' | 'meshTime' | 'readings' | 'state' | 'store'>;
+
 /** Creates the handlers for the two parts of a site's request that carry readings: `live` for recent ones, `backlog` for delayed ones. */
-export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, Receiver]> {
+export async function readingsReceivers(site: Given): Promise<[ReadingsReceiver, Receiver]> {
   const { config, clock, cluster, deps } = site;
   const usage = new Usage(outputOf(config.store).isEmbedded ? EMBEDDED_LIMITS : EXTERNAL_LIMITS);
   const save = await openUsageFiles(usage, config.dataDir, site.log);
@@ -45,7 +47,7 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
   const stopping = new AbortController();
   const outputs = new HubOutputs(site.store, clock, deps.random.below(2 ** 32));
   const latestMs = (): number =>
-    cluster.knowsTime && !cluster.mayBeBehind ? clock.wallMs() + READING_LIMITS.futureMsMax : LATEST_MS;
+    site.meshTime.isKnown && !site.meshTime.mayBeBehind ? clock.wallMs() + READING_LIMITS.futureMsMax : LATEST_MS;
   const checkSpace = async (isLive: boolean): Promise<void> => {
     if (!outputOf(config.store).isEmbedded) return;
     // Live readings need as much free disk space as the hub's own readings. A backlog needs the larger reserve that applies to imports.
@@ -112,7 +114,7 @@ export async function readingsReceivers(site: Site): Promise<[ReadingsReceiver, 
  * marks to disk. A crash would otherwise lose them: InfluxDB does not track changed minutes, and the hub has no buffer to replay sites'
  * readings from.
  */
-export function toucherOf({ config, readings }: Site): (timesMs: number[]) => Promise<void> {
+export function toucherOf({ config, readings }: Needs<'readings'>): (timesMs: number[]) => Promise<void> {
   const { touched } = readings.recovered;
   const mustSave = hasPolicies(config.store) && !outputOf(config.store).isEmbedded;
   let saved = Promise.resolve();

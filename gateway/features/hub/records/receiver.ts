@@ -2,7 +2,7 @@ import { decodeJson } from '../../../../core/bytes/index.ts';
 import { recordsSectionSchema } from '../../../../core/hub/records.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs } from '../../../wiring/index.ts';
 import type { Branch, Receiver, Sender } from '../receiver.ts';
 import { TimeShare } from '../time-share.ts';
 import { RecordStore } from './store.ts';
@@ -17,7 +17,7 @@ export type RecordsReceiver = Receiver & { openDeletion?(from: Sender): string }
  * Receives the alert history, rules, notes and prices that connected sites send. If it refuses them, the sending site reports a problem,
  * which `lattice status` shows on the hub.
  */
-export function recordsReceiver({ clock, state: { shared } }: Site): RecordsReceiver {
+export function recordsReceiver({ clock, state: { shared } }: Needs<'state'>): RecordsReceiver {
   const share = new TimeShare(clock);
   const receiver: RecordsReceiver = {
     kind: SECTION.records,

@@ -10,7 +10,7 @@ import { aborted, DAY_MS, delay, HOUR_MS, minus, type Span, union } from '../../
 import { Archive } from '../../../archive/archive.ts';
 import type { JsonDoc } from '../../../cluster/crdt/index.ts';
 import type { Edit } from '../../../edits/index.ts';
-import type { Finding, Site } from '../../../wiring/index.ts';
+import type { Finding, Needs } from '../../../wiring/index.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { COLLECTION, historyDocOf, PLAN } from './doc.ts';
 import { Outbox } from './outbox.ts';
@@ -50,7 +50,9 @@ interface Saved extends Plan {
 
 const asksForRound = ([, { fromMs, isChanged }]: [string, Notes]): boolean => fromMs !== undefined || !!isChanged;
 
-export async function historySources(site: Site, context: SourceContext): Promise<Source[]> {
+type Given = Needs<'cluster' | 'deps' | 'devices' | 'fleet' | 'readings' | 'state'>;
+
+export async function historySources(site: Given, context: SourceContext): Promise<Source[]> {
   if (outputOf(site.config.store).language === undefined) return [];
   const history = new HistorySource(site, context);
   await history.start();
@@ -64,7 +66,7 @@ export async function historySources(site: Site, context: SourceContext): Promis
 export class HistorySource implements Source {
   readonly kind = SECTION.digests;
   readonly outbox: Outbox;
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #context: SourceContext;
   readonly #archive: Archive;
   readonly #doc: JsonDoc;
@@ -76,7 +78,7 @@ export class HistorySource implements Source {
   #woken = new AbortController();
   readonly #terms = serial();
 
-  constructor(site: Site, context: SourceContext) {
+  constructor(site: Given, context: SourceContext) {
     this.#site = site;
     this.#context = context;
     this.#doc = historyDocOf(site);

@@ -9,7 +9,7 @@ import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { serial } from '../../../../core/structures/index.ts';
 import { DAY_MS, type Span } from '../../../../core/time/index.ts';
 import type { ReadingBatch } from '../../../series/index.ts';
-import type { Finding, Site } from '../../../wiring/index.ts';
+import type { Finding, Needs } from '../../../wiring/index.ts';
 import type { HistorySource } from '../history/source.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { Backlog, progressSchema } from './backlog.ts';
@@ -21,7 +21,10 @@ const LATE_INTERVALS = 5;
 const REJECTION_SHOWN_MS = DAY_MS;
 
 /** Creates the two producers of readings for requests to the hub: `live` for current readings, and `backlog` for catching up. */
-export async function readingsSources(site: Site, context: SourceContext): Promise<Source[]> {
+export async function readingsSources(
+  site: Needs<'fleet' | 'readings' | 'state'>,
+  context: SourceContext,
+): Promise<Source[]> {
   const { buffer, checkpoints } = site.readings;
   const { id, connectedMs } = context;
   // If the progress file is missing, all buffered readings since the site enrolled at the hub are sent again.
@@ -33,10 +36,12 @@ export async function readingsSources(site: Site, context: SourceContext): Promi
   return [live, { kind: SECTION.backlog, next: (bytesMax) => live.nextOfBacklog(bytesMax) }];
 }
 
+type Given = Needs<'fleet' | 'readings' | 'state'>;
+
 /** Sends the readings of this gateway's buffer. It only reads the buffer, so the site's own outputs never wait for it. */
 export class ReadingsSource implements Source {
   readonly kind = SECTION.live;
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #context: SourceContext;
   readonly #backlog: Backlog;
   readonly #sender: ReadingsSender;
@@ -47,7 +52,7 @@ export class ReadingsSource implements Source {
   /** Until this time, the hub counts as up to date. */
   #currentUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(site: Site, context: SourceContext, backlog: Backlog) {
+  constructor(site: Given, context: SourceContext, backlog: Backlog) {
     this.#site = site;
     this.#context = context;
     this.#backlog = backlog;

@@ -5,7 +5,7 @@ import type { Note } from '../../../../core/operations/notes.ts';
 import { union } from '../../../../core/time/index.ts';
 import { type AuditEntry, auditLogLines } from '../../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs } from '../../../wiring/index.ts';
 import { type Selector, selectorText } from '../../alerts/core/index.ts';
 import { type AlertService, isRecorded } from '../../alerts/index.ts';
 import { deletedRange } from '../../reports/index.ts';
@@ -17,7 +17,7 @@ const ENDED_MAX = 5_000;
 
 /** Collects the rules, notes, prices, alert events and other items that the hub needs for monthly records and costs, as JSON by key. */
 export function itemsOf(
-  site: Site,
+  site: Needs<'fleet'>,
   { events }: AlertService['state'],
   more: { notes: Note[]; prices: Price[]; checkMs: number; past: Past },
 ) {

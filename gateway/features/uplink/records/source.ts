@@ -7,8 +7,7 @@ import { StateSender } from '../../../../core/hub/state-sender.ts';
 import type { Note } from '../../../../core/operations/notes.ts';
 import { auditLogOf } from '../../../api/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
-import type { Site } from '../../../wiring/index.ts';
-import { alerts } from '../../alerts/feature.ts';
+import type { Needs } from '../../../wiring/index.ts';
 import { completeSinceMs } from '../../alerts/index.ts';
 import { notesOf } from '../../notes/feature.ts';
 import { readPrices } from '../../prices/prices.ts';
@@ -21,8 +20,23 @@ const CHECK_INTERVALS = 16;
 const OVER_QUOTA_INTERVALS = 8;
 const READ_TIMEOUT_MS = 2_000;
 
+type Given = Needs<
+  | 'admin'
+  | 'alerts'
+  | 'authenticator'
+  | 'cluster'
+  | 'collections'
+  | 'connected'
+  | 'decoding'
+  | 'devices'
+  | 'fleet'
+  | 'settings'
+  | 'state'
+  | 'store'
+>;
+
 /** While this node leads the site, sends the rules, notes, prices and audit entries that the hub needs for monthly records and costs. */
-export function recordsSource(site: Site): Source {
+export function recordsSource(site: Given): Source {
   const { clock, settings, config, cluster } = site;
   const { intervalMs } = config.uplink;
   const checkMs = CHECK_INTERVALS * intervalMs;
@@ -37,11 +51,7 @@ export function recordsSource(site: Site): Source {
 
   /** Reads what there is to send. Undefined while any part has not loaded, since the hub would take a missing part for an empty one. */
   async function read(bytesMax: number) {
-    const [log, service, prices] = [
-      auditLogOf(site.admin),
-      site.features.get(alerts)?.service,
-      await readPrices(settings),
-    ];
+    const [log, service, prices] = [auditLogOf(site.admin), site.alerts(), await readPrices(settings)];
     if (!service?.state.revision || !prices || site.state.shared.isCatchingUp) return undefined;
     const range: Coordinator['range'] = (keys, options) =>
       log.group.range(keys, { ...options, timeoutMs: READ_TIMEOUT_MS });

@@ -7,7 +7,7 @@ import { inSlices } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isHeldState } from '../../../devices/registry/quantity.ts';
 import { factsOf } from '../../../history/index.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs } from '../../../wiring/index.ts';
 import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
 
 const VALUE_FRESH_MS = 300_000;
@@ -15,7 +15,7 @@ const VALUE_FRESH_MS = 300_000;
 /** A key and its JSON, which is undefined if the item is invalid. */
 export type Encoded = [key: string, json: string | undefined];
 
-export function alertItems({ state: mirror, naming: directory }: AlertService, { config, clock }: Site): Encoded[] {
+export function alertItems({ state: mirror, naming: directory }: AlertService, { config, clock }: Needs): Encoded[] {
   // `site alert` alerts are not forwarded: two sites that are each other's hub would pass them back and forth for ever.
   const firing = activeAlerts(mirror, clock.wallMs()).filter(
     ({ state, rule }) => state === 'firing' && mirror.rules.get(rule)?.condition.kind !== 'site alert',
@@ -41,8 +41,10 @@ export function alertItems({ state: mirror, naming: directory }: AlertService, {
   });
 }
 
+type Given = Needs<'authenticator' | 'devices' | 'livenessOf' | 'settings' | 'state'>;
+
 /** Describes the site's devices for the hub. The list is sorted, so that truncating it to the size limit always omits the same devices. */
-export async function deviceItems(site: Site): Promise<Encoded[]> {
+export async function deviceItems(site: Given): Promise<Encoded[]> {
   const items: Encoded[] = [];
   for await (const slice of inSlices(site.devices.scan())) {
     for (const entry of slice) {
@@ -57,7 +59,7 @@ export async function deviceItems(site: Site): Promise<Encoded[]> {
 }
 
 /** Encodes the metric settings of devices whose only readings were imported from a file, so that the hub need not guess their units. */
-function historyItems(site: Site, reported: ReadonlyMap<string, unknown>): Encoded[] {
+function historyItems(site: Given, reported: ReadonlyMap<string, unknown>): Encoded[] {
   return [...site.state.settings.keys()].flatMap((owner): Encoded[] => {
     const [tag = '', device = ''] = owner.split('/');
     const key = `device/${deviceAtHub(site.config.site, tag, device)}`;
@@ -68,7 +70,7 @@ function historyItems(site: Site, reported: ReadonlyMap<string, unknown>): Encod
   });
 }
 
-function describe(parts: Site, entry: DeviceEntry): object {
+function describe(parts: Given, entry: DeviceEntry): object {
   const [{ config, state, devices, authenticator }, { site, device, meta }] = [parts, entry];
   const set = site === config.site ? devices.labels.labelOf(device) : undefined;
   const { silence, liveness } = parts.livenessOf(entry);

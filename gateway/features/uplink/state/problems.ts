@@ -1,14 +1,16 @@
 import { withoutUrls } from '../../../../core/errors/index.ts';
 import { clockFaults, type GatewayStatus, shardOf } from '../../../../core/protocol/index.ts';
 import { HttpClient, outputOf, readStoreDamage } from '../../../../core/store-client/index.ts';
-import type { Site } from '../../../wiring/index.ts';
+import type { Needs } from '../../../wiring/index.ts';
 
 const STORE_TIMEOUT_MS = 2_000;
 /** The longest that a broker may go without a health report. Reports pass through its journal, so they stop if that cannot be written. */
 const HEALTH_AGE_MS_MAX = 60_000;
 
+type Given = Needs<'readings'>;
+
 /** The findings of `lattice status` that one node can see. */
-export async function problemsOf({ config, clock, readings }: Site, status: GatewayStatus): Promise<string[]> {
+export async function problemsOf({ config, clock, readings }: Given, status: GatewayStatus): Promise<string[]> {
   const { id, account, agreement, delivery, membership, stores = [], problems = [] } = status;
   const nodeOf = (part: string): string => config.machines?.[part] ?? part;
   const http =

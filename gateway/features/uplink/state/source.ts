@@ -7,8 +7,7 @@ import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { repeat, type Timer } from '../../../../core/time/index.ts';
 import { VERSION } from '../../../../core/version.ts';
-import { type Finding, holdsFloatingAddress, type Site, wholeStatus } from '../../../wiring/index.ts';
-import { alerts } from '../../alerts/feature.ts';
+import { type Finding, holdsFloatingAddress, type Needs } from '../../../wiring/index.ts';
 import type { AlertService } from '../../alerts/index.ts';
 import type { HistorySource } from '../history/source.ts';
 import type { ReadingsSource } from '../readings/source.ts';
@@ -25,10 +24,14 @@ const CACHED_MS_PER_DEVICE = 100;
 const outline = (value: unknown): string =>
   JSON.stringify(value).replace(/(?<![\w-])(?!0\b)\d+/g, (digits) => `#${digits.length}`);
 
+type Given = Needs<
+  'alerts' | 'authenticator' | 'devices' | 'livenessOf' | 'readings' | 'settings' | 'shards' | 'state' | 'status'
+>;
+
 /** Sends this node's view of the site: devices, firing alerts and problems. */
 export class StateSource implements Source {
   readonly kind = SECTION.state;
-  readonly #site: Site;
+  readonly #site: Given;
   readonly #context: SourceContext;
   readonly #sender = new StateSender();
   readonly #hubClock: HubClock;
@@ -38,7 +41,7 @@ export class StateSource implements Source {
   #sent = { atMs: Number.NEGATIVE_INFINITY, figures: {} as SiteFigures, problems: [] as string[] };
   #omitted = 0;
 
-  constructor(site: Site, context: SourceContext) {
+  constructor(site: Given, context: SourceContext) {
     [this.#site, this.#context] = [site, context];
     this.#hubClock = new HubClock(site.clock);
     this.#timer = repeat(site.clock, WATCH_MS, () => this.#watch());
@@ -54,7 +57,7 @@ export class StateSource implements Source {
     if (atMs - this.#devices.atMs >= Math.min(intervalMs / 2, CACHED_MS_PER_DEVICE * this.#devices.items.length))
       this.#devices = { atMs, items: await deviceItems(site) };
     const items = this.#limited([...alertItems(service, site), ...this.#devices.items]);
-    const [figures, status] = [this.#figures(), await wholeStatus(site)];
+    const [figures, status] = [this.#figures(), await site.status()];
     const found = (await problemsOf(site, status)).slice(0, STATE_LIMITS.problems);
     const isSame = JSON.stringify(figures) === JSON.stringify(sent.figures);
     const isDue =
@@ -99,7 +102,7 @@ export class StateSource implements Source {
   }
 
   get #alerts(): AlertService | undefined {
-    return this.#site.features.get(alerts)?.service;
+    return this.#site.alerts();
   }
 
   #watch(): void {

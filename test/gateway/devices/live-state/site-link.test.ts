@@ -36,7 +36,7 @@ test("a message arrives in parts, reordered and duplicated, on the other site's 
   const message = largeDelta();
   north.send('site/south', message);
   expect(onTheWay.length).toBeGreaterThan(1);
-  for (const { topic } of onTheWay) expect(south.topics).toContain(topic);
+  for (const { topic } of onTheWay) expect(topic).toBe('mesh/v1/south/north/sync');
   for (const { topic, payload } of [...onTheWay.slice(1), ...onTheWay].reverse()) {
     south.deliver(parseMeshTopic(topic)?.device ?? '', payload);
   }

@@ -327,7 +327,7 @@ export class Site {
         return () => {};
       };
     const keys = { siteKey: 'a-site-key-for-tests' };
-    const labels = new LabelMirror(() => ({ group: coordinator, clock }));
+    const labels = new LabelMirror({ group: coordinator, clock });
     const options = {
       labels,
       descriptions: {

@@ -19,7 +19,7 @@ it.each([
   const fleet = { state, names: new DeviceNames({ edits: [] }) };
   const registry = { get() {}, find() {}, devices: () => [] };
   const devices = deviceDirectory('home', fleet as never, registry as never, {} as never, { records: new Map() });
-  const site = { config: { admin: {}, machines: [] }, cluster: { agreement: {} }, settings: { record: {} }, devices };
+  const site = { config: { admin: {}, machines: [] }, connected() {}, settings: { record: {} }, devices };
   const running = await checklist.start(site as never);
-  expect([running?.isShown(), read]).toEqual([isShown, expected]);
+  expect([running?.provides?.isChecklistShown?.(), read]).toEqual([isShown, expected]);
 });

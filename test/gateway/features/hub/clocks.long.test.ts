@@ -2,7 +2,6 @@ import { expect, it, vi } from 'vitest';
 import { HubClock } from '../../../../core/hub/state-clock.ts';
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import { VirtualClock } from '../../../../core/time/index.ts';
-import { hub as feature } from '../../../../gateway/features/hub/feature.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startHub, startSite } from '../../../support/hub.ts';
 
@@ -16,10 +15,7 @@ it('reports a wrong clock at both ends, until it is corrected', async () => {
     wallMs.mockImplementation(() => Date.now() + hours * HOUR_MS);
     await eventually(async () => {
       const own = (await shop.call(GATEWAY.status)).problems?.map(({ reason }) => reason) ?? [];
-      for (const problems of [
-        own,
-        hub.site.features.get(feature)!.current!.sites!.directory.contentsOf('shop').problems,
-      ])
+      for (const problems of [own, hub.features.get('hub')!.current!.sites!.directory.contentsOf('shop').problems])
         expect(problems.filter((each) => each.includes("site's clock"))).toEqual(
           text ? [`The site's clock is ${text} the hub's.`] : [],
         );

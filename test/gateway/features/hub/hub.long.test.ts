@@ -10,7 +10,6 @@ import { HUB, HUB_KEYS } from '../../../../core/operations/hub.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { withClaims } from '../../../../device-sim/sites/claims.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';
-import { hub as hubFeature } from '../../../../gateway/features/hub/feature.ts';
 import type { Receiver } from '../../../../gateway/features/hub/receiver.ts';
 import { restored } from '../../../../gateway/features/restore.ts';
 import { cleanup, SITE } from '../../../broker/support/harness.ts';
@@ -115,9 +114,7 @@ it('admits one site for a token, also after the KV store returns to an older sta
   const unused = JSON.parse((await kvOf(hub).get(key))?.value ?? '');
   const rollBack = async (invitedMs: number) => {
     await kvOf(hub).put(key, JSON.stringify({ ...unused, invitedMs }));
-    await eventually(() =>
-      expect(hub.features.get(hubFeature)?.current?.members.get('shop')?.invitedMs).toBe(invitedMs),
-    );
+    await eventually(() => expect(hub.features.get('hub')?.current?.members.get('shop')?.invitedMs).toBe(invitedMs));
   };
   await expect(clientOf(token, 'one', { secret: 'mistyped' }).enrol()).rejects.toThrow('does not know');
   await kvOf(hub).put(key, restored({ ...(await kvOf(hub).get(key))!, value: JSON.stringify(unused) }, {})[0]!.value);

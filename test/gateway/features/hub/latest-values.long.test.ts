@@ -3,7 +3,7 @@ import type { Item } from '../../../../core/hub/state.ts';
 import { systemClock as clock } from '../../../../core/time/index.ts';
 import { latestValues, withValues } from '../../../../gateway/features/hub/latest-values.ts';
 import { createStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
-import type { Site } from '../../../../gateway/wiring/index.ts';
+import type { Services } from '../../../../gateway/wiring/index.ts';
 import { PASSWORD, startEmbedded, startInfluxd, startVictoriaMetrics, USERNAME } from '../../../store/servers.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
@@ -27,7 +27,7 @@ async function check(server: { url: string; stop(): Promise<unknown> }, target: 
   await store.write([point('shop', 864_000_000, { 'air.t': 6, door: 1 }), point('shop', -3_000_000, { 'air.t': 7 })]);
   await eventually(async () => {
     if (config.driver === 'victoriametrics') await fetch(`${server.url}/internal/force_flush`);
-    const latest = await latestValues({ config: { store: config }, clock, store } as Site, 'shop', [ITEM]);
+    const latest = await latestValues({ config: { store: config }, clock, store } as Services, 'shop', [ITEM]);
     const expected = { metrics: { 'air.t': 4, door: true }, lastSeenMs: nowMs - 1, older: ['door'], state: 'online' };
     expect(withValues('shop', ['cold', ITEM], latest, nowMs)).toMatchObject(expected);
     expect(withValues('shop', ['cold', ITEM], latest, nowMs + 240_000).state).toBe('silent');

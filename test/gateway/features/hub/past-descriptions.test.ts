@@ -6,7 +6,6 @@ import { LAST_KEY } from '../../../../core/hub/state.ts';
 import { type Span, systemClock } from '../../../../core/time/index.ts';
 import { openTargets } from '../../../../gateway/features/consumption/index.ts';
 import { describeHistory } from '../../../../gateway/features/hub/eras.ts';
-import { hub as hubFeature } from '../../../../gateway/features/hub/feature.ts';
 import { SiteConsumption } from '../../../../gateway/features/hub/grafana/site-consumption.ts';
 import type { StateReceiver } from '../../../../gateway/features/hub/state.ts';
 import { reportOf } from '../../../../gateway/features/reports/report.ts';
@@ -36,7 +35,7 @@ it("changes no export, record or stored consumption for a new installation's des
   });
   const { store, features, config } = hub.site;
   await Promise.all([store.ensureDatabase(), hub.invite('shop')]);
-  const receiver = features.get(hubFeature)!.current!.receiver<StateReceiver>(SECTION.state)!;
+  const receiver = features.get('hub')!.current!.receiver<StateReceiver>(SECTION.state)!;
   async function install(id: string, fromMs: number, timeZone: string, step: number, devices: object) {
     const branch = { id, installation: id, others: fromMs > START_MS ? [[0, fromMs] as Span] : [] };
     const set = Object.entries(devices).map(([name, item]) => [`device/${name}`, item]);

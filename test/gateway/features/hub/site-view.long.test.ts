@@ -6,7 +6,6 @@ import { credentialOf, parseToken } from '../../../../core/hub/token.ts';
 import { reportFileName, reportHtml } from '../../../../core/report/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { withClaims } from '../../../../device-sim/sites/claims.ts';
-import { alerts } from '../../../../gateway/features/alerts/feature.ts';
 import { siteViewOf } from '../../../../gateway/features/export/site-view.ts';
 import { reportOf } from '../../../../gateway/features/reports/report.ts';
 import { cleanup, SITE } from '../../../broker/support/harness.ts';
@@ -83,7 +82,7 @@ it('keeps the figures of a hub and of a site with the same device name apart', a
   const rules = [
     { name: 'warm', fromMs: 0, toMs: 9e12, selector: { devices: ['*'], exclude: [], locations: [] }, checks },
   ];
-  vi.spyOn(features.get(alerts)!.service!, 'past').mockResolvedValue({
+  vi.spyOn(features.get('alerts')!, 'past').mockResolvedValue({
     rules,
     places: [],
     silences: [],

@@ -5,11 +5,11 @@ import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { type Report, reportHtml } from '../../../../core/report/index.ts';
 import { isSilenced } from '../../../../gateway/features/alerts/core/index.ts';
-import { alerts } from '../../../../gateway/features/alerts/feature.ts';
 import { EventArchive } from '../../../../gateway/features/alerts/past/archive.ts';
 import { ARCHIVE_KEY } from '../../../../gateway/features/alerts/state/records.ts';
 import { put } from '../../../../gateway/features/notifications/index.ts';
 import { reportOf } from '../../../../gateway/features/reports/report.ts';
+import { Features, type Services } from '../../../../gateway/wiring/index.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite } from '../../../support/in-process/index.ts';
@@ -18,18 +18,17 @@ import { IS_FULL } from '../../../support/tier.ts';
 const FEBRUARY_MS = Date.UTC(2054, 1);
 
 async function start(nodes = 1) {
-  const started = vi.spyOn(alerts, 'start');
+  const started = vi.spyOn(Features.prototype, 'start');
   onTestFinished(() => void vi.restoreAllMocks());
   const { node, clock, nodes: all } = await startSite({ nodes, at: FEBRUARY_MS - 1_800_000 });
   await node.cli('site set --time-zone UTC --yes');
-  const site = () =>
-    (nodes === 1
-      ? started.mock.lastCall
-      : started.mock.calls.findLast(([each]) => {
-          const engine = each.features.get(alerts)?.service?.engine;
-          return engine?.isActing && !engine.signal.aborted;
-        }))![0];
-  const service = () => site().features.get(alerts)!.service!;
+  const acting = () =>
+    (started.mock.contexts as Features[]).findLastIndex((each) => {
+      const engine = each.get('alerts')?.engine;
+      return nodes === 1 || (engine?.isActing && !engine.signal.aborted);
+    });
+  const site = () => started.mock.calls[acting()]![1] as Services;
+  const service = () => (started.mock.contexts[acting()] as Features).get('alerts')!;
   const pass = (ms: number) => clock.advance(ms, { stepMs: Math.max(500, ms / 20) });
   const until = (check: () => unknown) => eventually(() => pass(2_000).then(check));
   async function publish(device: string, ...readings: object[]) {

@@ -3,7 +3,7 @@ import { followAccounts } from '../../../../core/accounts/index.ts';
 import { AccountDirectory, FACTS_ACCOUNT, type ScopeFacts, scopeViewOf } from '../../../../core/auth/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { scopeFacts } from '../../../../gateway/features/scope-facts/feature.ts';
-import type { Site } from '../../../../gateway/wiring/index.ts';
+import type { Services } from '../../../../gateway/wiring/index.ts';
 import { cleanup, SITE, SITE_KEY, startBroker } from '../../../broker/support/harness.ts';
 import { FACTS, GREENHOUSE, scopeWriter } from '../../../broker/support/scopes.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -36,11 +36,11 @@ async function startGateways(leaders: boolean[]) {
           setTimer: (ms: number, run: () => void) => systemClock.setTimer(ms / 10, run),
         },
         authenticator: { directory },
-        cluster: { agreement: isLeader ? undefined : { onLeadership() {} } },
+        cluster: { agreement: { onLeadership: (tell: (token: number) => void) => isLeader && tell(1) } },
         devices: { labels: { isLoaded: true, onMoved: (listener: () => void) => listeners.push(listener) } },
         scopes: { facts: async () => facts },
         state: { shared: {}, settings: { onChange() {}, whilePlanned } },
-      } as unknown as Site),
+      } as unknown as Services),
     ),
   );
   for (const each of running) cleanup(async () => void each?.stop?.());
@@ -75,7 +75,7 @@ it.each([true, false])('keeps the facts while three gateways see many changes (a
 it('applies a formula only once the brokers hide its results', async () => {
   const { directory, running } = await startGateways([true]);
   const hidden = async () => scopeViewOf(directory, GREENHOUSE)?.hiddenMetrics('bench');
-  expect(await running[0]?.beforeFormula('bench', 'drop', 'temperature@vault', hidden)).toEqual(['drop']);
+  expect(await running[0]?.provides?.beforeFormula?.('bench', 'drop', 'temperature@vault', hidden)).toEqual(['drop']);
 });
 
 it('carries 50,000 locations, and withdraws the facts while they exceed the packet limit', async () => {

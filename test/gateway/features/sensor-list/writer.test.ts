@@ -7,7 +7,7 @@ import type { DeviceEntry } from '../../../../gateway/devices/registry/index.ts'
 import { sensorList } from '../../../../gateway/features/sensor-list/feature.ts';
 import { SensorListWriter } from '../../../../gateway/features/sensor-list/index.ts';
 import { sensorsOf } from '../../../../gateway/features/sensor-list/sensors.ts';
-import type { Site } from '../../../../gateway/wiring/index.ts';
+import type { Services } from '../../../../gateway/wiring/index.ts';
 import { SITE, startBroker } from '../../../broker/support/harness.ts';
 import { gatewayAt } from '../../lone-gateway.ts';
 
@@ -74,7 +74,7 @@ test('writes each change as one series, after an outage too, and an unchanged li
 
 test('a lone gateway writes the list', async () => {
   const written = Promise.withResolvers<Point>();
-  const start = (site: Site) => {
+  const start = (site: Services) => {
     vi.spyOn(site.state.devices, 'names').mockReturnValue([{ site: SITE, device: 'lamp' }] as never);
     vi.spyOn(site.devices, 'entryIn').mockReturnValue(entryOf({ power: 9 }));
     vi.spyOn(site.store, 'write').mockImplementation(async ([point]) => {

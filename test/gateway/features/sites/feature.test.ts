@@ -19,8 +19,13 @@ it('lists the worst site first, and hides the sites outside a scope', async () =
       return new StateReceiver(site, context);
     },
   };
-  const features = { get: () => ({ current }) };
-  const site = { config: { site: 'home' }, clock: hub.clock, state: { shared: hub }, features } as never;
+  const site = {
+    config: { site: 'home' },
+    clock: hub.clock,
+    state: { shared: hub },
+    hub: () => ({ current }),
+    uplink() {},
+  } as never;
   const app = Fastify();
   onTestFinished(() => app.close());
   let scope: object | undefined;

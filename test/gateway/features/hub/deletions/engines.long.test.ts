@@ -7,7 +7,6 @@ import { DAY_MS, HOUR_MS } from '../../../../../core/time/units.ts';
 import { Archive } from '../../../../../gateway/archive/archive.ts';
 import { Deletions } from '../../../../../gateway/features/hub/deletions/deletions.ts';
 import type { Edit } from '../../../../../gateway/features/hub/deletions/pages.ts';
-import { hub as feature } from '../../../../../gateway/features/hub/feature.ts';
 import type { EditsReceiver } from '../../../../../gateway/features/hub/history/receiver.ts';
 import type { Hub } from '../../../../../gateway/features/hub/hub.ts';
 import type { Guard } from '../../../../../gateway/features/hub/readings/guard.ts';
@@ -34,7 +33,7 @@ async function hubOn(server: { url: string; stop(): Promise<unknown> }, more: ob
   const store = { url: server.url, database: 'hub', username: USERNAME, password: PASSWORD, ...more };
   const { site, invite, call } = await startHub({ config: { store } });
   await Promise.all([eventually(() => invite('shop')), site.store.ensureDatabase()]);
-  const { receiver, parts } = site.features.get(feature)!.current as Hub;
+  const { receiver, parts } = site.features.get('hub')!.current as Hub;
   const [{ writer }, { rewrite }] = [
     receiver(SECTION.live) as ReadingsReceiver,
     receiver(SECTION.edits) as EditsReceiver,
@@ -90,7 +89,7 @@ async function undoesEverything(hub: TestHub): Promise<void> {
   await hub.holds(POINTS);
 
   const later = vi.spyOn(hub.site.clock, 'wallMs').mockReturnValue(Date.now() + 31 * DAY_MS);
-  vi.spyOn(hub.site.cluster.timeTrust, 'doubt').mockReturnValue(undefined);
+  vi.spyOn(hub.site.meshTime.trust, 'doubt').mockReturnValue(undefined);
   await hub.deletions.sweep().finally(() => later.mockRestore());
   expect([hub.deletions.list(), await hub.read({ measurement: 'lattice_hub_kept' })]).toEqual([[], []]);
 

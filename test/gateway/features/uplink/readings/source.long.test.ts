@@ -1,7 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { SECTION } from '../../../../../core/hub/sections.ts';
 import { DELIVERY } from '../../../../../core/operations/delivery.ts';
-import { uplink } from '../../../../../gateway/features/uplink/feature.ts';
 import { type ReadingsSource, readingsSources } from '../../../../../gateway/features/uplink/readings/source.ts';
 import { lateFromMs, noteLateWrite } from '../../../../../gateway/wiring/late-writes.ts';
 import { connect } from '../../../../broker/support/harness.ts';
@@ -22,7 +21,7 @@ it("stores a site's readings under its name, apart from the hub's own", async ()
   const { mqtt } = await connect(shop.broker.port);
   await mqtt.publishAsync('mesh/v1/home/pump/state', '{"level":1.5,"mode":"eco","seq":1,"boot":"a"}', { qos: 1 });
   await mqtt.publishAsync('mesh/v1/barn/pump/state', '{"level":2}', { qos: 1 });
-  const counts = () => shop.site.features.get(uplink)?.current?.source<ReadingsSource>(SECTION.live)?.counts();
+  const counts = () => shop.features.get('uplink')?.current?.source<ReadingsSource>(SECTION.live)?.counts();
   await expect.poll(counts, PATIENT).toEqual({ sent: 2, stored: 2, rejected: 0, backlog: 0, missed: 0 });
 
   await expect.poll(() => copy.client.query('SELECT level FROM reading GROUP BY *'), PATIENT).toHaveLength(2);
