@@ -25,15 +25,7 @@ interface Described {
 
 /** The site's addresses, from mesh.json or a hand-written configuration. The schema strips mesh.json's credentials. */
 export function describeSite(
-  {
-    id,
-    site,
-    store,
-    inputs,
-    tls,
-    timeZone = Intl.DateTimeFormat().resolvedOptions().timeZone,
-    trustedAccounts,
-  }: Described,
+  { id, site, store, inputs, tls, timeZone, trustedAccounts }: Described,
   admin: AdminConfig,
   hasLeader: boolean,
 ): SiteDescription {

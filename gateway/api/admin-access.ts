@@ -18,7 +18,7 @@ export function adminAccess(config: GatewayConfig) {
     if (admits(request)) return;
     throw new LatticeError('REFUSED_FOR_SAFETY', `${id} has admin.localOnly set; run this command on its machine.`);
   };
-  const describe = (hasLeader = false, timeZone = config.timeZone) =>
+  const describe = (hasLeader = false, timeZone?: string) =>
     describeSite({ ...config, timeZone }, required(config.admin, 'admin'), hasLeader);
   return { required, admits, assertAdmin, describe, accountSite: () => ({ ...config, brokers: describe().brokers }) };
 }
