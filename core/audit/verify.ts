@@ -157,12 +157,6 @@ export class AuditVerifier {
   }
 }
 
-export function verifyAuditLog(entries: Iterable<unknown>, trust: Trust): Verdict {
-  const verifier = new AuditVerifier(trust);
-  for (const entry of entries) if (!verifier.add(entry)) break;
-  return verifier.verdict();
-}
-
 export function auditLogError({ count, bad }: Extract<Verdict, { ok: false }>): LatticeError {
   return new LatticeError(
     'LEDGER_INVALID',

@@ -210,7 +210,7 @@ export { parsePairs } from './payload/pairs.ts';
 export { parsePayload, payloadText } from './payload/parse.ts';
 export { columnsOfHeader, excerptOf, type LineFormat, parsePrinted } from './payload/printed.ts';
 export { isListed, splitSamples } from './payload/samples.ts';
-export { encodeSenml, parseSenml, type ReadingJson } from './payload/senml.ts';
+export { encodeSenml, type ReadingJson } from './payload/senml.ts';
 export { senmlSamples } from './payload/senml-records.ts';
 export { readStatedUnits } from './payload/stated-units.ts';
 export { isTimeZone, parseTimestamp, timeKeysOf, timeOf, zonedToUtcMs } from './payload/timestamps.ts';
@@ -310,15 +310,7 @@ export {
   shardsViewSchema,
 } from './shards/shard-map.ts';
 export { SHARD_WEIGHT_MAX } from './shards/shard-weight.ts';
-export {
-  parseShardTopic,
-  SHARD_COUNT,
-  shardOf,
-  shardOfTopic,
-  shardPreference,
-  shardsOwnedBy,
-  shardTopic,
-} from './shards/shards.ts';
+export { parseShardTopic, SHARD_COUNT, shardOf, shardOfTopic, shardPreference, shardTopic } from './shards/shards.ts';
 export { type ClockMemberStatus, type ClockStatus, clockStatusSchema } from './status/clock-status.ts';
 export { type ConsensusStatus, consensusStatusSchema } from './status/consensus-status.ts';
 export {

@@ -16,11 +16,6 @@ export function createReader(target: ReadTarget, deps: StoreDeps): EngineReader 
   throw new LatticeError('QUERY_UNSUPPORTED', detail);
 }
 
-/** The mean of each of `readBuckets`, as [start in epoch ms, value]. */
-export async function readHistory(...args: Parameters<typeof readBuckets>): Promise<[number, number][]> {
-  return (await readBuckets(...args)).map(({ startMs, mean }) => [startMs, mean]);
-}
-
 /**
  * The buckets that have data, oldest first. Where raw readings have expired, they come from minute rollups, or else from hour
  * rollups, whose buckets may be further apart than `bucketMs`.

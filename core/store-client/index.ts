@@ -13,7 +13,7 @@ export {
   unquoteString,
 } from './escape.ts';
 export { decodeFrame, encodeFrame } from './frame.ts';
-export { createReader, readBuckets, readHistory } from './history.ts';
+export { createReader, readBuckets } from './history.ts';
 export {
   type Answer,
   DAMAGE_HEADER,

@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { Aedes } from 'aedes';
-import { parseMeshTopic, parseReading, parseSenml } from '../../core/protocol/index.ts';
+import { parseMeshTopic, parseReading } from '../../core/protocol/index.ts';
 import { freePort } from './free-port.ts';
+import { parseSenml } from './senml.ts';
 
 /** A message that the broker received for a device. */
 export interface Received {

@@ -1,8 +1,6 @@
 import { assertNesting, LatticeError, messageOf } from '../../errors/index.ts';
 import { metricOf } from '../metrics.ts';
 import { DECLARE_KEY, readDeclared } from './declared.ts';
-import { senmlSamples } from './senml-records.ts';
-import { inTableUnits } from './units.ts';
 
 /*
  * A device sends buffered readings to its `backfill` topic as SenML JSON (RFC 8428). They stay off `state`, whose subscribers
@@ -55,17 +53,6 @@ function valuesOf(reading: ReadingJson): ReadingJson[] {
     const u = units.get(n) ?? metricOf(n)?.senmlUnit;
     return { n, ...(u === undefined ? {} : { u }), v: value };
   });
-}
-
-/** The readings of a pack as unchecked `state` payloads. Throws READING_NOT_JSON, READING_SCHEMA. */
-export function parseSenml(payload: Uint8Array, nowWallMs: number): ReadingJson[] {
-  const json = parseSenmlJson(payload);
-  const device = Array.isArray(json) ? String(json[0]?.bn).split(/[/:]/).at(-2) : undefined;
-  return senmlSamples(json, nowWallMs, device).map(({ time, header, values, units }) => ({
-    ts: time,
-    ...Object.fromEntries(Object.entries(header).filter(([, value]) => value !== undefined)),
-    ...inTableUnits(values, units),
-  }));
 }
 
 /** Strict JSON of any size. Throws READING_NOT_JSON, READING_TOO_LARGE. */

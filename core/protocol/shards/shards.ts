@@ -66,11 +66,3 @@ function parseUncached(text: string): ShardTopic | undefined {
 export function shardPreference(shard: number, members: readonly string[], weights?: Weights): string[] {
   return rendezvousOrder(String(shard), members, weights);
 }
-
-export function shardsOwnedBy(member: string, members: readonly string[]): number[] {
-  const owned: number[] = [];
-  for (let shard = 0; shard < SHARD_COUNT; shard++) {
-    if (shardPreference(shard, members)[0] === member) owned.push(shard);
-  }
-  return owned;
-}

@@ -34,19 +34,6 @@ export interface AssociationOptions {
   frequencyTolerancePpm: number;
 }
 
-/**
- * Defaults from RFC 5905 where it has one. Its 15 ppm frequency tolerance assumes a disciplined clock; a free-running one may
- * need 100.
- */
-export const ASSOCIATION_DEFAULTS: Omit<AssociationOptions, 'nonce'> = {
-  version: 4,
-  burstPackets: 4,
-  burstSpacingMs: 2_000,
-  pollMs: 16_000,
-  rootDistanceMsMax: 1_000,
-  frequencyTolerancePpm: 15,
-};
-
 /** Why a datagram yielded no sample. The first group covers datagrams that are not a response to our request. */
 export type Rejection =
   | PacketFault

@@ -1,3 +1,3 @@
-export { ASSOCIATION_DEFAULTS, Association, type NtpEstimate } from './association.ts';
+export { Association, type NtpEstimate } from './association.ts';
 export type { MeshReading } from './responder.ts';
 export { NtpServer } from './server.ts';

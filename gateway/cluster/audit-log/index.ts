@@ -11,4 +11,4 @@ export { checkedAppend } from './check-append.ts';
 export { enrolAuthor, enrolInBackground, ROOT_AUTHOR, replaceAuditRoot, selfEnrolling } from './enrol.ts';
 export { AUDIT_LOG_PREFIX, authorKey, HEAD_KEY } from './keys.ts';
 export { lossesOf, lossMark, markRollback } from './losses.ts';
-export { auditLogLines, entryAt, verifyAuditLogOf } from './read.ts';
+export { auditLogLines, entryAt } from './read.ts';

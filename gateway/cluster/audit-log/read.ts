@@ -1,5 +1,4 @@
 import type { AuditEntry } from '../../../core/audit/entry.ts';
-import { AuditVerifier, type Trust, type Verdict } from '../../../core/audit/verify.ts';
 import type { Coordinator } from '../../../core/coordination/types.ts';
 import { entryIn } from './chain.ts';
 import { ENTRIES_PREFIX, entryKey } from './keys.ts';
@@ -24,10 +23,4 @@ export async function* auditLogLines(group: Pick<Coordinator, 'range'>, fromSequ
 /** Undefined if there is no such entry. Throws LEDGER_INVALID if it is corrupt. */
 export async function entryAt(group: Pick<Coordinator, 'get'>, sequence: number): Promise<AuditEntry | undefined> {
   return Number.isSafeInteger(sequence) && sequence > 0 ? entryIn(await group.get(entryKey(sequence))) : undefined;
-}
-
-export async function verifyAuditLogOf(group: Pick<Coordinator, 'range'>, trust: Trust): Promise<Verdict> {
-  const verifier = new AuditVerifier(trust);
-  for await (const line of auditLogLines(group)) if (!verifier.addLine(line)) break;
-  return verifier.verdict();
 }

@@ -7,7 +7,6 @@ export { exchangeMaps } from './map-exchange.ts';
 export { loadMap } from './map-file.ts';
 export { MapReconciler } from './map-reconciler.ts';
 export { ShardService } from './shard-service.ts';
-export { currentMap } from './shared-state.ts';
 export type { Suspicions } from './suspicions.ts';
 export { watchUnreachable } from './unreachable.ts';
 export { Watermarks } from './watermarks.ts';

@@ -40,15 +40,6 @@ export async function readShards(group: Pick<Coordinator, 'range'>, options?: Re
   return shared;
 }
 
-/** Undefined until a leader has written a map. Rejects with COORDINATION_REJECTED for an invalid one. */
-export async function currentMap(
-  group: Pick<Coordinator, 'get'>,
-  options?: ReadOptions,
-): Promise<ShardMap | undefined> {
-  const found = await group.get(SHARDS_KEY, options);
-  return found && mapIn(found);
-}
-
 /** Decodes the stored map. An invalid one throws COORDINATION_REJECTED, since starting over with a new map would reuse epochs. */
 export function mapIn({ value }: Pick<KeyValue, 'value'>): ShardMap {
   try {

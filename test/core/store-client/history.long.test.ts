@@ -5,7 +5,6 @@ import {
   type EngineReader,
   hasPolicies,
   readBuckets,
-  readHistory,
   readTexts,
   storeTargetSchema,
 } from '../../../core/store-client/index.ts';
@@ -22,6 +21,11 @@ import {
 } from '../../store/servers.ts';
 import { describeWithPeers, type Peer } from '../../support/peers.ts';
 import { dayWithBurst } from '../history/means/memory-series.ts';
+
+/** The mean of each of `readBuckets`, as [start in epoch ms, value]. */
+async function readHistory(...args: Parameters<typeof readBuckets>): Promise<[number, number][]> {
+  return (await readBuckets(...args)).map(({ startMs, mean }) => [startMs, mean]);
+}
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 const ENGINES: [string, Peer[], () => Promise<TestServer>, number][] = [

@@ -1,18 +1,6 @@
-import { type ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
 import type { Entry } from '../raft/types.ts';
-import { decodeWhole } from './fault.ts';
 import { ENTRY_TYPES, entryTypeNumber } from './type-numbers.ts';
-
-export function encodeEntry(entry: Entry): Buffer {
-  const writer = new ByteWriter();
-  writeEntry(writer, entry);
-  return writer.written();
-}
-
-/** The entry's data is a view of the bytes. Throws PEER_FRAME_INVALID. */
-export function decodeEntry(bytes: Uint8Array): Entry {
-  return decodeWhole(bytes, readEntry);
-}
 
 export function writeEntry(writer: ByteWriter, { term, index, type, data }: Entry): void {
   writer.byte(entryTypeNumber(type));

@@ -1,4 +1,4 @@
-export { decodeEntry, encodeEntry, readEntry, writeEntry } from './entry.ts';
+export { readEntry, writeEntry } from './entry.ts';
 export { decodeMessage, encodeMessage } from './message.ts';
 export {
   decodeSnapshotMetadata,

@@ -26,8 +26,3 @@ export interface Update extends Claim {
 export function precedence(one: Omit<Claim, 'name'>, other: Omit<Claim, 'name'>): number {
   return one.incarnation - other.incarnation || RANK[one.state] - RANK[other.state];
 }
-
-/** Returns the overriding claim. As the maximum of a total order, this is commutative, associative and idempotent. */
-export function mergeClaims<C extends Omit<Claim, 'name'>>(one: C, other: C): C {
-  return precedence(other, one) > 0 ? other : one;
-}

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type Item, Packer } from '../../../../core/device/uplink/packs.ts';
-import { parseSenml } from '../../../../core/protocol/index.ts';
+import { parseSenml } from '../../../support/senml.ts';
 
 const NOW_MS = 1_800_000_000_000;
 

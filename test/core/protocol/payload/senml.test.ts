@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { encodeSenml, parseSenml } from '../../../../core/protocol/index.ts';
+import { encodeSenml } from '../../../../core/protocol/index.ts';
+import { parseSenml } from '../../../support/senml.ts';
 
 const NOW_MS = 1_800_000_000_000;
 const parse = (json: unknown) => parseSenml(Buffer.from(JSON.stringify(json)), NOW_MS);

@@ -5,9 +5,16 @@ import {
   shardOf,
   shardOfTopic,
   shardPreference,
-  shardsOwnedBy,
   shardTopic,
 } from '../../../../core/protocol/index.ts';
+
+function shardsOwnedBy(member: string, members: readonly string[]): number[] {
+  const owned: number[] = [];
+  for (let shard = 0; shard < SHARD_COUNT; shard++) {
+    if (shardPreference(shard, members)[0] === member) owned.push(shard);
+  }
+  return owned;
+}
 
 const MEMBERS = ['gateway-1', 'gateway-2', 'gateway-3'];
 

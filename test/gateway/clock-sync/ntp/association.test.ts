@@ -1,7 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
-  ASSOCIATION_DEFAULTS,
   Association,
   type AssociationOptions,
   type Reception,
@@ -9,6 +8,7 @@ import {
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { refidOfText } from '../../../../gateway/clock-sync/ntp/refid.ts';
 import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
+import { ASSOCIATION_DEFAULTS } from './ntp-clients.ts';
 
 /** The true value of UTC minus monotonic time. */
 const TRUE_OFFSET_MS = 1_790_000_000_000;

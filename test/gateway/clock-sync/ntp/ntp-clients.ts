@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import type { AssociationOptions } from '../../../../gateway/clock-sync/ntp/association.ts';
 import { PEER_PATH } from '../../../support/peers.ts';
 
 const run = promisify(execFile);
@@ -39,6 +40,19 @@ socket.getaddrinfo = lambda host, _, *rest: real(host, port, *rest)
 sys.argv = ['ntpdig'] + sys.argv[2:]
 runpy.run_path(shutil.which('ntpdig'), run_name='__main__')
 `;
+
+/**
+ * Defaults from RFC 5905 where it has one. Its 15 ppm frequency tolerance assumes a disciplined clock; a free-running one may
+ * need 100.
+ */
+export const ASSOCIATION_DEFAULTS: Omit<AssociationOptions, 'nonce'> = {
+  version: 4,
+  burstPackets: 4,
+  burstSpacingMs: 2_000,
+  pollMs: 16_000,
+  rootDistanceMsMax: 1_000,
+  frequencyTolerancePpm: 15,
+};
 
 export interface NtpdigAnswer {
   offset: number;

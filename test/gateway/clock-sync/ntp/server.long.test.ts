@@ -3,17 +3,12 @@ import { once } from 'node:events';
 import pino from 'pino';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { systemClock } from '../../../../core/time/index.ts';
-import {
-  ASSOCIATION_DEFAULTS,
-  Association,
-  type MeshReading,
-  NtpServer,
-} from '../../../../gateway/clock-sync/ntp/index.ts';
+import { Association, type MeshReading, NtpServer } from '../../../../gateway/clock-sync/ntp/index.ts';
 import { readWallClock } from '../../../../gateway/clock-sync/reference/wall-clock.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { skipWithoutIpv6 } from '../../../support/ipv6.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
-import { chronydOffsetMs, ntpdig } from './ntp-clients.ts';
+import { ASSOCIATION_DEFAULTS, chronydOffsetMs, ntpdig } from './ntp-clients.ts';
 
 const AHEAD_MS = 250;
 const log = pino({ level: 'silent' });

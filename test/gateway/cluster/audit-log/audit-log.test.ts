@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { signEntry } from '../../../../core/audit/entry.ts';
 import { verifyAuditLogBytes, verifyAuditLogFile } from '../../../../core/audit/ndjson.ts';
-import { auditLogError, type Trust, verifyAuditLog } from '../../../../core/audit/verify.ts';
+import { auditLogError, type Trust } from '../../../../core/audit/verify.ts';
 import { createSigningKey } from '../../../../core/auth/index.ts';
 import { LatticeError } from '../../../../core/errors/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
@@ -18,10 +18,10 @@ import {
   beginAuditLog,
   checkedAppend,
   revokeAuditAuthor,
-  verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transaction } from '../../../../gateway/cluster/coordination/index.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
+import { verifyAuditLog, verifyAuditLogOf } from './verify.ts';
 
 // Memoize signature checks, which repeat for every mutated byte.
 vi.mock('../../../../core/auth/signing-key.ts', async (importOriginal) => {

@@ -8,9 +8,9 @@ import {
   replaceAuditRoot,
   revokeAuditAuthor,
   selfEnrolling,
-  verifyAuditLogOf,
 } from '../../../../gateway/cluster/audit-log/index.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
+import { verifyAuditLogOf } from './verify.ts';
 
 const SITE_KEY = 'the key of a site, for tests';
 

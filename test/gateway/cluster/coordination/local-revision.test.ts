@@ -12,9 +12,9 @@ import { NOTES_PREFIX } from '../../../../gateway/devices/desired-config/index.t
 import { AuditNotes } from '../../../../gateway/devices/multi-site/audit-notes.ts';
 import { createRollout } from '../../../../gateway/devices/rollouts/records.ts';
 import { RolloutRunner } from '../../../../gateway/devices/rollouts/runner.ts';
-import { currentMap, MapReconciler, reportKey, weightKey } from '../../../../gateway/pipeline/shards/index.ts';
+import { MapReconciler, reportKey, weightKey } from '../../../../gateway/pipeline/shards/index.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';
-import { TestSuspicions } from '../../pipeline/shards/support.ts';
+import { currentMap, TestSuspicions } from '../../pipeline/shards/support.ts';
 
 const POLL_MS = 1_000;
 const PLAN = {

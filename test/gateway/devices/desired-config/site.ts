@@ -1,14 +1,10 @@
 import { createSigningKey } from '../../../../core/auth/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
-import {
-  type AuditEntry,
-  auditLogLines,
-  beginAuditLog,
-  verifyAuditLogOf,
-} from '../../../../gateway/cluster/audit-log/index.ts';
+import { type AuditEntry, auditLogLines, beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import { Fleet } from '../../../../gateway/devices/desired-config/index.ts';
+import { verifyAuditLogOf } from '../../cluster/audit-log/verify.ts';
 
 export const ROOT = { name: 'root', key: createSigningKey() };
 export const SCOPE = 'home/leader';

@@ -5,12 +5,12 @@ import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { fillJobMetrics, JobRunner, readJobRecords } from '../../../../gateway/jobs/scheduler/index.ts';
-import { currentMap, MapReconciler } from '../../../../gateway/pipeline/shards/index.ts';
+import { MapReconciler } from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { useFastClock } from '../../../support/fast-clock.ts';
 import { RaftSite, type SiteMember } from '../../../support/raft-site.ts';
 import { ROOT, SCOPE } from '../../devices/desired-config/site.ts';
-import { TestSuspicions } from '../../pipeline/shards/support.ts';
+import { currentMap, TestSuspicions } from '../../pipeline/shards/support.ts';
 
 useFastClock();
 

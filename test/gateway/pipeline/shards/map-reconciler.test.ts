@@ -4,17 +4,11 @@ import type { ShardMap } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock } from '../../../../core/time/index.ts';
 import { type Coordinator, claimFence } from '../../../../gateway/cluster/coordination/index.ts';
-import {
-  currentMap,
-  MapReconciler,
-  reportKey,
-  SHARDS_KEY,
-  weightKey,
-} from '../../../../gateway/pipeline/shards/index.ts';
+import { MapReconciler, reportKey, SHARDS_KEY, weightKey } from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { openSite, ROOT, SCOPE } from '../../devices/desired-config/site.ts';
-import { TestSuspicions } from './support.ts';
+import { currentMap, TestSuspicions } from './support.ts';
 
 let store: MemoryStore;
 let group: Coordinator;

@@ -4,11 +4,11 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { ShardMap } from '../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
-import { currentMap, LoadMeter, MapReconciler, reportKey } from '../../../../gateway/pipeline/shards/index.ts';
+import { LoadMeter, MapReconciler, reportKey } from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 import { openSite, ROOT, SCOPE } from '../../devices/desired-config/site.ts';
-import { TestSuspicions } from './support.ts';
+import { currentMap, TestSuspicions } from './support.ts';
 
 /*
  * A site in virtual time in which one gateway is too slow for an equal share of the shards. Like real gateways, they report ready

@@ -28,13 +28,3 @@ export function trackerConfig(
     learnersNext: new NodeSet(members.learnersNext),
   };
 }
-
-/** One line in etcd's log format, for example "voters=(1 2 3)&&(1) learners=(4) autoleave". */
-export function describeConfig(config: TrackerConfig): string {
-  return [
-    `voters=${config.voters}`,
-    config.learners.size > 0 ? ` learners=${config.learners}` : '',
-    config.learnersNext.size > 0 ? ` learners_next=${config.learnersNext}` : '',
-    config.autoLeave ? ' autoleave' : '',
-  ].join('');
-}

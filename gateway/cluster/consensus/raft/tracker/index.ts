@@ -1,4 +1,4 @@
-export { describeConfig, type TrackerConfig, trackerConfig } from './config.ts';
+export { type TrackerConfig, trackerConfig } from './config.ts';
 export { Inflights } from './inflights.ts';
-export { describeProgressMap, Progress, type ProgressMap } from './progress.ts';
+export { Progress, type ProgressMap } from './progress.ts';
 export { type Members, ProgressTracker } from './progress-tracker.ts';

@@ -153,7 +153,3 @@ export class Progress {
 
 /** Each member's replication progress. Must be sorted by id, because messages are sent in iteration order. */
 export type ProgressMap = ReadonlyMap<NodeId, Progress>;
-
-export function describeProgressMap(progress: ProgressMap): string {
-  return [...progress].map(([id, member]) => `${id}: ${member}\n`).join('');
-}

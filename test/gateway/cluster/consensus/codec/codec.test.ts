@@ -1,17 +1,29 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ByteWriter } from '../../../../../core/bytes/index.ts';
 import { codeOf } from '../../../../../core/errors/index.ts';
+import { readEntry, writeEntry } from '../../../../../gateway/cluster/consensus/codec/entry.ts';
+import { decodeWhole } from '../../../../../gateway/cluster/consensus/codec/fault.ts';
 import {
-  decodeEntry,
   decodeMessage,
   decodeSnapshotMetadata,
-  encodeEntry,
   encodeMessage,
   encodeSnapshotMetadata,
 } from '../../../../../gateway/cluster/consensus/codec/index.ts';
-import type { Message } from '../../../../../gateway/cluster/consensus/raft/types.ts';
+import type { Entry, Message } from '../../../../../gateway/cluster/consensus/raft/types.ts';
 import { cases } from '../../../../support/tier.ts';
 import { entry, message, snapshotMetadata } from './arbitraries.ts';
+
+function encodeEntry(entry: Entry): Buffer {
+  const writer = new ByteWriter();
+  writeEntry(writer, entry);
+  return writer.written();
+}
+
+/** The entry's data is a view of the bytes. Throws PEER_FRAME_INVALID. */
+function decodeEntry(bytes: Uint8Array): Entry {
+  return decodeWhole(bytes, readEntry);
+}
 
 const HEARTBEAT: Message = {
   type: 'MsgHeartbeat',

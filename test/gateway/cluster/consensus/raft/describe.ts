@@ -1,6 +1,8 @@
 import { asConfChangeV2 } from '../../../../../gateway/cluster/consensus/raft/conf-change.ts';
 import { decodeConfChange } from '../../../../../gateway/cluster/consensus/raft/conf-change-data.ts';
 import type { Ready } from '../../../../../gateway/cluster/consensus/raft/ready.ts';
+import type { TrackerConfig } from '../../../../../gateway/cluster/consensus/raft/tracker/config.ts';
+import type { ProgressMap } from '../../../../../gateway/cluster/consensus/raft/tracker/progress.ts';
 import {
   type ConfState,
   type Entry,
@@ -107,4 +109,18 @@ function describeTarget(id: NodeId): string {
 
 function quote(data: Uint8Array): string {
   return JSON.stringify(new TextDecoder().decode(data));
+}
+
+/** One line in etcd's log format, for example "voters=(1 2 3)&&(1) learners=(4) autoleave". */
+export function describeConfig(config: TrackerConfig): string {
+  return [
+    `voters=${config.voters}`,
+    config.learners.size > 0 ? ` learners=${config.learners}` : '',
+    config.learnersNext.size > 0 ? ` learners_next=${config.learnersNext}` : '',
+    config.autoLeave ? ' autoleave' : '',
+  ].join('');
+}
+
+export function describeProgressMap(progress: ProgressMap): string {
+  return [...progress].map(([id, member]) => `${id}: ${member}\n`).join('');
 }

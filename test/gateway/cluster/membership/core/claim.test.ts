@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  type Claim,
-  MEMBER_STATES,
-  mergeClaims,
-  precedence,
-} from '../../../../../gateway/cluster/membership/core/index.ts';
+import { type Claim, MEMBER_STATES, precedence } from '../../../../../gateway/cluster/membership/core/index.ts';
+
+/** Returns the overriding claim. As the maximum of a total order, this is commutative, associative and idempotent. */
+function mergeClaims<C extends Omit<Claim, 'name'>>(one: C, other: C): C {
+  return precedence(other, one) > 0 ? other : one;
+}
 
 const claim = fc.record<Claim>({
   name: fc.constant('a'),

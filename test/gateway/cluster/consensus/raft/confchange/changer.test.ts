@@ -1,14 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Changer } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
-import {
-  describeConfig,
-  describeProgressMap,
-  type Members,
-  ProgressTracker,
-} from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
+import { type Members, ProgressTracker } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
 import type { ConfChangeSingle, ConfChangeType } from '../../../../../../gateway/cluster/consensus/raft/types.ts';
 import { cases } from '../../../../../support/tier.ts';
+import { describeConfig, describeProgressMap } from '../describe.ts';
 import { parseConfChanges } from './notation.ts';
 
 const LAST_INDEX = 4;

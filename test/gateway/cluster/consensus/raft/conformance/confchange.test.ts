@@ -1,14 +1,10 @@
 import { expect, it } from 'vitest';
 import { LatticeError } from '../../../../../../core/errors/index.ts';
 import { Changer } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
-import {
-  describeConfig,
-  describeProgressMap,
-  type Members,
-  ProgressTracker,
-} from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
+import { type Members, ProgressTracker } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
 import { type DataDrivenCase, describeRecorded, readDataDriven } from '../../../../../support/datadriven.ts';
 import { parseConfChanges } from '../confchange/notation.ts';
+import { describeConfig, describeProgressMap } from '../describe.ts';
 
 describeRecorded("etcd's recorded changes of the members", 'etcd-raft/confchange', (files) => {
   const recordings = files.map(readDataDriven);

@@ -9,8 +9,7 @@ import {
   type RaftConfig,
   type Snapshot,
 } from '../../../../../../../gateway/cluster/consensus/raft/index.ts';
-import { describeProgressMap } from '../../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
-import { describeEntries, describeMessage, describeReady } from '../../describe.ts';
+import { describeEntries, describeMessage, describeProgressMap, describeReady } from '../../describe.ts';
 import { Member } from './member.ts';
 import { type Output, wordsOf } from './output.ts';
 
