@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { UPLOAD_MB_MAX } from '../data-files/form.ts';
 import { operation } from '../gateway-client/index.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../inputs/index.ts';
+import { BATCH_ROWS_MAX } from '../protocol/devices/selector.ts';
 import { deviceSettingsSchema } from '../protocol/index.ts';
-import { BATCH_ROWS_MAX } from './device-batches.text.ts';
 import { deviceFilterSchema } from './device-view.ts';
 import { meshName } from './devices.ts';
 

@@ -1,8 +1,15 @@
 import type { FastifyRequest } from 'fastify';
+import type { Authenticator } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { isLocalRequest } from '../../core/net/http/index.ts';
 import { describeSite } from '../admin/index.ts';
 import type { GatewayConfig } from '../config.ts';
+import type { AuditParts } from './audit.ts';
+
+export interface AdminApi extends AuditParts {
+  config: GatewayConfig;
+  authenticator: Authenticator;
+}
 
 /** Helpers for the routes that use the site key. `required` throws if a configuration section is missing. */
 export function adminAccess(config: GatewayConfig) {

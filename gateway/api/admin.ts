@@ -1,12 +1,6 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
-import {
-  type Authenticator,
-  assertDeniesHold,
-  derivedPassword,
-  issuedPassword,
-  siteRootKey,
-} from '../../core/auth/index.ts';
+import { assertDeniesHold, derivedPassword, issuedPassword, siteRootKey } from '../../core/auth/index.ts';
 import { signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import * as mesh from '../../core/local-mesh/index.ts';
@@ -14,17 +8,11 @@ import { ADMIN } from '../../core/operations/admin.ts';
 import { SITE } from '../../core/operations/site.ts';
 import * as admin from '../admin/index.ts';
 import { auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
-import type { GatewayConfig } from '../config.ts';
 import type { ScheduledBackups } from '../jobs/backups/index.ts';
-import { adminAccess } from './admin-access.ts';
-import { type AuditParts, auditLogOf } from './audit.ts';
+import { type AdminApi, adminAccess } from './admin-access.ts';
+import { auditLogOf } from './audit.ts';
 import { backupRoutes } from './backups.ts';
 import { router } from './router.ts';
-
-export interface AdminApi extends AuditParts {
-  config: GatewayConfig;
-  authenticator: Authenticator;
-}
 
 interface BackupParts extends Pick<admin.SnapshotSources, 'shared' | 'sources'> {
   backups?: ScheduledBackups | undefined;

@@ -2,7 +2,7 @@ import { LatticeError } from '../../core/errors/index.ts';
 import { addressOf } from '../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../core/operations/backups.ts';
 import type { ScheduledBackups } from '../jobs/backups/index.ts';
-import type { AdminApi } from './admin.ts';
+import type { AdminApi } from './admin-access.ts';
 import { auditedRequest } from './audit.ts';
 import { confirmedRequest } from './confirm-operator.ts';
 import type { Route } from './router.ts';

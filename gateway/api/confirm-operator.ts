@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import { LatticeError } from '../../core/errors/index.ts';
-import type { AdminApi } from './admin.ts';
+import type { AdminApi } from './admin-access.ts';
 import { adminAccess } from './admin-access.ts';
 import { auditedRequest } from './audit.ts';
 import { requireOperator } from './router.ts';

@@ -1,5 +1,5 @@
-export { type AdminApi, adminRoutes } from './admin.ts';
-export { adminAccess } from './admin-access.ts';
+export { adminRoutes } from './admin.ts';
+export { type AdminApi, adminAccess } from './admin-access.ts';
 export { actorOf, auditedRequest, auditLogOf } from './audit.ts';
 export type { ShardsApi, TimeService } from './cluster.ts';
 export { confirmedRequest, confirmOperator } from './confirm-operator.ts';

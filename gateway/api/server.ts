@@ -13,25 +13,23 @@ import { COORDINATION_PATH } from '../../core/operations/coordination.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { GATEWAY, type QueryAnswer } from '../../core/operations/gateway.ts';
 import type { DeviceRejections, GatewayStatus, Inquiry, TraceView } from '../../core/protocol/index.ts';
-import type { DeviceEntry } from '../devices/registry/index.ts';
 import { auditOperations } from './audit-hooks.ts';
 import { type ClusterApi, clusterRoutes } from './cluster.ts';
 import { type CoordinationApi, coordinationRoutes } from './coordination/routes.ts';
 import { allowOrigins } from './cors.ts';
 import { acceptDelegation } from './delegation.ts';
 import { type DeliveryApi, deliveryRoutes } from './delivery.ts';
-import { type Fleet, fleetRoutes, type ShadowsApi, shadowRoutes } from './desired-state.ts';
+import { fleetRoutes, shadowRoutes } from './desired-state.ts';
 import { fillMetrics } from './metrics.ts';
 import type { RequestAudit } from './request-audit.ts';
 import { router } from './router.ts';
 import { applyScopes, type ScopesApi } from './scopes.ts';
 import { keepSessions, type SessionState } from './sessions.ts';
-import { matchingShadowsRoute } from './shadows-matching.ts';
+import { type MatchingApi, matchingShadowsRoute } from './shadows-matching.ts';
 
 /** The services behind the HTTP API. */
-export interface ApiOptions extends ClusterApi, CoordinationApi {
+export interface ApiOptions extends ClusterApi, CoordinationApi, MatchingApi {
   scopes?: ScopesApi;
-  device: (site: string, device: string) => DeviceEntry | undefined;
   authenticator: Authenticator;
   status: () => Promise<GatewayStatus>;
   /** Must be cheap, since anyone may call it at any rate. */
@@ -41,9 +39,6 @@ export interface ApiOptions extends ClusterApi, CoordinationApi {
   /** Throws QUERY_INVALID. */
   query?: ((text: string) => QueryAnswer) | undefined;
   fillMetrics?: (registry: Registry) => void;
-  fleet: Fleet;
-  shadows: ShadowsApi;
-  matching: (where: string[]) => Promise<{ site: string; devices: string[] }>;
   delivery?: DeliveryApi;
   trace?: { rejections(inquiry: Inquiry): Promise<DeviceRejections>; trace(inquiry: Inquiry): Promise<TraceView> };
   allowedOrigins?: () => readonly string[] | undefined;

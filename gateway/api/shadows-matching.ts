@@ -3,16 +3,22 @@ import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { CHANGE_DEVICES_MAX, SHADOWS } from '../../core/operations/desired-state.ts';
 import { parseShadowRequest } from '../../core/protocol/index.ts';
 import { router } from './router.ts';
-import type { ApiOptions } from './server.ts';
 import { assertReadsCalibration, withWarning } from './shadow-calibration.ts';
 
 /** A batch's audit entry, of at most 64 KiB, has the name and the settings of each device. */
 const SETTINGS_BYTES_MAX = 48 * 1_024;
 
+export interface MatchingApi {
+  fleet: Fleet;
+  shadows: ShadowsApi;
+  device: (site: string, device: string) => DeviceEntry | undefined;
+  matching: (where: string[]) => Promise<{ site: string; devices: string[] }>;
+}
+
 /** Reads or changes the shadows that a selector matches. A change takes a transaction for each batch. Repeating a request is harmless. */
 export function matchingShadowsRoute(
   app: FastifyInstance,
-  { fleet, shadows, matching, device: entryOf }: ApiOptions,
+  { fleet, shadows, matching, device: entryOf }: MatchingApi,
 ): void {
   router(app)(SHADOWS.listMatching, async ({ query: { where = [] } }) => {
     const { site, devices } = await matching(where);

@@ -6,13 +6,13 @@ import { FileReport, printWarning } from '../../../core/data-files/index.ts';
 import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import {
   applyFile,
-  BATCH_ROWS_MAX,
   changesText,
   previewFile,
   type SendBatch,
   totalsText,
 } from '../../../core/operations/device-batches.text.ts';
 import { DEVICE_BATCHES, DEVICE_FILE_MB_MAX, type DeviceLogin } from '../../../core/operations/device-batches.ts';
+import { BATCH_ROWS_MAX } from '../../../core/protocol/devices/selector.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { MeshOptions } from '../../clients/site.ts';
 import { progressLines } from '../../views/progress-lines.ts';

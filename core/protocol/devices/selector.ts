@@ -3,6 +3,9 @@ import { type Amount, amountAs, amountOf } from '../amounts.ts';
 import { locationKey } from '../locations.ts';
 import { matchesPattern } from '../name-pattern.ts';
 
+/** The most devices in one request of a bulk change. */
+export const BATCH_ROWS_MAX = 500;
+
 /** Values by lower-case key, such as `{ type: 'freezer', max: '-15' }`. */
 export type Attributes = Record<string, string>;
 

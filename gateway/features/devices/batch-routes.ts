@@ -6,9 +6,9 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
 import { brokerAddresses } from '../../../core/local-mesh/index.ts';
-import { BATCH_ROWS_MAX } from '../../../core/operations/device-batches.text.ts';
 import { DEVICE_BATCHES, type DeviceLogin, type RowKind } from '../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { BATCH_ROWS_MAX } from '../../../core/protocol/devices/selector.ts';
 import {
   type DeviceLabel,
   type DeviceSettings,

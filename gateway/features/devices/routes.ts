@@ -14,7 +14,7 @@ import {
   readLabels,
   type WritesOfMove,
 } from '../../admin/index.ts';
-import type { AdminApi } from '../../api/admin.ts';
+import type { AdminApi } from '../../api/admin-access.ts';
 import { adminAccess } from '../../api/admin-access.ts';
 import { actorOf, auditedRequest, auditLogOf } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';

@@ -3,7 +3,7 @@ import { assertName } from '../../../core/accounts/index.ts';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
-import type { AdminApi } from '../../api/admin.ts';
+import type { AdminApi } from '../../api/admin-access.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';
 import type { DeviceNames, EditLog, Requester, SiteEdits } from '../../edits/index.ts';
