@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import { addGauge, metricsNamed } from '../../core/net/http/index.ts';
+import { addCounter, addGauge, metricsNamed } from '../../core/net/http/index.ts';
 import type { StateStatus } from '../../core/protocol/index.ts';
 import { type DeliveryStatus, type GatewayStatus, type ShardsStatus, sumDelivery } from '../../core/protocol/index.ts';
 import { fillMembershipMetrics } from './membership-metrics.ts';
@@ -79,4 +79,13 @@ function fillStateMetrics(registry: Registry, state: StateStatus): void {
   for (const peer of state.peers) lag.set({ peer: peer.name }, peer.lag);
   counter('refused', 'Rejected peer messages', state.refused);
   counter('diverged', 'Times that a peer had the same version but different content', state.diverged);
+}
+
+export function fillStatisticsMetrics(registry: Registry, leftOut: Readonly<Record<string, number>>): void {
+  const { counter } = metricsNamed(registry, 'lattice_statistics');
+  counter('left_out', 'Inputs omitted from the fleet statistics', leftOut, 'cause');
+}
+
+export function fillFieldMetrics(registry: Registry, issues: number): void {
+  addCounter(registry, 'lattice_field_issues_total', 'Fields that were not stored as they were sent').inc(issues);
 }

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
+import { parser } from 'mqtt-packet';
 import type { Logger } from 'pino';
 import { createWebSocketStream, WebSocketServer } from 'ws';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
@@ -15,13 +16,7 @@ import type { BrokerConfig, BrokerLimits } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import { loopBusyMeter } from '../../load-balancing/index.ts';
 import { type ClientCertificate, clientCertificateReader } from '../auth/index.ts';
-import {
-  FlushScheduler,
-  loginNamesIn,
-  type StrictStream,
-  strictDuplex,
-  type ViolationContext,
-} from '../validation/index.ts';
+import { FlushScheduler, type StrictStream, strictDuplex, type ViolationContext } from '../validation/index.ts';
 import { ACCEPT_BACKLOG, adaptBacklog } from './accept-backlog.ts';
 import { Admission } from './admission.ts';
 import type { Connection } from './connection.ts';
@@ -31,6 +26,9 @@ import { ThrottledLog } from './throttled-log.ts';
 
 /** The memory limit for partly received packets and uploads: room for `packets` packets of the maximum size, and at least `bytesMin`. */
 const UNFINISHED = { packets: 32, bytesMin: 64 * 1_024 * 1_024 };
+
+const CONNECT = 0x10;
+const CONNECT_BYTES_MAX = 4_096;
 
 type Served = Pick<Connection, 'identity' | 'socket'>;
 
@@ -324,4 +322,17 @@ function closeServer(server: net.Server): Promise<void> {
   return new Promise((resolve) => {
     server.close(() => resolve());
   });
+}
+
+/** Extracts the username and client id from a refused connection's first bytes, if they hold a whole CONNECT. */
+export function loginNamesIn(first: Buffer): { username?: string | undefined; clientId?: string } {
+  let names = {};
+  if (first[0] !== CONNECT) return names;
+  parser()
+    .on('error', () => {})
+    .once('packet', (packet) => {
+      if (packet.cmd === 'connect') names = { username: packet.username, clientId: packet.clientId };
+    })
+    .parse(first.subarray(0, CONNECT_BYTES_MAX));
+  return names;
 }

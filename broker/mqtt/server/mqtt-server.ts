@@ -10,7 +10,6 @@ import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { WithReceiveTime } from '../../properties/index.ts';
 import { type ClientCertificate, forbiddenShares } from '../auth/index.ts';
 import { REASON, type StrictStream } from '../validation/index.ts';
-import { AccountClients } from './account-clients.ts';
 import { type ClientStream, createClient } from './aedes-client.ts';
 import { type AedesHooks, listenToClients, replaceRouting } from './aedes-hooks.ts';
 import type { AedesClient, AedesInternals } from './aedes-types.ts';
@@ -293,5 +292,27 @@ export class MqttServer {
     // Discard a removed device's will, which would recreate its live state.
     if (authenticator.directory.records.get(identity.username)?.isRemoved) this.#presence.discardWill(client);
     disconnect(this.#connections.get(client), REASON.notAuthorized, 'The password or certificate was revoked.');
+  }
+}
+
+/** The connected clients of each account. Most accounts have one, which needs no set. */
+class AccountClients {
+  readonly #clients = new Map<string, AedesClient | Set<AedesClient>>();
+
+  of(account: string): AedesClient[] {
+    const known = this.#clients.get(account);
+    return known instanceof Set ? [...known] : known ? [known] : [];
+  }
+
+  add(account: string, client: AedesClient): void {
+    const known = this.#clients.get(account);
+    if (known instanceof Set) known.add(client);
+    else this.#clients.set(account, known ? new Set([known, client]) : client);
+  }
+
+  delete(account: string, client: AedesClient): void {
+    const known = this.#clients.get(account);
+    if (known instanceof Set ? known.delete(client) && known.size === 0 : known === client)
+      this.#clients.delete(account);
   }
 }

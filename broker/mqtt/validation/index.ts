@@ -1,5 +1,4 @@
 export { type StrictStream, strictDuplex, type ViolationContext } from './duplex.ts';
-export { loginNamesIn } from './login-names.ts';
 export { FlushScheduler, Outbox } from './outbox.ts';
 export { skippedBytes } from './oversized.ts';
 export type { PacketInterceptor } from './packet-interceptor.ts';

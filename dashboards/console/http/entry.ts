@@ -1,16 +1,18 @@
+import { isIP } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest, FastifyServerOptions } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { isExposed, isForwarded, isLocalRequest, isTrustedProxy } from '../../../core/net/http/index.ts';
-import { linkBase, tlsUrl } from '../../../core/net/index.ts';
+import { isWildcard, linkBase, parseHost, tlsUrl } from '../../../core/net/index.ts';
 import { withoutBase } from '../model/base-path.ts';
 import { rebaseHtml } from './html.ts';
-import { isKnownHost, isSameOrigin } from './origin.ts';
 
 /*
  * The console cannot always detect a reverse proxy: one that strips the public URL's path prefix (such as `/lattice`) and adds no header
  * looks like a browser on this machine. So the console adds the prefix to every URL that it generates, and serves every route both with and
  * without the prefix. Once a public URL or a trusted proxy is configured, it treats no request as local.
  */
+
+const LOCAL_NAMES = ['localhost', '127.0.0.1', '[::1]'];
 
 /** How a request reached the console. */
 export interface Entry {
@@ -119,4 +121,25 @@ function entryOf(request: FastifyRequest, { names, hasTls, settings: { current }
     isLocal: url === null && current?.trustedProxies.length === 0 && isLocalRequest(request.raw),
     warning: url === null && isProxied && hasOwnPort ? advice : undefined,
   };
+}
+
+/**
+ * Checks the Host header, against DNS rebinding. A wildcard address in `names` admits every IP address: the machine's addresses
+ * can change, and rebinding needs a name.
+ */
+export function isKnownHost(hostHeader: string | undefined, names: readonly string[]): boolean {
+  const host = hostNameOf(hostHeader ?? '');
+  if (host === undefined) return false;
+  if (names.some(isWildcard) && isIP(parseHost(host) ?? '') !== 0) return true;
+  return [...LOCAL_NAMES, ...names.map((name) => name.toLowerCase())].includes(host);
+}
+
+/** CSRF check. Browsers send Origin with every POST; clients such as curl send none, and carry no cookie to abuse. */
+export function isSameOrigin(originHeader: string | undefined, hostHeader: string | undefined): boolean {
+  if (originHeader === undefined) return true;
+  return URL.canParse(originHeader) && new URL(originHeader).host === (hostHeader ?? '').toLowerCase();
+}
+
+function hostNameOf(hostHeader: string): string | undefined {
+  return /^(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(?::\d{1,5})?$/.exec(hostHeader.toLowerCase())?.[1];
 }

@@ -4,6 +4,8 @@ import {
   type BrokerHealth,
   type ClockStatus,
   cachedHealth,
+  clockFaults,
+  clockRows,
   deadLetterSchema,
   type GatewayHealth,
   type GatewayStatus,
@@ -11,20 +13,22 @@ import {
   healthSchema,
   isDeviceProblem,
   isProbe,
+  masterOf,
   meshAccount,
+  type NamedClock,
   parseMeshTopic,
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
 import { ClockOffsetLog } from './clock-offsets.ts';
 import { DeadLetterList } from './dead-letters.ts';
 import { deliveryOf } from './delivery.ts';
-import { Overdue } from './overdue.ts';
 import { accountOf, stateInWords } from './overview.ts';
-import { CounterRate } from './rates.ts';
 import { Replicas } from './replicas.ts';
 import { scopedOverview } from './scoped.ts';
-import { timeOf } from './time.ts';
-import type { BrokerRow, GatewayRow, Overview, StoreRow } from './types.ts';
+import type { BrokerRow, GatewayRow, Overview, StoreRow, TimeOverview } from './types.ts';
+
+/** How long a reading may be in flight: a restored link delivers within seconds. */
+const OVERDUE_WINDOW_MS = 15_000;
 
 export interface Instant {
   wallMs: number;
@@ -318,5 +322,52 @@ function brokerRow(broker: Broker, now: Instant): BrokerRow {
       received: link.received,
       dropped: link.dropped,
     })),
+  };
+}
+
+/** Counts overdue readings as the sliding-window minimum of missing ones, which excludes those in flight. Times are monotonic ms. */
+class Overdue {
+  #samples: { atMs: number; count: number }[] = [];
+
+  add(count: number, nowMs: number): void {
+    this.#samples.push({ atMs: nowMs, count });
+    // Keeps one sample from before the window, to cover its start.
+    while ((this.#samples[1]?.atMs ?? nowMs) < nowMs - OVERDUE_WINDOW_MS) this.#samples.shift();
+  }
+
+  /** 0 until a full window has been sampled. */
+  count(nowMs: number): number {
+    const first = this.#samples[0];
+    if (first === undefined || nowMs - first.atMs < OVERDUE_WINDOW_MS) return 0;
+    return Math.min(...this.#samples.map(({ count }) => count));
+  }
+}
+
+/** The rate of a remote counter that resets to 0 when its process restarts. */
+export class CounterRate {
+  #last: { total: number; atMs: number } | undefined;
+  #perS: number | null = null;
+
+  /** Returns the rate per second since the previous sample; null for the first sample or after a reset. */
+  update(total: number, atMs: number): number | null {
+    const last = this.#last;
+    if (last !== undefined && atMs <= last.atMs) return this.#perS;
+    this.#perS = last === undefined || total < last.total ? null : ((total - last.total) * 1_000) / (atMs - last.atMs);
+    this.#last = { total, atMs };
+    return this.#perS;
+  }
+}
+
+/** Clock sync status of the reachable gateways; null if none takes part. */
+export function timeOf(clocks: readonly NamedClock[]): TimeOverview | null {
+  const rows = clockRows(clocks);
+  if (rows.length === 0) return null;
+  const master = masterOf(clocks);
+  return {
+    master: master === undefined ? null : { id: master.id, term: master.time.term, round: master.time.round },
+    reference: master?.time.reference ?? null,
+    lastAverage: master?.time.lastAverage,
+    rows: rows.map((row) => ({ ...row, systemOffsetMs: -clocks.find(({ id }) => id === row.id)!.time!.aheadOfWallMs })),
+    faults: clockFaults(clocks),
   };
 }

@@ -3,6 +3,7 @@ import type { Registry } from 'prom-client';
 import { chunkHash, type Manifest, type Release } from '../../../core/device/artifacts/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { recordDamage } from '../../../core/files/index.ts';
+import { metricsNamed } from '../../../core/net/http/index.ts';
 import type { CopiesReport } from '../../../core/operations/updates.ts';
 import { rendezvousOrder } from '../../../core/protocol/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
@@ -12,7 +13,6 @@ import { ChunkFiles } from './chunk-files.ts';
 import { ChunkReconciler, type ChunkReconcilerOptions } from './chunk-reconciler.ts';
 import type { ArtifactsConfig } from './config.ts';
 import { ChunkExchange, type ExchangeOptions } from './exchange.ts';
-import { fillArtifactMetrics } from './metrics.ts';
 
 export interface ArtifactsOptions
   extends Pick<ExchangeOptions, 'transport' | 'clock' | 'random' | 'log'>,
@@ -206,4 +206,16 @@ export class Artifacts {
     const peers = rendezvousOrder(chunk, this.#exchange.peersUp());
     return [...peers.filter((peer) => !peer.includes('/')), ...peers.filter((peer) => peer.includes('/'))];
   }
+}
+
+export function fillArtifactMetrics(
+  registry: Registry,
+  files: Pick<ChunkFiles, 'bytes' | 'count' | 'counters'>,
+  reconciler: Pick<ChunkReconciler, 'missing' | 'counters'>,
+): void {
+  const { gauge, counter } = metricsNamed(registry, 'lattice_gateway_artifact');
+  gauge('chunks', 'Artifact chunks on disk', files.count);
+  gauge('bytes', 'Size of the artifact chunks on disk', files.bytes);
+  gauge('chunks_missing', 'Assigned chunks that could not be fetched', reconciler.missing);
+  counter('chunk_events', 'Artifact chunk events', { ...files.counters, ...reconciler.counters }, 'event');
 }

@@ -1,7 +1,7 @@
 import net from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { DeviceWatch } from '../../../broker/monitoring/tracing/device-watch.ts';
-import { loginNamesIn } from '../../../broker/mqtt/validation/index.ts';
+import { loginNamesIn } from '../../../broker/mqtt/server/listeners.ts';
 import { AccountDirectory } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import {

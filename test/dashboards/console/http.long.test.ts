@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { basicAuthHeader, loginPassword } from '../../../core/auth/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { bundleScript } from '../../../dashboards/console/http/assets.ts';
-import { isKnownHost, isSameOrigin } from '../../../dashboards/console/http/origin.ts';
+import { isKnownHost, isSameOrigin } from '../../../dashboards/console/http/entry.ts';
 import type { MeshDelta, MeshSnapshot } from '../../../dashboards/console/model/types.ts';
 import { eventually } from '../../support/eventually.ts';
 import {

@@ -7,8 +7,7 @@ import {
   type TopicKind,
 } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
-import { type MeshEvent, MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
-import { CounterRate } from '../../../dashboards/console/model/rates.ts';
+import { CounterRate, type MeshEvent, MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
 import { Spark } from '../../../dashboards/console/model/spark.ts';
 import type { Overview } from '../../../dashboards/console/model/types.ts';
 import { clockStatus, memberStatus, NTP_REFERENCE, unsynchronised } from '../../support/clocks.ts';

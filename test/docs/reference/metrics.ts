@@ -4,9 +4,12 @@ import { fillHlcMetrics } from '../../../core/net/http/index.ts';
 import { fillMetrics as fillSimMetrics } from '../../../device-sim/summary/metrics.ts';
 import { Alerts } from '../../../gateway/analytics/anomalies/alerts.ts';
 import { anomaliesConfigSchema } from '../../../gateway/analytics/anomalies/config.ts';
-import { fillMetrics as fillGatewayMetrics } from '../../../gateway/api/metrics.ts';
-import { fillFieldMetrics, fillStatisticsMetrics } from '../../../gateway/api/statistics-metrics.ts';
-import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/metrics.ts';
+import {
+  fillFieldMetrics,
+  fillMetrics as fillGatewayMetrics,
+  fillStatisticsMetrics,
+} from '../../../gateway/api/metrics.ts';
+import { fillArtifactMetrics } from '../../../gateway/devices/artifacts/artifacts.ts';
 import { fillAlertMetrics } from '../../../gateway/features/alerts/index.ts';
 import { fillEvictionMetrics } from '../../../gateway/features/eviction/feature.ts';
 import { fillSiteMetrics } from '../../../gateway/features/sites/feature.ts';

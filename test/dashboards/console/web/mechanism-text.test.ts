@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { timeOf } from '../../../../dashboards/console/model/time.ts';
+import { timeOf } from '../../../../dashboards/console/model/mesh-model.ts';
 import type { Overview } from '../../../../dashboards/console/model/types.ts';
 import { MECHANISMS } from '../../../../dashboards/console/web/pages/overview/mechanism-text.ts';
 import { clockStatus, memberStatus } from '../../../support/clocks.ts';
