@@ -2,6 +2,8 @@ import type { FastifyInstance } from 'fastify';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { CHANGE_DEVICES_MAX, SHADOWS } from '../../core/operations/desired-state.ts';
 import { parseShadowRequest } from '../../core/protocol/index.ts';
+import type { DeviceEntry } from '../devices/registry/index.ts';
+import type { Fleet, ShadowsApi } from './desired-state.ts';
 import { router } from './router.ts';
 import { assertReadsCalibration, withWarning } from './shadow-calibration.ts';
 
