@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { operation } from '../gateway-client/index.ts';
 import { unreadTopicSchema } from '../inputs/unread-topics.ts';
 import { deviceMetaSchema, pollStateSchema } from '../protocol/device-meta.ts';
 import { countedIssueSchema } from '../protocol/devices/decoded.ts';
@@ -9,6 +10,7 @@ import { NUMBER_KINDS } from '../protocol/devices/number-kinds.ts';
 import { DEVICE_STATES } from '../protocol/devices/selector.ts';
 import { rejectionSchema } from '../protocol/mqtt/trace.ts';
 import { FIELD_ROLES } from '../protocol/payload/types.ts';
+import { isMeshName } from '../protocol/topics.ts';
 
 /* The one view of a device. A gateway joins it from the live state, the accounts, the labels and the store; every client shows it as it is. */
 
@@ -123,7 +125,7 @@ const lacks = z
   .array(z.enum(['labels', 'imported']))
   .describe('What is missing, because there is no quorum or the store did not respond.');
 
-export const devicePageSchema = z
+const devicePageSchema = z
   .object({
     total: z.int().describe('The devices that match, on all pages.'),
     devices: z.array(deviceSchema),
@@ -134,7 +136,7 @@ export const devicePageSchema = z
   .meta({ id: 'DevicePage' });
 export type DevicePage = z.output<typeof devicePageSchema>;
 
-export const deviceDetailsSchema = z.object({
+const deviceDetailsSchema = z.object({
   device: deviceSchema,
   isUnwatched: z.boolean().describe('It has values that no alert sees: imported, or written directly to the store.'),
   assumedUnits: z
@@ -145,3 +147,25 @@ export const deviceDetailsSchema = z.object({
   lacks,
 });
 export type DeviceDetails = z.output<typeof deviceDetailsSchema>;
+
+export const LIST_TIMEOUT_MS = 60_000;
+const siteName = z.string().refine(isMeshName, 'must be the name of a site').optional();
+
+export const DEVICE_VIEW = {
+  page: operation('GET /device-list', "A page of one site's devices, with the total and notes on what is not listed.", {
+    scope: 'filter',
+    console: true,
+    timeoutMs: LIST_TIMEOUT_MS,
+    query: deviceQuerySchema.extend({
+      site: siteName.describe('Another site whose devices report here, as over a bridge.'),
+      names: z.string().optional().describe('Only these devices, separated by commas. Also finds replaced sensors.'),
+    }),
+    response: devicePageSchema,
+  }),
+  details: operation('GET /device-details', 'Find a device by its name or label, with notes on its values.', {
+    scope: 'filter',
+    console: true,
+    query: z.object({ name: z.string().min(1).max(256), site: siteName }),
+    response: deviceDetailsSchema,
+  }),
+};

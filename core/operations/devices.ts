@@ -12,13 +12,7 @@ import {
   deviceKindSchema,
   dryRunQuery,
 } from './accounts.ts';
-import {
-  deviceDetailsSchema,
-  deviceFilterSchema,
-  devicePageSchema,
-  deviceQuerySchema,
-  deviceSchema,
-} from './device-view.ts';
+import { deviceFilterSchema, deviceQuerySchema, deviceSchema, LIST_TIMEOUT_MS } from './device-view.ts';
 import { QUICK_READ } from './gateway.ts';
 import { pageQuery } from './totals.ts';
 
@@ -46,7 +40,6 @@ const batterySchema = z.object({
 export type Battery = z.output<typeof batterySchema>;
 
 export const TOTAL_HEADER = 'x-total-count';
-const LIST_TIMEOUT_MS = 60_000;
 
 export const DEVICES = {
   list: operation(
@@ -56,22 +49,12 @@ export const DEVICES = {
       console: true,
       scope: 'filter',
       timeoutMs: LIST_TIMEOUT_MS,
-      query: deviceQuerySchema.extend({
+      query: deviceQuerySchema.omit({ imported: true }).extend({
         only: z.string().includes('/').optional().describe('Lists just this `SITE/DEVICE`, or `SITE/DEVICE,DEVICE`.'),
       }),
       response: z.array(deviceSchema),
     },
   ),
-  page: operation('GET /device-list', "A page of one site's devices, with the total and notes on what is not listed.", {
-    scope: 'filter',
-    console: true,
-    timeoutMs: LIST_TIMEOUT_MS,
-    query: deviceQuerySchema.extend({
-      site: meshName.optional().describe('Another site whose devices report here, as over a bridge.'),
-      names: z.string().optional().describe('Only these devices, separated by commas. Also finds replaced sensors.'),
-    }),
-    response: devicePageSchema,
-  }),
   matching: operation('GET /device-names', 'The names of the devices that a selector matches, sorted.', {
     scope: 'filter',
     console: true,
@@ -83,12 +66,6 @@ export const DEVICES = {
     scope: 'device',
     timeoutMs: 8_000,
     response: deviceSchema,
-  }),
-  details: operation('GET /device-details', 'Find a device by its name or label, with notes on its values.', {
-    scope: 'filter',
-    console: true,
-    query: z.object({ name: z.string().min(1).max(256), site: meshName.optional() }),
-    response: deviceDetailsSchema,
   }),
   name: operation('GET /devices/:site/:device/name', "The name in a device's login and topics.", {
     scope: 'device',
@@ -248,11 +225,3 @@ export const DEVICES = {
     },
   ),
 };
-
-/**
- * Whether a device was renamed to `NAME-replaced` when a successor took over its name, and has sent no reading since. Device lists omit
- * such a device. `own` is the name under which the device logs in, which a rename does not change.
- */
-export function isRetired(device: string, own: string, lastSeenMs: number | undefined): boolean {
-  return lastSeenMs === undefined && device !== own && /-replaced(-\d+)?$/.test(device);
-}

@@ -8,6 +8,7 @@ import { CLIENTS } from './clients.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICE_BATCHES } from './device-batches.ts';
+import { DEVICE_VIEW } from './device-view.ts';
 import { DEVICES } from './devices.ts';
 import { EDITS } from './edits.ts';
 import { METERS } from './energy.ts';
@@ -39,6 +40,7 @@ import { USES } from './uses.ts';
 const AREAS = [
   GATEWAY,
   DEVICES,
+  DEVICE_VIEW,
   TOTALS,
   DEVICE_BATCHES,
   PI,

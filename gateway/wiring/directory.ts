@@ -2,7 +2,6 @@ import type { AccountDirectory, Sees } from '../../core/auth/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../core/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import type { SilenceLimit } from '../../core/liveness/index.ts';
-import { isRetired } from '../../core/operations/devices.ts';
 import { factsOfListed } from '../../core/protocol/devices/listing.ts';
 import { type DeviceFacts, isProbe, matchesWhere } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
@@ -45,8 +44,7 @@ export function deviceDirectory(
       if (input === undefined || !fleet.state) yield { site: row.site, device: row.device, lastSeenMs };
   }
   const isCurrent = ({ site, device, lastSeenMs }: Listed): boolean =>
-    !(lastSeenMs === undefined && site === ownSite && fleet.names.replaced.has(device)) &&
-    !isRetired(device, fleet.names.ownName(device), lastSeenMs);
+    lastSeenMs !== undefined || site !== ownSite || standingOf(device, lastSeenMs) !== 'replaced';
   function* eachName(): Generator<string> {
     for (const each of listed()) if (each.site === ownSite && isCurrent(each)) yield each.device;
   }
@@ -130,7 +128,9 @@ export function deviceDirectory(
     const replacedMs = fleet.names.replaced.get(device);
     // A login that was set after the replacement belongs to a new sensor.
     const isReplaced = replacedMs !== undefined && !(isRegistered && record.updatedMs > replacedMs);
-    return isReplaced || isRetired(device, own, lastSeenMs) ? 'replaced' : 'listed';
+    // A device is renamed to `NAME-replaced` when a successor takes over its name.
+    const isRetired = device !== own && /-replaced(-\d+)?$/.test(device);
+    return isReplaced || isRetired ? 'replaced' : 'listed';
   };
   function* roster(site?: string): Generator<Member | undefined> {
     const names = new Set<string>();

@@ -45,7 +45,7 @@ await runIn(tmpdir(), 'bench-device-view', async (folder) => {
   const figures: OwnFigure[] = [];
   for (const { devices, runs, settleMs } of SIZES.slice(0, options.quick ? 1 : undefined)) {
     await using cleanup = new AsyncDisposableStack();
-    const sites = await Promise.all(roots.map((root) => fleetAt(root, folder, devices, cleanup)));
+    const sites = await Array.fromAsync(roots, (root) => fleetAt(root, folder, devices, cleanup));
     await sleep(settleMs);
     for (const command of COMMANDS) {
       const costs = sites.map((): Cost[] => []);

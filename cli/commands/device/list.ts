@@ -3,12 +3,10 @@ import { io } from '../../../core/command/io.ts';
 import { ago, oneLine, printResult, table } from '../../../core/command/output.ts';
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { Device, DeviceFilter, DevicePage } from '../../../core/operations/device-view.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
+import { DEVICE_VIEW, type Device, type DeviceFilter, type DevicePage } from '../../../core/operations/device-view.ts';
 import type { PollState } from '../../../core/protocol/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import { readView } from '../../clients/device-view.ts';
-import { printOtherSites } from '../../clients/other-sites.ts';
+import { printOtherSites, readView } from '../../clients/device-view.ts';
 
 export interface ListOptions {
   data: string;
@@ -30,7 +28,7 @@ export async function deviceList(options: ListOptions & DeviceFilter): Promise<n
   // A filter shows what a change by the same selector would apply to, and that leaves out imported history.
   const imported = isFiltered ? 'omit' : 'current';
   const query = { where, state, battery, site, imported, all: 'true', brief: String(!json) } as const;
-  const { devices, lacks, otherSites = [], replacedLogins = [] } = await readView(options, DEVICES.page, { query });
+  const { devices, lacks, otherSites = [], replacedLogins = [] } = await readView(options, DEVICE_VIEW.page, { query });
   printLacks(lacks);
   printOtherSites(otherSites);
   for (const device of isFiltered ? [] : replacedLogins)

@@ -2,8 +2,7 @@ import { ago, oneLine, printResult, table } from '../../../core/command/output.t
 import { pasteableText } from '../../../core/command/pasteable-command.ts';
 import { codeOf } from '../../../core/errors/index.ts';
 import { silenceText } from '../../../core/liveness/words.ts';
-import type { Device, DeviceDetails } from '../../../core/operations/device-view.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
+import { DEVICE_VIEW, type Device, type DeviceDetails } from '../../../core/operations/device-view.ts';
 import { systemClock } from '../../../core/time/index.ts';
 import { readView } from '../../clients/device-view.ts';
 import { settingText } from '../../views/metric-setting.ts';
@@ -17,7 +16,7 @@ const UNWATCHED =
 
 export async function deviceShow(name: string, options: ListOptions): Promise<number> {
   const query = { name, site: options.site };
-  const details = await readView(options, DEVICES.details, { query }).catch(async (error: unknown) => {
+  const details = await readView(options, DEVICE_VIEW.details, { query }).catch(async (error: unknown) => {
     if (codeOf(error) === 'ACCOUNT_NOT_FOUND') await suggestNames(name, options);
     throw error;
   });

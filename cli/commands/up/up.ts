@@ -128,10 +128,10 @@ function liveLine(run: MeshRun): { cancel(): void } {
     // The sum counts a device twice if its topics belong to two gateways, or if a cut-off gateway still claims it.
     const sum = statuses.reduce((total, status) => total + status.devices, 0);
     const asked = sum <= LISTED_DEVICES_MAX && endpoints.gateways.find(({ id }) => id === statuses[0]?.id);
-    const query = { all: 'true', brief: 'true', imported: 'omit' } as const;
+    const query = { all: 'true', brief: 'true' };
     const devices = asked
       ? await callGateways(endpoints, DEVICES.list, { at: asked, query, timeoutMs: 3_000 }).then(
-          (all) => count(all.filter(({ liveness }) => liveness).length),
+          (all) => count(all.length),
           () => undefined,
         )
       : undefined;

@@ -4,8 +4,8 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
 import { SITES } from '../../../core/operations/sites.ts';
+import { TOTALS } from '../../../core/operations/totals.ts';
 
 export interface ScopeOptions {
   location?: string[] | undefined;
@@ -37,9 +37,8 @@ export async function warnOfLocations(endpoints: Endpoints, scope: Scope | undef
       io().stderr.write(`Warning: This hub has no site named ${site}; \`lattice hub sites\` lists them.\n`);
   }
   if (!scope?.locations.length) return;
-  const labels = (await callGateways(endpoints, DEVICES.labels).catch(() => undefined))?.labels;
-  if (labels === undefined) return;
-  const known = [...new Set(labels.flatMap(([, { location }]) => location ?? []))];
+  const known = await callGateways(endpoints, TOTALS.locations).catch(() => undefined);
+  if (known === undefined) return;
   for (const location of scope.locations) {
     if (known.some((each) => each.localeCompare(location, 'en', { sensitivity: 'accent' }) === 0)) continue;
     const near = nearNames(location, known, false);

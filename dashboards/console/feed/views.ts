@@ -1,7 +1,6 @@
 import type { Scope, Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { DevicePage } from '../../../core/operations/device-view.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
+import { DEVICE_VIEW, type DevicePage } from '../../../core/operations/device-view.ts';
 import { type DeviceTotals, TOTALS } from '../../../core/operations/totals.ts';
 import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import { rowOf, stateByAge } from '../model/device-row.ts';
@@ -55,7 +54,7 @@ export class Views {
     this.#pages = new Polled(clock, (scope, { query: search, show, ids, fleet, sort = 'id', ...rest }) => {
       const state = show === 'all' ? undefined : show;
       const query = { ...rest, search, state, sort, names: ids, imported: 'cached' } as const;
-      return gateways.read(DEVICES.page, { query }, scope);
+      return gateways.read(DEVICE_VIEW.page, { query }, scope);
     });
   }
 

@@ -3,7 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { urlOf, WARNING_HEADER } from '../../../core/gateway-client/index.ts';
-import type { DeviceQuery } from '../../../core/operations/device-view.ts';
+import { DEVICE_VIEW, type DeviceQuery } from '../../../core/operations/device-view.ts';
 import { DEVICES, TOTAL_HEADER } from '../../../core/operations/devices.ts';
 import { TOTALS } from '../../../core/operations/totals.ts';
 import { inSlices } from '../../../core/structures/index.ts';
@@ -41,9 +41,9 @@ type Given = Needs<
 export function viewRoutes(route: Route, parts: Given, view: DeviceView, stopped: AbortSignal): void {
   const { devices, config, features, alerts } = parts;
   const otherSites = ({ sees }: Viewer): string[] => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX));
-  async function page(query: DeviceQuery, viewer: Viewer, site?: string, names?: string) {
+  async function page(query: DeviceQuery, viewer: Viewer, site?: string, names?: string, isLiveOnly = false) {
     const { rows: all, lacks } = await view.rows(query, viewer, site, names?.split(','));
-    const rows = await selected(parts, all, query, viewer.sees);
+    const rows = await selected(parts, isLiveOnly ? all.filter(({ isMute }) => !isMute) : all, query, viewer.sees);
     const { offset = 0, limit = query.all ? rows.length : PAGE_SIZE } = query;
     const views = rows
       .slice(offset, offset + limit)
@@ -56,12 +56,18 @@ export function viewRoutes(route: Route, parts: Given, view: DeviceView, stopped
     const isFiltered = (query.where ?? query.state ?? query.battery) !== undefined;
     if (isFiltered && query.only) throw new LatticeError('USAGE', 'Give `only` or a filter, not both.');
     const [site = isFiltered ? config.site : undefined, names] = query.only?.split('/') ?? [];
-    const { total, views, next } = await page(query, viewerOf(request), site, names);
+    const { total, views, next } = await page(
+      { ...query, imported: 'omit' },
+      viewerOf(request),
+      site,
+      names,
+      !isFiltered,
+    );
     if (next > 0) reply.header('link', `<${urlOf(DEVICES.list, { query: { ...query, offset: next } })}>; rel="next"`);
     reply.type(JSON_TYPE).header(TOTAL_HEADER, total);
     return Readable.from(jsonArray('[', views, ']'));
   });
-  route(DEVICES.page, async ({ query }, request, reply) => {
+  route(DEVICE_VIEW.page, async ({ query }, request, reply) => {
     const [viewer, { site = config.site, names }] = [viewerOf(request), query];
     const { total, views, lacks } = await page(query, viewer, site, names);
     const isWhole = site === config.site && names === undefined;
@@ -78,7 +84,7 @@ export function viewRoutes(route: Route, parts: Given, view: DeviceView, stopped
     reply.removeHeader(WARNING_HEADER);
     return { ...found, alarmAfterMs: found.liveness && features.with('alarmAfterMs')[0]?.alarmAfterMs(found) };
   });
-  route(DEVICES.details, ({ query: { name, site = config.site } }, request) =>
+  route(DEVICE_VIEW.details, ({ query: { name, site = config.site } }, request) =>
     deviceDetails(parts, view, { site, name }, viewerOf(request), request.identity as Identity),
   );
   route(DEVICES.matching, async ({ query, sees }) => ({

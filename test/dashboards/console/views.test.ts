@@ -1,7 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { LatticeError } from '../../../core/errors/index.ts';
-import type { Device } from '../../../core/operations/device-view.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
+import { DEVICE_VIEW, type Device } from '../../../core/operations/device-view.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { LINGER_MS } from '../../../dashboards/console/feed/demand.ts';
@@ -22,7 +21,7 @@ function site(fields: Partial<Device> = {}) {
   const metrics = { temperature: 20, humidity: 40 };
   const device = listedDevice('d', { lastSeenMs: clock.wallMs() - 10_000, silence, metrics, older: [], ...fields });
   const read = vi.fn(async (op: object, _call: object, _scope?: object) =>
-    op === DEVICES.page ? { total: 1, devices: [structuredClone(device)] } : { total: 1, online: 1 },
+    op === DEVICE_VIEW.page ? { total: 1, devices: [structuredClone(device)] } : { total: 1, online: 1 },
   );
   const [buckets, live, demand] = [
     vi.fn().mockResolvedValue([]),
@@ -48,7 +47,7 @@ it("hands the search and the viewer's scope to the gateway", async () => {
   const scope = { devices: ['d'] };
   await views.list({ query: 'barn', show: 'not-online', sort: 'worst', limit: 5, offset: 10 }, { scope } as Viewer);
   const query = { search: 'barn', state: 'not-online', sort: 'worst', limit: 5, offset: 10 };
-  expect(read.mock.calls).toMatchObject([[DEVICES.page, { query }, scope]]);
+  expect(read.mock.calls).toMatchObject([[DEVICE_VIEW.page, { query }, scope]]);
 });
 
 it('shows a reading before the gateway has it, and then what the gateway made of it', async () => {

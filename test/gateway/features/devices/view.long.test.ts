@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { callGateways, gatewayRequest } from '../../../../core/gateway-client/index.ts';
+import { DEVICE_VIEW } from '../../../../core/operations/device-view.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { TOTALS } from '../../../../core/operations/totals.ts';
 import { eventually } from '../../../support/eventually.ts';
@@ -7,7 +8,7 @@ import { TestSite } from '../../../support/in-process/index.ts';
 import { addDevices } from '../uses/site.ts';
 
 let site: TestSite;
-const page = (query: object = {}, account = site.node.endpoints) => callGateways(account, DEVICES.page, { query });
+const page = (query: object = {}, account = site.node.endpoints) => callGateways(account, DEVICE_VIEW.page, { query });
 const names = async (query: object): Promise<string> => (await page(query)).devices.map(({ device }) => device).join();
 
 async function writeToStore(device: string): Promise<void> {
@@ -45,7 +46,7 @@ it('joins live state, accounts, labels and imported history, and agrees with a s
     { isHub: true },
     {},
   ]);
-  expect(await callGateways(endpoints, DEVICES.list)).toEqual(devices);
+  expect(await callGateways(endpoints, DEVICES.list)).toEqual(devices.filter(({ liveness }) => liveness));
   for (const each of devices) expect(await callGateways(endpoints, DEVICES.get, { params: each })).toMatchObject(each);
   expect(await callGateways(endpoints, TOTALS.get)).toMatchObject({ total: 5, online: 3, never: 2 });
   expect((await page({ brief: 'true' })).devices.map(({ state }) => state)).toEqual(devices.map(({ state }) => state));
@@ -64,17 +65,17 @@ it.each([
 it('links each page of GET /devices to the next', async () => {
   const { endpoints: account } = site.node;
   const listed: string[] = [];
-  for (let path: string | undefined = '/devices?limit=4'; path;) {
+  for (let path: string | undefined = '/devices?limit=2'; path;) {
     const response = await gatewayRequest(`${account.gateways[0]?.http}${path}`, { account });
-    expect(response.headers.get('x-total-count')).toBe('6');
+    expect(response.headers.get('x-total-count')).toBe('3');
     listed.push(...(await response.json()).map(({ device }) => device));
     path = /<(.*)>; rel="next"/.exec(response.headers.get('link') ?? '')?.[1];
   }
-  expect(listed.join()).toBe(await names({}));
+  expect(listed.join()).toBe('t10,t2,zb.door');
 });
 
 it('finds a device by its label, and says that no alert watches imported values or a direct write beside live ones', async () => {
-  const details = (name: string) => callGateways(site.node.endpoints, DEVICES.details, { query: { name } });
+  const details = (name: string) => callGateways(site.node.endpoints, DEVICE_VIEW.details, { query: { name } });
   expect(await details('Apples')).toMatchObject({ device: { device: 't10' }, isUnwatched: false });
   expect(await details('archive')).toMatchObject({ isUnwatched: true });
   await writeToStore('t2');
@@ -87,6 +88,6 @@ it("lists only a user's own devices", async () => {
   const ada = { ...site.node.endpoints, username: 'ada', password };
   await eventually(async () => expect(await page({}, ada)).toMatchObject({ total: 1, devices: [{ device: 't10' }] }));
   expect(await page({ names: 't2,spare,archive' }, ada)).toMatchObject({ total: 0, devices: [] });
-  const hidden = callGateways(ada, DEVICES.details, { query: { name: 't2' } });
+  const hidden = callGateways(ada, DEVICE_VIEW.details, { query: { name: 't2' } });
   await expect(hidden).rejects.toMatchObject({ code: 'ACCOUNT_NOT_FOUND' });
 });
