@@ -22,7 +22,7 @@ export const USERS_OF_PARTS: readonly string[] = [
   'cli/commands/up/',
   // The process that a gateway starts for each backup, and the dry runs of a gateway's decoder and detector without a site.
   'cli/commands/backup/take/',
-  'cli/commands/decode/',
+  'cli/commands/decode/decode.ts',
   'cli/commands/detect/detect.ts',
   // Plans a change of a Pi's shim as `flash` does, since a user's own key must not sign what the site has planned.
   'cli/commands/device/setup.ts',

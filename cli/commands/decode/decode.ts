@@ -11,7 +11,7 @@ import { callSite } from '../../clients/gateway-api.ts';
 import { addedRules } from '../../clients/inputs.ts';
 import { explanationText } from '../../views/explanation.ts';
 import { hexBytes, type RuleOptions, ruleOf } from '../input/request.ts';
-import { siteDecoding } from './site-decoding.ts';
+import { siteDecoding } from '../../offline/data-folder/decoding.ts';
 
 export interface DecodeCommandOptions extends RuleOptions {
   data: string;

@@ -4,7 +4,7 @@ import { explainMessage } from '../../../core/inputs/index.ts';
 import { deviceIds, type ImitatedMessage, type Scenario } from '../../../device-sim/index.ts';
 import { AccountAdmin } from '../../clients/account-admin.ts';
 import { addedRules } from '../../clients/inputs.ts';
-import { siteDecoding } from '../decode/site-decoding.ts';
+import { siteDecoding } from '../../offline/data-folder/decoding.ts';
 import { markSimulated } from './site-devices.ts';
 
 const isBinary = (payload: Buffer): boolean => !isUtf8(payload) || /[^\P{Cc}\s]/u.test(payload.toString());

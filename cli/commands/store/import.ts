@@ -21,7 +21,7 @@ import { ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
 import { assertImportFits, retentionNote, type StoreRemote } from '../../../core/store-client/remote.ts';
 import { callSite } from '../../clients/gateway-api.ts';
-import { siteDecoding } from '../decode/site-decoding.ts';
+import { siteDecoding } from '../../offline/data-folder/decoding.ts';
 
 const REFUSALS_MAX = 100;
 const DEVICES_SHOWN = 5;
