@@ -63,9 +63,10 @@ export const POLLING = {
 
 const ofMetric = { device: z.string(), metric: z.string() };
 const kinded = z.object({ site: z.string(), ...ofMetric, kind: z.enum(NUMBER_KINDS) });
+const extreme = z.number().nullable().describe('Null for a metric with texts.');
 const importResultSchema = z.object({
   series: z.array(
-    z.object({ ...ofMetric, count: z.int(), fromMs: z.number(), toMs: z.number(), min: z.number(), max: z.number() }),
+    z.object({ ...ofMetric, count: z.int(), fromMs: z.number(), toMs: z.number(), min: extreme, max: extreme }),
   ),
   kinds: z.array(kinded).describe('The kinds of number that the caller must set once the readings are stored.'),
   units: z

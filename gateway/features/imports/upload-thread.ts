@@ -23,12 +23,13 @@ function summarize({ key, names, values, stamp }: ParsedLine): undefined {
   if (stamp === undefined) throw report.error('a line has no timestamp');
   const [device, atMs] = [/,device=([^,]+)/.exec(key)?.[1] ?? '', Number(stamp / 1_000_000n)];
   for (const [at, metric] of names.entries()) {
-    const value = typeof values[at] === 'string' ? Number.NaN : Number(values[at]);
+    const value = typeof values[at] === 'string' ? null : Number(values[at]);
     const first = () => ({ device, metric, count: 0, fromMs: atMs, toMs: atMs, min: value, max: value });
     const each = series.getOrInsertComputed(`${device} ${metric}`, first);
     each.count++;
     [each.fromMs, each.toMs] = [Math.min(each.fromMs, atMs), Math.max(each.toMs, atMs)];
-    [each.min, each.max] = [Math.min(each.min, value), Math.max(each.max, value)];
+    if (value === null || each.min === null || each.max === null) [each.min, each.max] = [null, null];
+    else [each.min, each.max] = [Math.min(each.min, value), Math.max(each.max, value)];
   }
   if (series.size > SERIES_MAX) throw report.error(`it has over ${SERIES_MAX} series; import it on the command line`);
 }
