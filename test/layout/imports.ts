@@ -38,12 +38,13 @@ export function cyclicImports(imports: readonly Import[]): Import[] {
     return { original, tail: posix.join(parent, importer), head: posix.join(parent, imported) };
   });
   const outgoing = Map.groupBy(edges, ({ tail }) => tail);
+  const known = new Map<string, Set<string>>();
   const reachableFrom = (start: string): Set<string> => {
     const reached = new Set([start]);
     for (const entry of reached) for (const { head } of outgoing.get(entry) ?? []) reached.add(head);
     return reached;
   };
   return edges
-    .filter(({ original, tail, head }) => tail !== original.from && reachableFrom(head).has(tail))
+    .filter(({ tail, head }) => known.getOrInsertComputed(head, reachableFrom).has(tail))
     .map(({ original }) => original);
 }

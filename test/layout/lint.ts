@@ -1,18 +1,27 @@
 import { globSync, readFileSync } from 'node:fs';
 import { reachesIntoPart } from './clients.ts';
-import { sourceImports } from './imports.ts';
+import { cyclicImports, sourceImports } from './imports.ts';
 import { layerViolation } from './layers.ts';
 import { linesNamingReleases } from './release-names.ts';
 
-for (const edge of sourceImports()) {
+const imports = sourceImports();
+for (const edge of imports) {
   const violation = layerViolation(edge);
   if (violation === undefined) continue;
   console.error(`${edge.from} imports ${edge.to}, but ${violation} in test/layout/layers.ts`);
   process.exitCode = 1;
 }
 
-for (const { from, to } of sourceImports().filter(reachesIntoPart)) {
+for (const { from, to } of imports.filter(reachesIntoPart)) {
   console.error(`${from} imports ${to}. Call an operation instead; test/layout/clients.ts lists the exceptions.`);
+  process.exitCode = 1;
+}
+
+// Biome's noImportCycles knows only files, and not the cycles between folders.
+for (const { from, to } of cyclicImports(imports)) {
+  console.error(
+    `${from} imports ${to}, which is part of a cycle. Type imports count; move the type to the lower file.`,
+  );
   process.exitCode = 1;
 }
 
