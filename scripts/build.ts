@@ -42,6 +42,7 @@ const { output } = await build({
   resolve: { alias: { serialport: false } },
   plugins: [
     sourceUrls(),
+    pureCore(),
     etcdProtos(),
     lazyHttp(),
     lateZodCompiler(),
@@ -129,6 +130,23 @@ function sourceUrls(): Plugin {
           })
           .replaceAll('import.meta.url', `${urlOf(relative('.', id))}.href`);
       },
+    },
+  };
+}
+
+/**
+ * Marks the modules of core/ that only declare things as free of side effects, so that a command loads just those that it uses. An import
+ * from a folder's index.ts would otherwise build every zod schema of that folder, which is a third of a command's CPU time.
+ */
+function pureCore(): Plugin {
+  const statement =
+    /^(?!(?:import (?!')|(?:export|const|let|class|type|interface|async function|function)\b)|[\s})\]/>]|$)/m;
+  const core = join(process.cwd(), 'core/');
+  return {
+    name: 'pure-core',
+    transform: {
+      filter: { id: /\/core\/.*\.ts$/ },
+      handler: (code, id) => (id.startsWith(core) && !statement.test(code) ? { moduleSideEffects: false } : undefined),
     },
   };
 }

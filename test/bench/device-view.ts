@@ -30,7 +30,7 @@ const SHARE_MAX = 2 / 3;
 const COMMANDS = ['device list', 'device list --json', 'device show d7'];
 /** A lone gateway saves a device's values within a millisecond for each device, which must not count as a command's work. */
 const SIZES = [
-  { devices: 500, runs: 9, settleMs: 2_000 },
+  { devices: 500, runs: 11, settleMs: 2_000 },
   { devices: 50_000, runs: 3, settleMs: 62_000 },
 ];
 /** The node's work for a command, such as closing its connections, has ended by then. */
