@@ -216,10 +216,10 @@ export async function assemble(options: AssemblyOptions): Promise<Assembly> {
     status: (how) => wholeStatus(running, startedMs, how),
     livenessOf(entry) {
       const [{ site, device, lastSeenMs }, limits] = [entry, state.devices.limitsOf(entry)];
-      const [silence, overdue] = [limits.whole, Object.keys(entry.metrics).filter((metric) => limits.isOverdue(metric))];
+      const silence = limits.whole;
       const isAway = site === config.site && features.with('isAway').some((each) => each.isAway(device));
       const liveness = livenessOf({ lastSeenMs, silence, isAway }, clock.wallMs());
-      return { silence, liveness, ...(overdue.length > 0 && { overdue }) };
+      return { silence, liveness };
     },
   };
   return {

@@ -75,7 +75,7 @@ export interface Services {
   fleet: FleetParts;
   devices: DeviceDirectory;
   /** A device's silence limit, and its state by that limit now. */
-  livenessOf: (entry: DeviceEntry) => { silence: SilenceLimit; liveness: Liveness; overdue?: string[] };
+  livenessOf: (entry: DeviceEntry) => { silence: SilenceLimit; liveness: Liveness };
   /** Each device's newest values, for the features that evaluate rules. */
   latest: LatestFeed;
   /** Asks the site's other gateways and its brokers about a device or topic. */
