@@ -15,13 +15,14 @@ import {
 } from '../core/local-mesh/index.ts';
 import { hostOf, isLoopback } from '../core/net/index.ts';
 import { keyPinOf } from '../core/net/links/index.ts';
+import type { NodeView } from '../core/operations/node-api.ts';
 import type { OpenToken } from '../core/operations/tokens.ts';
 import { withoutLogin } from '../core/store-client/index.ts';
 import { serial } from '../core/structures/serial.ts';
 import { systemClock } from '../core/time/index.ts';
 import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
 import { nodeFile } from './folder.ts';
-import type { JoinRequest, JoinResponse, NodeView, OfflineNode } from './messages.ts';
+import type { JoinRequest, JoinResponse, OfflineNode } from './messages.ts';
 import { NODE_API } from './operations.ts';
 import { siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
@@ -29,7 +30,7 @@ import { checkRemoval } from './removal.ts';
 import { activeNodes, apiAddress, NODES_MAX, nodeName } from './roster.ts';
 import { sharedSettings } from './shared-settings.ts';
 import type { SiteNode } from './site-node.ts';
-import { encodeToken, TokenStore } from './tokens.ts';
+import { encodeToken, isLocalToken, TokenStore } from './tokens.ts';
 
 const TOKEN_ADDRESSES_MAX = 4;
 /** How long a join waits for a quorum: long enough for an election that the previous join caused. */
@@ -47,13 +48,16 @@ export class Admission {
     this.#tokens = new TokenStore(nodeFile(node.setup.dataDir, 'tokens.json'), systemClock);
   }
 
-  async createToken(ttlMs: number, by: string): Promise<{ token: string; expiresAt: string; id: string }> {
+  async createToken(
+    ttlMs: number,
+    by: string,
+  ): Promise<{ token: string; expiresAt: string; id: string; isLocal: boolean }> {
     const { own, setup, tls } = this.#node;
     const issuer = issuerOf(by, await this.#authority());
     const { id, secret, expiresMs } = await this.#inTurn(() => this.#tokens.create(ttlMs, issuer));
     const at = setup.network.deviceHosts.slice(0, TOKEN_ADDRESSES_MAX).map((host) => apiAddress({ ...own, host }));
     const token = encodeToken({ node: nodeName(own), at, ca: fingerprintOf(tls.ca), key: own.keyPin, secret });
-    return { token, expiresAt: new Date(expiresMs).toISOString(), id };
+    return { token, expiresAt: new Date(expiresMs).toISOString(), id, isLocal: isLocalToken({ at }) };
   }
 
   /** This node's open tokens, after revoking the one with the given id. */

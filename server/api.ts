@@ -7,6 +7,7 @@ import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
 import type { Operation } from '../core/gateway-client/index.ts';
 import { accountsOf, assertKeyNotReplaced, brokerUrlsOf, tlsOf } from '../core/local-mesh/index.ts';
 import { announceProtocol, isLocalRequest, letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
+import { hostOf } from '../core/net/index.ts';
 import { peerKeyPin } from '../core/net/links/index.ts';
 import { listenError } from '../core/process/index.ts';
 import { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn } from '../core/protocol/versions.ts';
@@ -25,11 +26,13 @@ import {
   syncSchema,
   tokenRequestSchema,
 } from './messages.ts';
+import { unreachableFinding } from './one-way-peers.ts';
 import { NODE_API } from './operations.ts';
 import type { NodeSetup } from './plan.ts';
 import { partConfigs, siteLayout } from './plan.ts';
 import { refuse } from './refuse.ts';
 import { activeNodes, type NodeRecord, nodeName, portsOf } from './roster.ts';
+import { upgradeFindings } from './site-network.ts';
 import type { SiteNode } from './site-node.ts';
 
 const CONNECTIONS_MAX = 256;
@@ -123,7 +126,16 @@ export async function startNodeApi(
       if (method !== 'GET' && identity?.role !== 'operator')
         throw new LatticeError('AUTH_FAILED', 'Only an operator may add or remove nodes.');
     });
-    users.get('/v1/nodes', async () => ({ nodes: await node.list(), floatingAddress: setup.state.floating?.address }));
+    users.get('/v1/nodes', async () => {
+      const nodes = await node.list();
+      const unreachable = nodes.flatMap(({ name, address, unreachableFrom: from }) =>
+        from ? unreachableFinding(name, hostOf(`https://${address}`), from) : [],
+      );
+      const warnings = [...unreachable, ...upgradeFindings('The node that responded', nodes)].map(
+        ({ reason }) => reason,
+      );
+      return { nodes, floatingAddress: setup.state.floating?.address, warnings };
+    });
     const change = <Body extends Act['details']>(
       operation: Operation & { audit: string },
       schema: z.ZodType<Body>,

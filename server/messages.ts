@@ -6,7 +6,6 @@ import {
   secretsSchema,
   storeChoiceSchema,
 } from '../core/local-mesh/index.ts';
-import { nodeViewSchema } from '../core/operations/nodes.ts';
 import { openTokenSchema } from '../core/operations/tokens.ts';
 import { floatingSchema } from './floating-setting.ts';
 import { nodeSchema } from './roster.ts';
@@ -83,15 +82,9 @@ export const tokenRequestSchema = z.object({
     .min(1)
     .max(30 * 86_400_000),
 });
-export const tokenResponseSchema = z.object({ token: z.string(), expiresAt: z.string(), id: z.string() });
 
 /** A peer asks for a node's open tokens, and may have it revoke one first. */
 export const openTokensRequestSchema = z.object({ revoke: z.string().optional() });
 export const openTokensSchema = z.array(openTokenSchema);
 
 export const removeRequestSchema = z.object({ names: z.array(z.string()).min(1), force: z.boolean() });
-
-export type NodeView = z.infer<typeof nodeViewSchema>;
-export type Mismatch = NonNullable<NodeView['mismatch']>;
-export const nodeListSchema = z.object({ nodes: z.array(nodeViewSchema), floatingAddress: z.string().optional() });
-export const removeResponseSchema = nodeListSchema.extend({ risks: z.array(z.string()) });

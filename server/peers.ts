@@ -3,13 +3,14 @@ import { isIP } from 'node:net';
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { messageOf } from '../core/errors/index.ts';
+import { nodeRequest, OtherVersion } from '../core/local-mesh/node-client.ts';
 import { isLoopback } from '../core/net/index.ts';
 import { pinnedTo } from '../core/net/links/index.ts';
+import type { Mismatch } from '../core/operations/node-api.ts';
 import { systemClock as clock } from '../core/time/index.ts';
 import type { MdnsDiscovery } from '../gateway/cluster/membership/discovery/index.ts';
-import { nodeRequest, OtherVersion } from './client.ts';
 import { type Credentials, type NodeState, ownRecord } from './folder.ts';
-import { type Mismatch, type Sync, syncSchema } from './messages.ts';
+import { type Sync, syncSchema } from './messages.ts';
 import { OneWayPeers } from './one-way-peers.ts';
 import { activeNodes, apiAddress, type NodeRecord, nodeName } from './roster.ts';
 

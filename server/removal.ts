@@ -1,5 +1,5 @@
 import { LatticeError } from '../core/errors/index.ts';
-import type { NodeView } from './messages.ts';
+import type { NodeView } from '../core/operations/node-api.ts';
 import { STORE_COPIES } from './plan.ts';
 import { refuse } from './refuse.ts';
 

@@ -1,6 +1,7 @@
+import type { NodeView } from '../core/operations/node-api.ts';
 import { findingOf } from '../core/protocol/wording/problem-text.ts';
 import type { Finding, SiteNetwork } from '../gateway/wiring/index.ts';
-import type { NodeView, Sync } from './messages.ts';
+import type { Sync } from './messages.ts';
 import { unreachableFinding } from './one-way-peers.ts';
 import { type NodeRecord, nodeName } from './roster.ts';
 

@@ -13,6 +13,7 @@ import {
   tlsOf,
 } from '../core/local-mesh/index.ts';
 import { interfaceAddresses, ipv4Addresses } from '../core/net/index.ts';
+import type { NodeView } from '../core/operations/node-api.ts';
 import { serial } from '../core/structures/serial.ts';
 import { systemClock as clock, delay, repeat, type Timer, waitAtMost } from '../core/time/index.ts';
 import { trustConfigured } from '../core/tls/index.ts';
@@ -25,7 +26,7 @@ import { FloatingAddress } from './floating-address.ts';
 import { type FloatingChoice, laterChoice } from './floating-setting.ts';
 import { type Credentials, type NodeState, ownRecord, readCredential, saveState } from './folder.ts';
 import { NodeKeys } from './keys.ts';
-import type { NodeView, Sync } from './messages.ts';
+import type { Sync } from './messages.ts';
 import { type OwnAddress, ownAddress } from './own-address.ts';
 import { Parts } from './parts.ts';
 import { Peers } from './peers.ts';

@@ -43,7 +43,7 @@ export function decodeToken(text: string): JoinToken {
 }
 
 /** Whether the node that issued the token listens only on loopback. */
-export function isLocalToken({ at }: JoinToken): boolean {
+export function isLocalToken({ at }: Pick<JoinToken, 'at'>): boolean {
   return at.every((address) => isLoopback(hostOf(`https://${address}`)));
 }
 

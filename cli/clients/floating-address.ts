@@ -1,7 +1,7 @@
 import { codeOf, messageOf } from '../../core/errors/index.ts';
 import type { Endpoints } from '../../core/local-mesh/index.ts';
+import type { NodeView } from '../../core/operations/node-api.ts';
 import { type Clock, delay } from '../../core/time/index.ts';
-import type { NodeView } from '../../server/messages.ts';
 
 /** During a failover, no node or two nodes may hold the floating address, but for less than this time. */
 const SETTLE_MS = 5_000;
@@ -12,8 +12,8 @@ const LIST_TIMEOUT_MS = 15_000;
 export async function floatingFault(endpoints: Endpoints, clock: Clock): Promise<string | undefined> {
   if (endpoints.floatingAddress === undefined) return undefined;
   const [{ askNodes }, { nodeListSchema }] = await Promise.all([
-    import('../../server/client.ts'),
-    import('../../server/messages.ts'),
+    import('../../core/local-mesh/node-client.ts'),
+    import('../../core/operations/node-api.ts'),
   ]);
   try {
     for (const deadlineMs = clock.monotonicMs() + SETTLE_MS; ; await delay(clock, 1_000)) {

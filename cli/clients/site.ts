@@ -67,6 +67,9 @@ function targetIn(dataDir: string, gateway: string[] | undefined): HttpTarget {
   return { gateways: given ?? gateways.map(({ http }) => http), username, password };
 }
 
+/** In a data folder, holds one file for each operation that was carried out while the gateways had no quorum. */
+export const PENDING_AUDIT_DIRECTORY = 'audit-pending';
+
 /** Errors that mean that no gateway, or no quorum, responded. */
 export const UNAVAILABLE: ReadonlySet<ErrorCode> = new Set([
   'UNREACHABLE',

@@ -5,7 +5,7 @@ import { createSigningKey, loadOrCreateSigningKey } from '../../core/auth/index.
 import { io } from '../../core/command/io.ts';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
-import { auditEntry, callGateways } from '../../core/gateway-client/index.ts';
+import { callGateways } from '../../core/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { COORDINATION } from '../../core/operations/coordination.ts';
@@ -18,13 +18,10 @@ import {
   enrolAuthor,
   revokeAuditAuthor,
 } from '../../gateway/cluster/audit-log/index.ts';
-import { openSite, responds, type Site, UNAVAILABLE } from '../clients/site.ts';
+import { openSite, PENDING_AUDIT_DIRECTORY, responds, type Site, UNAVAILABLE } from '../clients/site.ts';
 
 /** These restore the login of `operator`. On a node, they therefore log in with the site key instead. */
 const RECOVERY_ACTS: ReadonlySet<string> = new Set(['user.passwd', 'key.reset']);
-
-/** Holds one file for each operation that was carried out while the gateways had no quorum. */
-const PENDING_DIRECTORY = 'audit-pending';
 
 /** Writes the audit entry first, so that no action goes unrecorded, and a second entry if the action fails. */
 export async function audited<T>(site: Site, act: Act, operation: (entry: number) => Promise<T>): Promise<T> {
@@ -35,7 +32,11 @@ export async function audited<T>(site: Site, act: Act, operation: (entry: number
  * Audits an action that must work while the gateways are down, such as locking out a stolen device or draining a broker. The
  * entry then waits in the data folder for flushDeferredAudit.
  */
-export async function auditedOrDeferred<T>(data: string, act: Act, operation: () => Promise<T>): Promise<T> {
+export async function auditedOrDeferred<T>(
+  data: string,
+  act: Act,
+  operation: (entry?: number) => Promise<T>,
+): Promise<T> {
   // A mesh without gateways has no audit log.
   if (loadEndpoints(resolve(data)).gateways.length === 0) return operation();
   const siteKey = RECOVERY_ACTS.has(act.act) ? readSecrets(resolve(data))?.siteKey : undefined;
@@ -49,7 +50,7 @@ export async function auditedOrDeferred<T>(data: string, act: Act, operation: ()
     io().stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
     const result = await operation();
     const performedMs = Math.round(systemClock.wallMs());
-    const directory = join(site.dataDir, PENDING_DIRECTORY);
+    const directory = join(site.dataDir, PENDING_AUDIT_DIRECTORY);
     try {
       await makePrivateDirectory(directory);
       await writeProtectedFile(
@@ -77,7 +78,7 @@ async function assertAnyOnline({ target }: Site): Promise<void> {
 
 /** Appends the deferred entries, oldest first and at least once each. */
 export async function flushDeferredAudit(site: Site): Promise<void> {
-  const directory = join(site.dataDir, PENDING_DIRECTORY);
+  const directory = join(site.dataDir, PENDING_AUDIT_DIRECTORY);
   if (!existsSync(directory)) return;
   for (const name of (await readdir(directory)).filter((each) => each.endsWith('.json')).sort()) {
     await append(site, JSON.parse((await readProtectedFile(join(directory, name))).toString()));
@@ -104,7 +105,7 @@ async function auditFailureOf<T>(
   operation: (entry: number) => Promise<T>,
 ): Promise<T> {
   try {
-    return await auditEntry.run(sequence, operation, sequence);
+    return await operation(sequence);
   } catch (error) {
     const details = { sequence, code: codeOf(error), reason: messageOf(error) };
     // The user needs the original error, even if the audit write fails.

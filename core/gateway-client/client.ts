@@ -1,5 +1,4 @@
 import { LatticeError } from '../errors/index.ts';
-import { entryHeaders } from './audit-entry.ts';
 import { tryGateways } from './failover.ts';
 import type { Input, Operation, Output, PathParams } from './operation.ts';
 import { readResponse } from './responses.ts';
@@ -71,7 +70,7 @@ export async function send<Op extends Operation>(
   const response = await siteRequest(http, urlOf(op, call), {
     account,
     method: op.method,
-    headers: { ...entryHeaders(), ...call.headers },
+    headers: { ...call.headers },
     body,
     timeoutMs,
     signal,

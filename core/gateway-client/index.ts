@@ -1,4 +1,3 @@
-export { auditEntry, ENTRY_HEADER, entryHeaders } from './audit-entry.ts';
 export { type Call, callGateways, findAtGateways, openAtGateways, raceGateways, send } from './client.ts';
 export { neverSent, tryGateways } from './failover.ts';
 export { type Input, type Operation, type Output, operation, type PathParams } from './operation.ts';

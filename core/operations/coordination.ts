@@ -83,6 +83,7 @@ export const COORDINATION = {
   }),
   transfer: operation('POST /v1/coordination/members/transfer', 'Transfer leadership.', {
     ...ofMembers,
+    audit: 'gateway.transfer',
     body: z.strictObject({ name: z.string() }),
   }),
 };

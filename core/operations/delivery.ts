@@ -23,6 +23,9 @@ const letter = z.object({
 });
 export type DeadLetterView = z.output<typeof letter>;
 
+/** The request header with the number of the audit entry that the caller has written for the request, as `gap ack` does. */
+export const ENTRY_HEADER = 'lattice-entry';
+
 export const DELIVERY = {
   deadLetters: operation('GET /dead-letters', 'List invalid messages and records that stores rejected, oldest first.', {
     console: true,

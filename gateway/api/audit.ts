@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { ENTRY_HEADER } from '../../core/gateway-client/index.ts';
+import { ENTRY_HEADER } from '../../core/operations/delivery.ts';
 import type { Clock } from '../../core/time/index.ts';
 import {
   type Act,

@@ -52,7 +52,7 @@ it('audits a command that has only --gateway and a password', async () => {
   for (const change of [`add spare 127.0.0.1:${values.get('9883')} --learner`, 'remove spare']) {
     expect(await server.run(`gateway ${change} --gateway ${urlOf(8181)}`, { env })).toMatchObject({ code: 0 });
   }
-  expect(await laptop.output('audit list')).toMatch(/operator@\w{8} +gateway\.remove/);
+  expect(await laptop.output('audit list')).toMatch(/gateway\.remove +\{"by":"operator"/);
 });
 
 it('saves nothing after a failed login', async () => {

@@ -29,15 +29,7 @@ export const USERS_OF_PARTS: readonly string[] = [
 ];
 
 /** Still to be converted. */
-const PENDING = new Set([
-  'cli/clients/account-admin.ts',
-  'cli/clients/floating-address.ts',
-  'cli/commands/key/holders.ts',
-  'cli/commands/key/reset.ts',
-  'cli/commands/key/rotate.ts',
-  'cli/commands/node/nodes.ts',
-  'cli/commands/node/only-copies.ts',
-]);
+const PENDING = new Set(['cli/clients/account-admin.ts']);
 
 /** Whether the command line or the console imports the internals of a part. */
 export function reachesIntoPart({ from, to }: Import): boolean {

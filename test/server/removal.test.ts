@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { NodeView } from '../../server/messages.ts';
+import type { NodeView } from '../../core/operations/node-api.ts';
 import { checkRemoval } from '../../server/removal.ts';
 import { ROLES } from '../../server/roles.ts';
 

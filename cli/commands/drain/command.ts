@@ -17,7 +17,7 @@ Examples:
   $ lattice drain broker-1 --wait
   $ lattice drain broker-1 --undo`)
     .run(async (options, broker) => {
-      const { drain } = await import('./drain.ts');
+      const { drain } = await import('../../offline/drain/drain.ts');
       const act = { act: options.undo ? 'broker.undrain' : 'broker.drain', details: { broker } };
       const { auditedOrDeferred } = await import('../../offline/audit-log.ts');
       return auditedOrDeferred(options.data, act, () => drain({ ...options, broker }));

@@ -4,7 +4,7 @@ import { count, oneLine, table } from '../../../core/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import { acknowledgeStoreGap, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { DELIVERY } from '../../../core/operations/delivery.ts';
+import { DELIVERY, ENTRY_HEADER } from '../../../core/operations/delivery.ts';
 import type { DeliveryGap } from '../../../core/protocol/index.ts';
 import { printJson } from '../../clients/site.ts';
 import { acceptStoreDamage } from '../../clients/store-damage.ts';
@@ -61,10 +61,12 @@ export async function acknowledgeGaps(
     ...(acknowledged.includes(DAMAGE_GAP.id) && { damage: [...nodeDamage(dataDir), ...storeProblems] }),
     ...(reason === undefined ? {} : { reason }),
   };
-  await auditedOrDeferred(dataDir, { act: DELIVERY.acknowledgeGaps.audit, details }, async () => {
+  await auditedOrDeferred(dataDir, { act: DELIVERY.acknowledgeGaps.audit, details }, async (entry) => {
+    // The command also changes this node's files and the stores, so it writes one entry for all of that.
+    const headers = { [ENTRY_HEADER]: String(entry ?? '') };
     const endpoints = loadEndpoints(dataDir);
     for (const at of endpoints.gateways.filter(({ id }) => mesh.gateways.some((up) => up.id === id))) {
-      await callGateways(endpoints, DELIVERY.acknowledgeGaps, { at, body: { ids: all ? 'all' : ids } });
+      await callGateways(endpoints, DELIVERY.acknowledgeGaps, { at, headers, body: { ids: all ? 'all' : ids } });
     }
     const isStoreDamage = acknowledged.includes(DAMAGE_GAP.id) && storeProblems.length > 0;
     if (isStoreDamage) await acceptStoreDamage(endpoints);

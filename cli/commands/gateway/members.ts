@@ -7,7 +7,6 @@ import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { delay } from '../../../core/time/index.ts';
 import { DEPS, openSite, printJson, type Site, type SiteOptions } from '../../clients/site.ts';
-import { audited } from '../../offline/audit-log.ts';
 import { bestConsensusStatus, consensusText } from '../../views/cluster-table.ts';
 
 /** Allows for a full snapshot transfer to a learner, and an election. */
@@ -63,8 +62,7 @@ async function leadersView(site: Site): Promise<ConsensusStatus> {
 export async function addMember(options: NamedOptions & { address: string; learner: boolean }): Promise<number> {
   const { name, address, learner } = options;
   const change: MemberChange = { change: 'add', name, address, role: 'learner' };
-  const details = { name, address, role: learner ? 'learner' : 'voter' };
-  await changeMembers(options, { act: 'gateway.add', details, isTold: learner }, ({ members }) => {
+  await changeMembers(options, learner, ({ members }) => {
     const taken = members.find((member) => member.name === name || member.address === address);
     if (taken === undefined) return change;
     const reason = `${taken.name} is already a member at ${taken.address}. To change its address, remove it first.`;
@@ -77,7 +75,7 @@ export async function addMember(options: NamedOptions & { address: string; learn
 
 export async function promoteMember(options: NamedOptions): Promise<number> {
   const { name } = options;
-  return changeMembers(options, { act: 'gateway.promote', details: { name } }, ({ members }) => {
+  return changeMembers(options, true, ({ members }) => {
     const member = members.find((each) => each.name === name);
     if (member?.role !== 'learner' || member.address === undefined) {
       const what = member === undefined ? 'not a cluster member' : `already a ${member.role}`;
@@ -108,15 +106,13 @@ async function caughtUp(site: Site, { name, address }: { name: string; address: 
 
 export async function removeMember(options: NamedOptions): Promise<number> {
   const { name } = options;
-  return changeMembers(options, { act: 'gateway.remove', details: { name } }, () => ({ change: 'remove', name }));
+  return changeMembers(options, true, () => ({ change: 'remove', name }));
 }
 
 /** Resolves when the named gateway is the leader. */
 export async function transferLead({ name, ...options }: NamedOptions): Promise<number> {
   const site = openSite(options);
-  await audited(site, { act: 'gateway.transfer', details: { name } }, () =>
-    site.caller.call(COORDINATION.transfer, { body: { name } }, { timeoutMs: CHANGE_TIMEOUT_MS }),
-  );
+  await site.caller.call(COORDINATION.transfer, { body: { name } }, { timeoutMs: CHANGE_TIMEOUT_MS });
   if (options.json) printJson({ leader: name });
   else io().stdout.write(`${name} is the leader.\n`);
   return EXIT.ok;
@@ -124,15 +120,17 @@ export async function transferLead({ name, ...options }: NamedOptions): Promise<
 
 async function changeMembers(
   options: SiteOptions,
-  { act, details, isTold = true }: { act: string; details: Record<string, string>; isTold?: boolean },
+  prints: boolean,
   changeOf: (before: ConsensusStatus) => MemberChange,
 ): Promise<number> {
   const site = openSite(options);
   const change = changeOf(await leadersView(site));
-  const { members } = await audited(site, { act, details }, () =>
-    site.caller.call(COORDINATION.members, { body: { changes: [change] } }, { timeoutMs: CHANGE_TIMEOUT_MS }),
+  const { members } = await site.caller.call(
+    COORDINATION.members,
+    { body: { changes: [change] } },
+    { timeoutMs: CHANGE_TIMEOUT_MS },
   );
-  if (!isTold) return EXIT.ok;
+  if (!prints) return EXIT.ok;
   if (options.json) printJson({ members });
   else io().stdout.write(`The members are ${members.map(({ name, role }) => `${name} (${role})`).join(', ')}.\n`);
   return EXIT.ok;

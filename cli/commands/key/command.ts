@@ -38,7 +38,7 @@ Examples:
   $ lattice key reset --dry-run
   $ lattice key reset
   $ lattice key reset --grace 0 --yes --json`)
-    .run(async (options) => (await import('./reset.ts')).resetKeys(options));
+    .run(async (options) => (await import('../../offline/keys/reset.ts')).resetKeys(options));
   meshOptions(key.command('status'))
     .description('show the grace period, and the nodes and devices that are still on an old key')
     .details('\nExamples:\n  $ lattice key status\n  $ lattice key status --json')
@@ -55,7 +55,7 @@ Run it on a node. The CA stays, so Pis, browsers and other clients that trust th
 
 Example:
   $ lattice key rotate-server`)
-    .run(async (options) => (await import('./rotate-server.ts')).rotateServerKey(options));
+    .run(async (options) => (await import('../../offline/keys/rotate-server.ts')).rotateServerKey(options));
   key
     .command('derive <name>')
     .description('print the `credentials` of a hand-written console or store, as one line of JSON')

@@ -2,55 +2,39 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { EXIT } from '../../../core/errors/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints, type MeshKeys, rotatedKeys, updateKeys, withoutGrace } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
-import { summarizeKeys } from '../../../gateway/admin/key-status.ts';
-import { isContext } from '../../clients/contexts.ts';
-import { printJson } from '../../clients/site.ts';
-import { auditedOrDeferred } from '../../offline/audit-log.ts';
-import { awaitHolders, keyHolders } from './holders.ts';
+import { awaitHolders, keyHolders } from '../../clients/key-holders.ts';
+import { type MeshOptions, printJson } from '../../clients/site.ts';
 import { summaryLines } from './status.ts';
-
-interface Options {
-  data: string;
-  json: boolean;
-}
 
 const HUB_NOTE =
   'Links between sites and their hub keep working, and still rely on the old key. After a theft, renew each: lattice hub invite NAME --replace';
 const SHEET_NOTE = 'The recovery key of backups has changed. Print the new one: lattice backups --sheet';
 const BACKUP_NOTE = 'Backups to the remote are paused. To continue them: lattice backups --new-key';
 
-export function rotateKey(options: Options & { grace: number }): Promise<number> {
-  const graceMs = options.grace;
-  return changeKeys(options, ADMIN.rotateKey, { graceMs }, (keys) => rotatedKeys(keys, clock.wallMs(), graceMs));
+export function rotateKey(options: MeshOptions & { grace: number }): Promise<number> {
+  return changeKeys(options, ADMIN.rotateKey, { graceMs: options.grace });
 }
 
-export function endGrace(options: Options): Promise<number> {
-  return changeKeys(options, ADMIN.endGrace, {}, withoutGrace);
+export function endGrace(options: MeshOptions): Promise<number> {
+  return changeKeys(options, ADMIN.endGrace);
 }
 
 /** Exit code 1 if a node that was online has not applied the change in time. */
 async function changeKeys(
-  { data, json }: Options,
+  { data, json }: MeshOptions,
   op: typeof ADMIN.rotateKey | typeof ADMIN.endGrace,
-  details: Record<string, number>,
-  change: (keys: MeshKeys) => MeshKeys,
+  body?: { graceMs: number },
 ): Promise<number> {
-  const dataDir = resolve(data);
-  const endpoints = loadEndpoints(dataDir);
+  const endpoints = loadEndpoints(resolve(data));
   const online = (await keyHolders(endpoints)).filter(({ keyState }) => keyState !== undefined);
   const status = await callGateways(endpoints, GATEWAY.status).catch(() => undefined);
   const backups =
     status && op === ADMIN.rotateKey ? await callGateways(endpoints, BACKUPS.get).catch(() => undefined) : undefined;
-  const summary = await auditedOrDeferred(data, { act: op.audit, details }, async () =>
-    isContext(dataDir)
-      ? callGateways(endpoints, op, { body: details as { graceMs: number } })
-      : summarizeKeys(await updateKeys(dataDir, change), clock.wallMs()),
-  );
+  const summary = await callGateways(endpoints, op, body && { body });
   const { pending: names, isLate } = await awaitHolders(endpoints, online, summary.keyState);
   if (json) printJson({ ...summary, pending: names });
   else {

@@ -3,7 +3,7 @@ import { callGateways } from '../../../core/gateway-client/index.ts';
 import { ADMIN, type KeySummary } from '../../../core/operations/admin.ts';
 import { AccountAdmin, type AccountOptions } from '../../clients/account-admin.ts';
 import { allDevices } from '../../clients/device-view.ts';
-import { keyHolders } from './holders.ts';
+import { keyHolders } from '../../clients/key-holders.ts';
 
 interface OldDevice {
   device: string;

@@ -2,18 +2,12 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/command/io.ts';
 import { oneLine, table } from '../../../core/command/output.ts';
 import { printWarning } from '../../../core/data-files/index.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { EXIT, LatticeError } from '../../../core/errors/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { hostOf } from '../../../core/net/index.ts';
-import { askNodes } from '../../../server/client.ts';
-import { nodeListSchema, removeResponseSchema, tokenResponseSchema } from '../../../server/messages.ts';
-import { unreachableFinding } from '../../../server/one-way-peers.ts';
-import { refuse } from '../../../server/refuse.ts';
-import { upgradeFindings } from '../../../server/site-network.ts';
-import { decodeToken, isLocalToken } from '../../../server/tokens.ts';
+import { askNodes } from '../../../core/local-mesh/node-client.ts';
+import { nodeListSchema, removeResponseSchema, tokenResponseSchema } from '../../../core/operations/node-api.ts';
 import { holderWarning, isHeldOnce } from '../../clients/floating-address.ts';
 import { printJson } from '../../clients/site.ts';
-import { auditedOrDeferred } from '../../offline/audit-log.ts';
 
 interface Options {
   data: string;
@@ -22,15 +16,16 @@ interface Options {
 
 /** Standard output has the token alone, for `$(lattice token create)`. */
 export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: number }): Promise<number> {
-  const created = await auditedOrDeferred(data, { act: 'token.create', details: { ttlMs } }, () =>
-    askNodes(gatewayNodes(data), '/v1/tokens', { body: { ttlMs }, schema: tokenResponseSchema }),
-  );
+  const { isLocal, ...created } = await askNodes(gatewayNodes(data), '/v1/tokens', {
+    body: { ttlMs },
+    schema: tokenResponseSchema,
+  });
   if (json) printJson(created);
   else {
     io().stdout.write(`${created.token}\n`);
     io().stderr.write(`\nValid once, until ${created.expiresAt}. On the new machine: lattice serve --join TOKEN\n`);
   }
-  if (isLocalToken(decodeToken(created.token))) {
+  if (isLocal) {
     io().stderr.write(
       'This node listens on loopback. For other machines, restart it with --listen 0.0.0.0 and create another token.\n',
     );
@@ -39,7 +34,9 @@ export async function createToken({ data, json, ttl: ttlMs }: Options & { ttl: n
 }
 
 export async function listNodes({ data, json }: Options): Promise<number> {
-  const { nodes, floatingAddress } = await askNodes(gatewayNodes(data), '/v1/nodes', { schema: nodeListSchema });
+  const { nodes, floatingAddress, warnings } = await askNodes(gatewayNodes(data), '/v1/nodes', {
+    schema: nodeListSchema,
+  });
   const rows = nodes.map(
     ({ name, hostname, address, online, raft = '–', history = '–', mismatch, version = mismatch ?? '–', roles }) => [
       name,
@@ -55,15 +52,13 @@ export async function listNodes({ data, json }: Options): Promise<number> {
   if (new Set(nodes.flatMap(({ settingsHash }) => settingsHash ?? [])).size > 1) {
     io().stderr.write('The nodes run with different settings.yaml files, so they may treat a device differently.\n');
   }
-  for (const { name, address, unreachableFrom: from } of nodes)
-    if (from) io().stderr.write(`${unreachableFinding(name, hostOf(`https://${address}`), from).reason}\n`);
   const holders = nodes.filter(({ holdsFloatingAddress }) => holdsFloatingAddress).map(({ name }) => name);
   if (json) printJson({ nodes, floatingAddress });
   else
     io().stdout.write(
       `${table(['NODE', 'HOSTNAME', 'ADDRESS', 'STATE', 'RAFT', 'HISTORY', 'VERSION', 'ROLES'], rows)}\n`,
     );
-  for (const { reason } of upgradeFindings('The node that responded', nodes)) io().stderr.write(`${reason}\n`);
+  for (const warning of warnings) io().stderr.write(`${warning}\n`);
   if (floatingAddress !== undefined && !isHeldOnce(nodes))
     io().stderr.write(`${holderWarning(floatingAddress, holders)}\n`);
   else if (holders[0] && !json) io().stdout.write(`\nThe floating address ${floatingAddress} is on ${holders[0]}.\n`);
@@ -76,10 +71,16 @@ export async function removeNodes({
   names,
   force,
 }: Options & { names: string[]; force: boolean }): Promise<number> {
-  const { warnOfOnlyCopies } = await import('./only-copies.ts');
+  const { warnOfOnlyCopies } = await import('../../offline/drain/only-copies.ts');
   if ((await warnOfOnlyCopies(data, names)) && !force)
-    refuse('Nothing was removed. Run the node until `lattice status` succeeds, or add --force.');
-  const { nodes, risks } = await requestRemoval(data, names, force);
+    throw new LatticeError(
+      'REFUSED_FOR_SAFETY',
+      'Nothing was removed. Run the node until `lattice status` succeeds, or add --force.',
+    );
+  const { nodes, risks } = await askNodes(gatewayNodes(data, names), '/v1/nodes/remove', {
+    body: { names, force },
+    schema: removeResponseSchema,
+  });
   for (const risk of risks) printWarning(risk);
   if (json) printJson({ removed: names, nodes });
   else {
@@ -87,12 +88,6 @@ export async function removeNodes({
 Readings that only a removed broker may have had are a gap: see \`lattice gap list\`, then run \`lattice gap ack --all\`.\n`);
   }
   return EXIT.ok;
-}
-
-function requestRemoval(data: string, names: string[], force: boolean) {
-  return auditedOrDeferred(data, { act: 'node.remove', details: { names, force } }, () =>
-    askNodes(gatewayNodes(data, names), '/v1/nodes/remove', { body: { names, force }, schema: removeResponseSchema }),
-  );
 }
 
 /** The endpoints with only the nodes that run a gateway (they know the Raft state), with those in `last` at the end. */

@@ -1,5 +1,8 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { messageOf } from '../../../core/errors/index.ts';
 import { coordinatorIn, siteEngines } from '../../../core/local-mesh/index.ts';
+import { nodeRequest } from '../../../core/local-mesh/node-client.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import { pinnedTo } from '../../../core/net/links/index.ts';
 import type { Invitation, NodeAdmin, NodeList, Removal } from '../../../core/operations/nodes.ts';
@@ -7,12 +10,12 @@ import type { OpenToken, Revocable } from '../../../core/operations/tokens.ts';
 import { HOUR_MS } from '../../../core/time/index.ts';
 import type { Admission } from '../../../server/admission.ts';
 import type { Audited } from '../../../server/api.ts';
-import { nodeRequest } from '../../../server/client.ts';
 import { openTokensSchema } from '../../../server/messages.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { checkRemoval } from '../../../server/removal.ts';
 import { activeNodes, apiAddress, type NodeRecord, nodeName } from '../../../server/roster.ts';
 import type { SiteNode } from '../../../server/site-node.ts';
+import { openSite, PENDING_AUDIT_DIRECTORY } from '../../clients/site.ts';
 
 /** Join tokens and `lattice node remove`, for the gateway's API. It forces only the risks that the user accepted. */
 export class ConsoleNodes implements NodeAdmin {
@@ -31,7 +34,7 @@ export class ConsoleNodes implements NodeAdmin {
   async list(): Promise<NodeList> {
     const { own, setup } = this.#node;
     const nodes = await this.#node.list();
-    void this.#flushAudit();
+    void this.flushAudit();
     const hasFloatingAddress = setup.state.floating?.address !== undefined;
     return { nodes, own: nodeName(own), isLoopback: isLoopback(own.host), hasFloatingAddress };
   }
@@ -83,7 +86,7 @@ export class ConsoleNodes implements NodeAdmin {
     let risks = await this.#risksOf(names);
     const isAccepted = (): boolean => risks.every((risk) => accepted.includes(risk));
     if (isAccepted()) {
-      const { warnOfOnlyCopies } = await import('../node/only-copies.ts');
+      const { warnOfOnlyCopies } = await import('../../offline/drain/only-copies.ts');
       const damage = `The other nodes have damaged files, so ${names.join(', ')} may hold the only copy of some readings.`;
       // Reading the stores can take minutes, in which a node may come back or fail.
       risks = [...((await warnOfOnlyCopies(dataDir, names)) ? [damage] : []), ...(await this.#risksOf(names))];
@@ -92,7 +95,7 @@ export class ConsoleNodes implements NodeAdmin {
     const force = risks.length > 0;
     const act = { act: 'node.remove', details: { names, force, ...actor } };
     await this.#audited(act, () => this.#admission.remove(names, force));
-    void this.#flushAudit();
+    void this.flushAudit();
     return { names, state: 'removed' };
   }
 
@@ -104,13 +107,12 @@ export class ConsoleNodes implements NodeAdmin {
     return checkRemoval(nodes, names, true, coordinatorIn(siteEngines(this.#node.setup.settings)) !== undefined);
   }
 
-  /** Deferred audit entries otherwise wait for the next command on this machine, which a browser's user never runs. */
-  async #flushAudit(): Promise<void> {
-    if (this.#isFlushing) return;
+  /** Appends the audit entries that commands on this machine deferred, since few commands write entries themselves. */
+  async flushAudit(): Promise<void> {
+    if (this.#isFlushing || !existsSync(join(this.#node.setup.dataDir, PENDING_AUDIT_DIRECTORY))) return;
     this.#isFlushing = true;
     try {
       const { flushDeferredAudit } = await import('../../offline/audit-log.ts');
-      const { openSite } = await import('../../clients/site.ts');
       await flushDeferredAudit(openSite({ data: this.#node.setup.dataDir, json: false }));
     } catch (error) {
       this.#node.log.info({ reason: messageOf(error) }, 'audit entries are still deferred');

@@ -5,7 +5,7 @@ import { io } from '../../../core/command/io.ts';
 import { printResult } from '../../../core/command/output.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { diskFailureOf } from '../../../core/files/index.ts';
-import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { systemClock as clock, delay, MINUTE_MS, repeat } from '../../../core/time/index.ts';
 import { runningTrial } from '../../../core/trial/index.ts';
 import { type Audited, startNodeApi } from '../../../server/api.ts';
 import { nodeFile } from '../../../server/folder.ts';
@@ -103,7 +103,9 @@ async function runNode(
   const audited: Audited = async (act, action) =>
     (await import('../../offline/audit-log.ts')).auditedOrDeferred(dataDir, act, action);
   const api = await startNodeApi(node, audited);
-  node.parts.services = { restorer, nodeAdmin: new ConsoleNodes(node, api.admission, audited) };
+  const nodeAdmin = new ConsoleNodes(node, api.admission, audited);
+  node.parts.services = { restorer, nodeAdmin };
+  const flushing = repeat(clock, MINUTE_MS, () => nodeAdmin.flushAudit());
   const stopped = new AbortController();
   try {
     if (isJoining && !options.json) io().stdout.write(`Joined as ${nodeName(node.own)}. Copying the site's data …\n`);
@@ -133,6 +135,7 @@ async function runNode(
     if (failure !== undefined) throw failure;
   } finally {
     stopped.abort();
+    flushing.cancel();
     const deadline = clock.setTimer(STOP_TIMEOUT_MS, () => process.exit(EXIT.failed));
     await Promise.all([api.stop(), node.stop()]);
     deadline.cancel();

@@ -1,11 +1,12 @@
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { LatticeError } from '../../../core/errors/index.ts';
+import type { Output } from '../../../core/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
-import { type Act, auditedTransaction, auditLogLines, checkedAppend } from '../../cluster/audit-log/index.ts';
-import { type AuditParts, actorOf, auditLogOf, callersEntry } from '../audit.ts';
+import { type Act, auditLogLines, checkedAppend } from '../../cluster/audit-log/index.ts';
+import { type AuditParts, auditedRequest } from '../audit.ts';
 import { requireOperator, router } from '../router.ts';
 import { callOptions, changeOptions, rangeOf } from './requests.ts';
 import { checkNotReserved, visibleTo } from './reserved.ts';
@@ -32,12 +33,6 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
     scope.addHook('onRequest', async (request) => void (request.method === 'GET' || requireOperator(request)));
     const { coordinator } = agreement;
     const optionsOf = ({ headers }: FastifyRequest) => changeOptions(coordinator, headers);
-    /** Writes an audit log entry for a membership change, unless the caller has. */
-    const audit = async (request: FastifyRequest, name: string, details: Act['details']): Promise<void> => {
-      const [log, entry] = [auditLogOf(api), await callersEntry(api, request)];
-      if (entry?.act.startsWith('gateway.') && entry.details['name'] === name) return;
-      await auditedTransaction(log, { act: COORDINATION.members.audit, details: { ...details, ...actorOf(request) } });
-    };
 
     route(SITE.consensus, async () => {
       const history = coordinator.status({ timeoutMs: 1_000 }).catch(() => undefined);
@@ -83,12 +78,23 @@ export function coordinationRoutes(api: CoordinationApi): FastifyPluginAsync {
       coordinator.transaction(checkedAppend(body), await optionsOf(request)),
     );
     route(COORDINATION.members, async ({ body: { changes } }, request) => {
-      await audit(request, changes.length === 1 ? (changes[0]?.name ?? '') : '', { changes });
-      return { members: await agreement.changeMembers(changes, callOptions(request.headers).timeoutMs) };
+      const { act, details } = actOf(changes, (await agreement.status()).members);
+      const change = () => agreement.changeMembers(changes, callOptions(request.headers).timeoutMs);
+      return { members: await auditedRequest(api, request, details, change, act) };
     });
-    route(COORDINATION.transfer, async ({ body: { name } }, request) => {
-      await audit(request, name, { lead: name });
-      await agreement.transferTo(name, callOptions(request.headers).timeoutMs);
+    route(COORDINATION.transfer, ({ body: { name } }, request) => {
+      const transfer = () => agreement.transferTo(name, callOptions(request.headers).timeoutMs);
+      return auditedRequest(api, request, { name }, transfer);
     });
   };
+}
+
+/** A single change has an event of its own. */
+function actOf(changes: Output<typeof COORDINATION.members, 'body'>['changes'], members: { name: string }[]): Act {
+  const [only, other] = changes;
+  if (only === undefined || other) return { act: COORDINATION.members.audit, details: { changes } };
+  const { change, ...details } = only;
+  const isMember = members.some(({ name }) => name === only.name);
+  const isPromotion = only.change === 'add' && only.role === 'voter' && isMember;
+  return { act: isPromotion ? 'gateway.promote' : `gateway.${change}`, details };
 }

@@ -258,7 +258,7 @@ POST /v1/coordination/leases/:id/keepalive operator
 DELETE /v1/coordination/leases/:id operator
 POST /v1/coordination/ledger operator
 POST /v1/coordination/members operator gateway.members
-POST /v1/coordination/members/transfer operator gateway.members
+POST /v1/coordination/members/transfer operator gateway.transfer
 GET /v1/admin/keys reader
 GET /v1/admin/key admin
 POST /v1/admin/key/rotate admin key.rotate

@@ -1,12 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader, createSigningKey } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/time/index.ts';
-import {
-  type AuditAuthor,
-  auditedTransaction,
-  auditLogLines,
-  enrolAuthor,
-} from '../../../gateway/cluster/audit-log/index.ts';
+import { type AuditAuthor, auditLogLines, enrolAuthor } from '../../../gateway/cluster/audit-log/index.ts';
 import { HttpSite, OPERATOR, SITE_KEY } from '../cluster/coordination/http-cluster.ts';
 
 let site: HttpSite;
@@ -21,13 +16,12 @@ beforeAll(async () => {
 });
 afterAll(() => site?.stop());
 
-async function transfer(name: string, headers: Record<string, string> = {}): Promise<number> {
+async function transfer(name: string): Promise<number> {
   const response = await fetch(`${site.url('gateway-1')}/v1/coordination/members/transfer`, {
     method: 'POST',
     headers: {
       authorization: basicAuthHeader(OPERATOR.username, OPERATOR.password),
       'content-type': 'application/json',
-      ...headers,
     },
     body: JSON.stringify({ name }),
   });
@@ -43,21 +37,7 @@ async function acts(): Promise<unknown[]> {
   return entries;
 }
 
-it('the gateway audits an API operation unless the caller already has', async () => {
+it('names the caller of a change of leader in the audit log', async () => {
   expect(await transfer('gateway-2')).toBe(200);
-  const byGateway = ['gateway-1', 'gateway.members', { lead: 'gateway-2', by: OPERATOR.username }];
-  expect(await acts()).toEqual([byGateway]);
-  const author = { name: OPERATOR.username, key: createSigningKey() };
-  await enrolAuthor({ group: site.raft.member('gateway-1').coordinator, clock: systemClock }, SITE_KEY, author);
-  const act = { act: 'gateway.transfer', details: { name: 'gateway-3' } };
-  const own = await auditedTransaction(
-    { group: site.raft.member('gateway-1').coordinator, clock: systemClock, author },
-    act,
-  );
-  const entry = own.succeeded ? String(own.entry.sequence) : '';
-  expect(await transfer('gateway-3', { 'lattice-entry': entry })).toBe(200);
-  expect(await acts()).toEqual([byGateway, [OPERATOR.username, 'gateway.transfer', { name: 'gateway-3' }]]);
-  // The header names the audit entry of a different operation, so the gateway must write an entry of its own.
-  expect(await transfer('gateway-2', { 'lattice-entry': entry })).toBe(200);
-  expect(await acts()).toHaveLength(3);
+  expect(await acts()).toEqual([['gateway-1', 'gateway.transfer', { name: 'gateway-2', by: OPERATOR.username }]]);
 });

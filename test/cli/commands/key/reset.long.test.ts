@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Exposure } from '../../../../cli/commands/key/exposure.ts';
+import type { Exposure } from '../../../../cli/offline/keys/exposure.ts';
 import * as auth from '../../../../core/auth/index.ts';
 import { loadOrCreateSigningKey } from '../../../../core/auth/index.ts';
 import { gatewayRequest } from '../../../../core/gateway-client/index.ts';

@@ -5,7 +5,7 @@ import { updateKeys } from '../../../core/local-mesh/index.ts';
 import { keyPinOf } from '../../../core/net/links/index.ts';
 import { generateKeys, generateRsaKey } from '../../../core/tls/index.ts';
 import { confirm } from '../../clients/edits.ts';
-import { auditedOrDeferred } from '../../offline/audit-log.ts';
+import { auditedOrDeferred } from '../audit-log.ts';
 
 const WARNING = `Warning: a device that pins the server's key, such as Tasmota with SetOption132 1, cannot reconnect until it has the new one.
 Unused lines for adding a Pi stop working.

@@ -8,8 +8,8 @@ import { readStoreDamage } from '../../../core/store-client/index.ts';
 import { systemClock as clock, HOUR_MS, MINUTE_MS } from '../../../core/time/index.ts';
 import { repair, repairPairs, type StorePair, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { STORE_COPIES } from '../../../server/plan.ts';
+import { awaitJob } from '../../clients/jobs.ts';
 import { eachStore } from '../../clients/store-damage.ts';
-import { awaitJob } from '../jobs/jobs.ts';
 
 const TIMEOUT_MS = 5_000;
 /** Newer points may still be on their way to a store. */

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import type { AccountEditor } from '../../../core/accounts/index.ts';
 import { generatePassword, hashPassword, keyIdOf } from '../../../core/auth/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { duration, oneLine, printResult } from '../../../core/command/output.ts';
@@ -7,13 +8,14 @@ import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import * as mesh from '../../../core/local-mesh/index.ts';
 import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { adminAccount } from '../../../gateway/admin/accounts.ts';
+import { publishBuiltInUsers } from '../../../gateway/admin/built-in-users.ts';
 import { hasUntrackedGrants } from '../../../migrations/accounts.ts';
 import { parseGrace } from '../../arguments/duration.ts';
-import { AccountAdmin } from '../../clients/account-admin.ts';
 import { confirm, type EditOptions } from '../../clients/edits.ts';
-import { auditedOrDeferred } from '../../offline/audit-log.ts';
+import { awaitHolders, keyHolders } from '../../clients/key-holders.ts';
+import { editAccounts } from '../accounts/brokers.ts';
+import { auditedOrDeferred } from '../audit-log.ts';
 import { type Exposure, exposuresOf } from './exposure.ts';
-import { awaitHolders, keyHolders } from './holders.ts';
 
 /*
  * The old site key and the old password of `operator` can each fetch the other's replacement, so neither can go first. One write of
@@ -33,7 +35,7 @@ export async function resetKeys({ data, json, yes, dryRun, grace }: EditOptions 
   const graceMs = grace ?? (dryRun ? 0 : await askGrace(yes));
   // Logs in with the site key, because an intruder may have changed the password of `operator`.
   const endpoints = { ...mesh.loadEndpoints(dataDir), ...adminAccount(old.siteKey) };
-  const survey = () => AccountAdmin.use(data, (admin) => exposuresOf(admin, endpoints, graceMs > 0));
+  const survey = () => editAccounts(data, (admin) => exposuresOf(admin, endpoints, graceMs > 0));
   // After an interrupted run, the nodes may not have restarted with its key yet.
   if (Math.abs(clock.wallMs() - (old.previousSiteKeys?.[0]?.replacedMs ?? 0)) < RESTART_MS) {
     await onceRestarted(survey);
@@ -50,7 +52,10 @@ export async function resetKeys({ data, json, yes, dryRun, grace }: EditOptions 
   await confirm("Replace the site's secrets?", yes);
 
   const secrets = await auditedOrDeferred(data, { act: 'key.reset', details: { graceMs } }, async () => {
-    const users = await AccountAdmin.use(data, (admin) => newUsers(admin, dataDir));
+    const users = await editAccounts(data, (admin) => newUsers(admin, dataDir), {
+      groups: ['users'],
+      names: mesh.BUILT_IN_USERS,
+    });
     return mesh.updateKeys(dataDir, (keys) => mesh.rotatedKeys(keys, clock.wallMs(), graceMs), users);
   });
   io().stderr.write('Saved the new secrets. Waiting up to 2 minutes for the nodes to restart.\n');
@@ -114,7 +119,7 @@ function whatStops(graceMs: number, exposed: readonly Exposure[], hasReader: boo
 }
 
 /** New passwords, dated after every earlier one. */
-async function newUsers(admin: AccountAdmin, dataDir: string): Promise<mesh.BuiltInUsers> {
+async function newUsers(admin: AccountEditor, dataDir: string): Promise<mesh.BuiltInUsers> {
   const { directory } = admin;
   const saved = mesh.readSecrets(dataDir);
   const renewed = async (username: 'operator' | 'reader') => {
@@ -144,9 +149,13 @@ async function finish(
   dataDir: string,
   hasGrace: boolean,
 ): Promise<Exposure[]> {
-  await AccountAdmin.use(dataDir, (admin) => admin.publishPasswords(secrets));
+  await editAccounts(
+    dataDir,
+    ({ site }, clients) => publishBuiltInUsers(clients, { site, siteKey: secrets.siteKey }, secrets),
+    {},
+  );
   await mesh.saveEndpoints(dataDir, { ...mesh.loadEndpoints(dataDir), ...mesh.credentialsOf(secrets) });
-  return AccountAdmin.use(dataDir, async (admin) => {
+  return editAccounts(dataDir, async (admin) => {
     const exposed = await exposuresOf(admin, endpoints, hasGrace);
     const present = [...mesh.accountsOf(mesh.readSecrets(dataDir) ?? secrets), ...admin.directory.users.values()];
     for (const { username, passwordHash } of mesh.accountsOf(secrets))

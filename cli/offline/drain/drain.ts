@@ -9,8 +9,8 @@ import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts
 import { type BrokerCommand, type BrokerReply, brokerReplySchema, meshTopic } from '../../../core/protocol/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
 import { connectionLost, connectToBroker, subscribe } from '../../clients/mqtt.ts';
-import { brokerHealth } from '../../offline/status/status.ts';
-import { warnOfOnlyCopies } from '../node/only-copies.ts';
+import { brokerHealth } from '../status/status.ts';
+import { warnOfOnlyCopies } from './only-copies.ts';
 
 export interface DrainOptions {
   data: string;

@@ -1,14 +1,13 @@
 import type { RequestOptions } from 'node:https';
 import { z } from 'zod';
-import { basicAuthHeader } from '../core/auth/index.ts';
-import { tryParseJson } from '../core/bytes/index.ts';
-import { duration, oneLine } from '../core/command/output.ts';
-import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../core/errors/index.ts';
-import { entryHeaders } from '../core/gateway-client/index.ts';
-import type { Endpoints } from '../core/local-mesh/index.ts';
-import { httpRequest } from '../core/net/http/request.ts';
-import { pinnedTo } from '../core/net/links/index.ts';
-import { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn } from '../core/protocol/versions.ts';
+import { basicAuthHeader } from '../auth/index.ts';
+import { tryParseJson } from '../bytes/index.ts';
+import { duration, oneLine } from '../command/output.ts';
+import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../errors/index.ts';
+import { httpRequest } from '../net/http/request.ts';
+import { pinnedTo } from '../net/links/index.ts';
+import { PROTOCOL_HEADER, PROTOCOL_VERSION, protocolIn } from '../protocol/versions.ts';
+import type { Endpoints } from './endpoints.ts';
 
 const RESPONSE_BYTES_MAX = 1024 * 1024;
 const errorSchema = z.object({ code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]), detail: z.string().optional() });
@@ -66,7 +65,7 @@ export async function askNodes<T>(endpoints: Endpoints, path: string, options: N
   if (nodes === undefined || ca === undefined) {
     throw new LatticeError('USAGE', 'This mesh has no nodes, because it was not started with `lattice serve`.');
   }
-  const headers = { authorization: basicAuthHeader(username, password), ...entryHeaders() };
+  const headers = { authorization: basicAuthHeader(username, password) };
   const errors: unknown[] = [];
   for (const { url, keyPin } of nodes) {
     const trust = { ca, ...pinnedTo(keyPin) };

@@ -1,9 +1,9 @@
+import type { AccountEditor } from '../../../core/accounts/index.ts';
 import { callGateways } from '../../../core/gateway-client/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
-import type { AccountAdmin } from '../../clients/account-admin.ts';
-import { keyHolders } from './holders.ts';
+import { keyHolders } from '../../clients/key-holders.ts';
 
 /** Access that `key reset` cannot take away. `names` is empty if the site has no list of them. */
 export interface Exposure {
@@ -63,7 +63,7 @@ const EXPOSURES = {
 
 /** Lists what stays exposed on this site. `endpoints` needs a working login. Throws UNREACHABLE if no gateway responds. */
 export async function exposuresOf(
-  { directory }: AccountAdmin,
+  { directory }: AccountEditor,
   endpoints: Endpoints,
   hasGrace: boolean,
 ): Promise<Exposure[]> {
