@@ -1,4 +1,5 @@
-import { resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { apiUrls, loadEndpoints } from '../../core/local-mesh/index.ts';
@@ -6,10 +7,13 @@ import { hostOf, isLoopback, tlsUrl, withHost } from '../../core/net/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { ENROLMENT } from '../../core/operations/enrolment.ts';
 import { TOKENS } from '../../core/operations/tokens.ts';
+import { USERS } from '../../core/operations/users.ts';
 import { type DeviceLabel, deviceLabelSchema } from '../../core/protocol/index.ts';
 import { DAY_MS } from '../../core/time/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { namesOf } from '../../firmware-shim/flash/settings.ts';
+import { isContext } from '../clients/contexts.ts';
+import { ownNameIn, renamedDevices } from '../clients/device-names.ts';
 import { callSite } from '../clients/gateway-api.ts';
 
 type Options = FlashOptions & DeviceLabel & { fleet?: string; maxDevices?: number; ttl?: number };
@@ -64,4 +68,21 @@ async function flashFleet(
     io().stderr.write(`${limits}; see \`lattice device waiting\`. To end that: lattice token revoke ${issued.id}\n`);
   }
   return exitCode;
+}
+
+/** Throws ACCOUNT_EXISTS if a user has one of the names, or a renamed device does. A device of that name may exist. */
+export async function assertDeviceNames(data: string, names: readonly string[]): Promise<void> {
+  if (!existsSync(join(data, 'mesh.json'))) return;
+  const users = isContext(data)
+    ? (await callSite({ data }, USERS.list, { query: { invited: 'false' } })).map(({ username }) => username)
+    : await (await import('../offline/accounts/brokers.ts')).usersAmong(data, names);
+  const renamed = await renamedDevices(loadEndpoints(resolve(data)));
+  for (const name of names) {
+    const own = ownNameIn(renamed, name);
+    const holder = users.includes(name) ? `There is a user named ${name}` : `${own} has been renamed to ${name}`;
+    if (users.includes(name) || own !== name)
+      throw new LatticeError('ACCOUNT_EXISTS', `${holder}.`, {
+        remedy: own === name ? 'Give the device another name.' : `To replace it, use --name ${name} --reprovision.`,
+      });
+  }
 }

@@ -135,8 +135,7 @@ Examples:
         ...(isContext(options.data) && {
           remoteKeys: (await import('../clients/site-keys.ts')).siteKeysOf(options.data),
         }),
-        checkNames: async (names) =>
-          (await import('../clients/account-admin.ts')).AccountAdmin.assertDeviceNames(options.data, names),
+        checkNames: async (names) => (await import('./flash-site.ts')).assertDeviceNames(options.data, names),
         // A renamed device's new card uses the original name, which its login and topics still have.
         ...(options.reprovision &&
           own !== options.name && { name: own, presentName: options.name, checkNames: async () => {} }),

@@ -23,14 +23,9 @@ import { openSite, PENDING_AUDIT_DIRECTORY, responds, type Site, UNAVAILABLE } f
 /** These restore the login of `operator`. On a node, they therefore log in with the site key instead. */
 const RECOVERY_ACTS: ReadonlySet<string> = new Set(['user.passwd', 'key.reset']);
 
-/** Writes the audit entry first, so that no action goes unrecorded, and a second entry if the action fails. */
-export async function audited<T>(site: Site, act: Act, operation: (entry: number) => Promise<T>): Promise<T> {
-  return auditFailureOf(site, act, await enter(site, act), operation);
-}
-
 /**
- * Audits an action that must work while the gateways are down, such as locking out a stolen device or draining a broker. The
- * entry then waits in the data folder for flushDeferredAudit.
+ * Audits an action that must work while the gateways are down, such as locking out a stolen device or draining a broker. The entry
+ * comes first, and a second one if the action fails. Without a quorum, it waits in the data folder for flushDeferredAudit.
  */
 export async function auditedOrDeferred<T>(
   data: string,
@@ -44,7 +39,8 @@ export async function auditedOrDeferred<T>(
   let sequence: number;
   try {
     await assertAnyOnline(site);
-    sequence = await enter(site, act);
+    await flushDeferredAudit(site);
+    sequence = await append(site, act);
   } catch (error) {
     if (!UNAVAILABLE.has(codeOf(error))) throw error;
     io().stderr.write(`The audit entry (${act.act}) is deferred until the gateways are back: ${messageOf(error)}\n`);
@@ -84,11 +80,6 @@ export async function flushDeferredAudit(site: Site): Promise<void> {
     await append(site, JSON.parse((await readProtectedFile(join(directory, name))).toString()));
     await removeIfThere(join(directory, name));
   }
-}
-
-async function enter(site: Site, act: Act): Promise<number> {
-  await flushDeferredAudit(site);
-  return append(site, act);
 }
 
 /** Resolves with the entry's sequence number. */

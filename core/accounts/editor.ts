@@ -16,15 +16,13 @@ import type { AccountSelection } from './selection.ts';
 /** More accounts than this are read all at once, since their topics might not fit in one MQTT packet. */
 const SELECTED_MAX = 500;
 
-/** The rules for changing a site's accounts, for commands and gateways. A subclass connects, and loads and saves the records. */
+/** The rules for changing a site's accounts. A subclass loads and saves the records. */
 export abstract class AccountEditor {
   readonly site: string;
   readonly clock: Clock;
   directory = new AccountDirectory([]);
   /** One client for each online broker. */
   protected clients: MqttClient[] = [];
-  /** Each rejects when its client's connection is lost. */
-  protected disconnects: Promise<never>[] = [];
   readonly #openedMs: number;
   /** The names that `load` was given; undefined if the directory has every account. */
   #selected: Set<string> | undefined;
@@ -137,7 +135,7 @@ export abstract class AccountEditor {
   }
 
   protected atEach<T>(request: (client: MqttClient) => Promise<T>): Promise<T[]> {
-    return Promise.race([Promise.all(this.clients.map(request)), ...this.disconnects]);
+    return Promise.all(this.clients.map(request));
   }
 }
 

@@ -38,7 +38,16 @@ export const ADMIN = {
   keyStatus: operation(
     'GET /v1/admin/key',
     "The ids of the site's keys, and the key behind each device's last login.",
-    { access, response: keySummary.extend({ logins: z.array(z.tuple([z.string(), z.string()])) }) },
+    {
+      access,
+      response: keySummary.extend({
+        logins: z.array(z.tuple([z.string(), z.string()])),
+        moved: z.array(z.string()).describe('After a rotation: the devices on the current key.'),
+        devices: z
+          .array(z.object({ device: z.string(), state: z.enum(['old', 'unseen']) }))
+          .describe('The others. `old`: its last login used a previous key. `unseen`: it has not logged in since.'),
+      }),
+    },
   ),
   rotateKey: operation('POST /v1/admin/key/rotate', 'Replace the site key. The parts then restart.', {
     access,

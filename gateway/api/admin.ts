@@ -45,10 +45,6 @@ export function adminRoutes(app: FastifyInstance, api: AdminApi & BackupParts & 
     auditRoot: siteRootKey(siteKey).publicKey,
     keyState: mesh.keyStateOf(config),
   }));
-  route(ADMIN.keyStatus, async () => ({
-    ...admin.summarizeKeys(config, clock.wallMs()),
-    logins: await admin.listKeyUse(accountSite()),
-  }));
   route(ADMIN.rotateKey, ({ body }) => changeKeys((old) => mesh.rotatedKeys(old, clock.wallMs(), body.graceMs)));
   route(ADMIN.endGrace, () => changeKeys(mesh.withoutGrace));
   route(ADMIN.enrol, async ({ body: key, user }) => {

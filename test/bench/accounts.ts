@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { AccountAdmin } from '../../cli/clients/account-admin.ts';
+import { editAccounts } from '../../cli/offline/accounts/brokers.ts';
 import type { AccountChange } from '../../core/auth/index.ts';
 import { callGateways } from '../../core/gateway-client/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
@@ -57,7 +57,7 @@ async function measure(mesh: TestMesh, from: number, to: number) {
       name,
       { role: 'device', isRemoved: false, issue: 1 },
     ]);
-    await AccountAdmin.use(mesh.dataDir, (admin) => admin.writeAll(changes), { names });
+    await editAccounts(mesh.dataDir, (admin) => admin.writeAll(changes), { names });
   }
   await mesh.interrupt();
   await mesh.up();

@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { AccountAdmin } from '../../cli/clients/account-admin.ts';
 import { eventually } from '../../cli/clients/eventually.ts';
+import { editAccounts } from '../../cli/offline/accounts/brokers.ts';
 import { addDevice } from '../../core/accounts/index.ts';
 import { mergeGrants } from '../../core/auth/index.ts';
 import { queryStore } from '../../core/local-mesh/store-query.ts';
@@ -62,7 +62,7 @@ try {
   forget();
 
   await first.up();
-  await AccountAdmin.use(first.dataDir, async (admin) => {
+  await editAccounts(first.dataDir, async (admin) => {
     for (const unit of units) {
       const poll = { kind: 'modbus', everyMs: 1_000, settings: { url: server.url(unit), map: { registers } } };
       await addDevice(admin, `unit-${unit}`, { acl: mergeGrants({}), poll, audit: (_, action) => action() });

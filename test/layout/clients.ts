@@ -28,12 +28,9 @@ export const USERS_OF_PARTS: readonly string[] = [
   'cli/commands/device/setup.ts',
 ];
 
-/** Still to be converted. */
-const PENDING = new Set(['cli/clients/account-admin.ts']);
-
 /** Whether the command line or the console imports the internals of a part. */
 export function reachesIntoPart({ from, to }: Import): boolean {
-  if (!PART.test(to) || PENDING.has(from)) return false;
+  if (!PART.test(to)) return false;
   if (from.startsWith('dashboards/')) return !to.startsWith('dashboards/');
   if (!from.startsWith('cli/') || to === 'dashboards/grafana/index.ts') return false;
   return !USERS_OF_PARTS.some((path) => from.startsWith(path));

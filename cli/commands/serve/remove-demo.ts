@@ -2,10 +2,10 @@ import { forgetDevices } from '../../../core/accounts/index.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { AccountAdmin } from '../../clients/account-admin.ts';
 import { allDevices } from '../../clients/device-view.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import { editAccounts } from '../../offline/accounts/brokers.ts';
 import { removeExamples } from '../up/demo-examples.ts';
 import { removeCooling } from '../up/demo-site.ts';
 
@@ -14,7 +14,7 @@ const TIMEOUT_MS = 90_000;
 
 /** Removes the simulated devices and the demo's settings, but no readings. Can be repeated. Returns a text for the user. */
 export function removeDemo(data: string, signal: AbortSignal): Promise<string> {
-  const remove = async (admin: AccountAdmin): Promise<string> => {
+  const remove = async (): Promise<string> => {
     const { devices, running } = await callSite({ data }, DEVICES.removeSimulated, { body: { dryRun: true } });
     if (running)
       throw new LatticeError('REFUSED_FOR_SAFETY', 'Simulated devices are online; stop the simulator first.');
@@ -22,12 +22,12 @@ export function removeDemo(data: string, signal: AbortSignal): Promise<string> {
     await removeCooling(data, isSimulated);
     await removeExamples(data, isSimulated);
     const [shim] = await allDevices({ data }, { names: 'this-machine' });
-    if (shim?.account === 'derived') await forgetDevices(admin, [shim.device]);
+    if (shim?.account === 'derived') await editAccounts(data, (editor) => forgetDevices(editor, [shim.device]), {});
     if (devices.length === 0) return 'There are no simulated devices.';
     // Removes the devices last, since their "simulated" mark is what identifies the demo's settings.
     await callSite({ data }, DEVICES.removeSimulated, { body: {} });
     const deletion = pasteableCommand(data)("data delete --device 'demo-*'");
     return `Removed the demo and ${devices.length} simulated devices. Their readings stay. To delete the farm's:\n  ${deletion}`;
   };
-  return eventually(() => (signal.aborted ? '' : AccountAdmin.use(data, remove)), TIMEOUT_MS, 500);
+  return eventually(() => (signal.aborted ? '' : remove()), TIMEOUT_MS, 500);
 }

@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
 import { printWarning } from '../../../core/data-files/index.ts';
 import { explainMessage } from '../../../core/inputs/index.ts';
+import { systemClock } from '../../../core/time/index.ts';
 import { deviceIds, type ImitatedMessage, type Scenario } from '../../../device-sim/index.ts';
-import { AccountAdmin } from '../../clients/account-admin.ts';
 import { addedRules } from '../../clients/inputs.ts';
 import { siteDecoding } from '../../offline/data-folder/decoding.ts';
 import { markSimulated } from './site-devices.ts';
@@ -17,25 +17,16 @@ export async function markImitation(data: string, { fleets, site }: Scenario, fi
   const { device, topic } = first;
   const decoding = await siteDecoding(data, undefined, await addedRules(data));
   if (decoding.site !== site) return;
-  await AccountAdmin.use(
-    data,
-    async (admin) => {
-      const payload = Buffer.from(first.payloadBase64, 'base64');
-      const message = { topic, payload, account: '', receivedMs: Math.round(admin.clock.wallMs()) };
-      const { input, devices, outcome } = explainMessage(message, decoding);
-      const fleet = fleets.find((each) => deviceIds(each).includes(device)) as Scenario['fleets'][number];
-      const stored = devices[0]?.device;
-      const why = isBinary(payload)
-        ? 'it cannot read a binary payload'
-        : '`lattice decode` says why, and `lattice input add` adds a rule';
-      if (outcome !== 'accepted' || input === undefined || stored === undefined)
-        printWarning(`the site stores nothing from ${topic}; ${why}.`);
-      else if (stored === device) await markSimulated(admin, fleet, input.replace(/^rule .*/, 'rule'));
-      else
-        printWarning(
-          `the site stores ${device} as ${stored}, which is not marked as simulated, and gets no --history.`,
-        );
-    },
-    {},
-  );
+  const payload = Buffer.from(first.payloadBase64, 'base64');
+  const message = { topic, payload, account: '', receivedMs: Math.round(systemClock.wallMs()) };
+  const { input, devices, outcome } = explainMessage(message, decoding);
+  const fleet = fleets.find((each) => deviceIds(each).includes(device)) as Scenario['fleets'][number];
+  const stored = devices[0]?.device;
+  const why = isBinary(payload)
+    ? 'it cannot read a binary payload'
+    : '`lattice decode` says why, and `lattice input add` adds a rule';
+  if (outcome !== 'accepted' || input === undefined || stored === undefined)
+    printWarning(`the site stores nothing from ${topic}; ${why}.`);
+  else if (stored === device) await markSimulated(data, fleet, input.replace(/^rule .*/, 'rule'));
+  else printWarning(`the site stores ${device} as ${stored}, which is not marked as simulated, and gets no --history.`);
 }

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { codeOf } from '../../../core/errors/index.ts';
 import { removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
-import { DEMO_HISTORY_MARK } from '../../../core/local-mesh/index.ts';
+import { DEMO_HISTORY_MARK, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
@@ -18,7 +18,6 @@ import {
   THERMOSTAT,
 } from '../../../device-sim/demo/index.ts';
 import { EARLIER_COOLINGS } from '../../../migrations/demo.ts';
-import { AccountAdmin } from '../../clients/account-admin.ts';
 import { allDevices } from '../../clients/device-view.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
@@ -46,47 +45,46 @@ const AS_ADDED = [{}, ...EARLIER_COOLINGS].map((earlier) => settingsSchema.parse
  * Returns the demo devices to run, and brings `model` to their last values. They are created once, and only on a site that is not in
  * use yet. After that only those run that the site still has as simulated, so a removed device stays removed.
  */
-export function prepareDemo(
+export async function prepareDemo(
   data: string,
   model: DemoFarm,
   nowMs: number,
 ): Promise<{ names: DemoDevice[]; isNew: boolean }> {
-  return AccountAdmin.use(data, async (admin) => {
-    const { endpoints, site } = admin;
-    const rules = await retried(() =>
-      Promise.all([callSite({ data }, AUTOMATIONS.view), callSite({ data }, ALERTS.view)]),
-    );
-    const devices = await allDevices({ data }, { brief: 'false' });
-    // The topic has the name under which a renamed device publishes.
-    const known = (name: string) => devices.find(({ topic }) => topic === meshTopic(site, name, 'state'));
-    const isInUse =
-      rules[0].automations.length + rules[1].rules.length > 0 ||
-      devices.some(({ account }) => account === 'registered') ||
-      NAMES.some((name) => known(name)?.lastSeenMs !== undefined);
-    const isSetUp = existsSync(join(data, IS_SET_UP));
-    // Devices marked as simulated can be removed in bulk, so a device with its own account or manufacturer is never marked.
-    const isUnclaimed = (name: string): boolean =>
-      known(name) ? known(name)?.account !== 'registered' && !known(name)?.meta?.['manufacturer'] : !isSetUp;
-    for (const [dialect, names] of isSetUp || !isInUse ? Object.entries(THIRD_PARTY) : [])
-      await markSimulated(admin, names.filter(isUnclaimed), dialect);
-    if (isInUse || isSetUp) {
-      model.resume((name, metric) => known(name)?.metrics[metric]);
-      return { names: NAMES.filter((name) => known(name)?.simulated), isNew: false };
-    }
-    await writeFileAtomic(join(data, DEMO_HISTORY_MARK), '');
-    await Promise.all(NAMES.map((name) => markSimulated(admin, [name], dialectOf(name))));
-    // Retries, since a gateway labels only a device whose `meta` it has seen.
-    for (const device of NAMES)
-      await retried(() => callSite({ data }, DEVICES.label, { params: { site, device }, body: DEMO_DEVICES[device] }));
-    const now = new Date(nowMs);
-    const lastMonthMs = new Date(now.getFullYear(), now.getMonth() - 1).getTime();
-    const lines = historyLines(site, model.history(lastMonthMs, nowMs));
-    const { url, db } = endpoints.store;
-    // An external database is the user's own, and gets no invented history.
-    if (outputOf(endpoints.store).isEmbedded) await new StoreRemote(url, db, endpoints).write(lines, { db });
-    for (const name of [NEEDS_AUTOMATION, IS_SET_UP]) await writeFileAtomic(join(data, name), '');
-    return { names: NAMES, isNew: true };
-  });
+  const endpoints = loadEndpoints(resolve(data));
+  const { site } = endpoints;
+  const rules = await retried(() =>
+    Promise.all([callSite({ data }, AUTOMATIONS.view), callSite({ data }, ALERTS.view)]),
+  );
+  const devices = await allDevices({ data }, { brief: 'false' });
+  // The topic has the name under which a renamed device publishes.
+  const known = (name: string) => devices.find(({ topic }) => topic === meshTopic(site, name, 'state'));
+  const isInUse =
+    rules[0].automations.length + rules[1].rules.length > 0 ||
+    devices.some(({ account }) => account === 'registered') ||
+    NAMES.some((name) => known(name)?.lastSeenMs !== undefined);
+  const isSetUp = existsSync(join(data, IS_SET_UP));
+  // Devices marked as simulated can be removed in bulk, so a device with its own account or manufacturer is never marked.
+  const isUnclaimed = (name: string): boolean =>
+    known(name) ? known(name)?.account !== 'registered' && !known(name)?.meta?.['manufacturer'] : !isSetUp;
+  for (const [dialect, names] of isSetUp || !isInUse ? Object.entries(THIRD_PARTY) : [])
+    await markSimulated(data, names.filter(isUnclaimed), dialect);
+  if (isInUse || isSetUp) {
+    model.resume((name, metric) => known(name)?.metrics[metric]);
+    return { names: NAMES.filter((name) => known(name)?.simulated), isNew: false };
+  }
+  await writeFileAtomic(join(data, DEMO_HISTORY_MARK), '');
+  for (const [dialect, names] of Map.groupBy(NAMES, dialectOf)) await markSimulated(data, names, dialect);
+  // Retries, since a gateway labels only a device whose `meta` it has seen.
+  for (const device of NAMES)
+    await retried(() => callSite({ data }, DEVICES.label, { params: { site, device }, body: DEMO_DEVICES[device] }));
+  const now = new Date(nowMs);
+  const lastMonthMs = new Date(now.getFullYear(), now.getMonth() - 1).getTime();
+  const lines = historyLines(site, model.history(lastMonthMs, nowMs));
+  const { url, db } = endpoints.store;
+  // An external database is the user's own, and gets no invented history.
+  if (outputOf(endpoints.store).isEmbedded) await new StoreRemote(url, db, endpoints).write(lines, { db });
+  for (const name of [NEEDS_AUTOMATION, IS_SET_UP]) await writeFileAtomic(join(data, name), '');
+  return { names: NAMES, isNew: true };
 }
 
 /** Adds the automation, unless the user has removed it. The plug must have reported. */

@@ -1,9 +1,11 @@
 /* Changes accounts straight at the brokers, with the data folder's site key and the gateway's own functions. */
+
 import { join, resolve } from 'node:path';
 import type { MqttClient } from 'mqtt';
 import { z } from 'zod';
 import type { AccountEditor, AccountSelection } from '../../../core/accounts/index.ts';
-import { accountSchema, type ConfiguredAccount } from '../../../core/auth/index.ts';
+import { applyAccountMessage, cachesOfMesh } from '../../../core/accounts/index.ts';
+import { AccountDirectory, accountSchema, type ConfiguredAccount } from '../../../core/auth/index.ts';
 import { io } from '../../../core/command/io.ts';
 import { loadConfig } from '../../../core/config/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
@@ -21,25 +23,37 @@ import { adminAccount } from '../../../gateway/admin/accounts.ts';
 import { BrokerAccounts } from '../../../gateway/admin/devices.ts';
 import { connectionLost, connectToBroker } from '../../clients/mqtt.ts';
 
-/** Runs `work` on the selected accounts, or on all. Throws USAGE without a site key, and UNREACHABLE when no broker is online. */
-export function editAccounts<T>(
+/** Runs `work` on the selected accounts, or on all. Throws UNREACHABLE when no broker is online. */
+export async function editAccounts<T>(
   data: string,
   work: (editor: AccountEditor, clients: MqttClient[]) => Promise<T>,
   selection?: AccountSelection,
 ): Promise<T> {
-  const dataDir = resolve(data);
-  const [endpoints, secrets] = [loadEndpoints(dataDir), readSecrets(dataDir)];
-  if (secrets === undefined) throw new LatticeError('USAGE', `${dataDir} has no site key. Run this command on a node.`);
-  const site = {
-    site: endpoints.site,
-    siteKey: secrets.siteKey,
-    accounts: configuredAccounts(dataDir, endpoints, secrets),
-  };
-  return atBrokers({ ...endpoints, ...adminAccount(secrets.siteKey) }, async (clients) => {
+  const site = siteIn(data);
+  return atBrokers({ ...loadEndpoints(resolve(data)), ...adminAccount(site.siteKey) }, async (clients) => {
     const editor = new BrokerAccounts(site, clients, systemClock);
     await editor.open(selection);
     return work(editor, clients);
   });
+}
+
+/** The names that users have. While the site is down, the accounts that it has saved are checked. */
+export async function usersAmong(data: string, names: readonly string[]): Promise<string[]> {
+  const { users } = await editAccounts(data, async ({ directory }) => directory, { names }).catch(() => {
+    const site = siteIn(data);
+    const scope = { ...site, directory: new AccountDirectory(site.accounts) };
+    for (const cache of cachesOfMesh(resolve(data)))
+      if (typeof cache !== 'string') for (const message of cache) applyAccountMessage(scope, ...message, true);
+    return scope.directory;
+  });
+  return names.filter((name) => users.has(name));
+}
+
+function siteIn(data: string) {
+  const dataDir = resolve(data);
+  const [endpoints, secrets] = [loadEndpoints(dataDir), readSecrets(dataDir)];
+  if (secrets === undefined) throw new LatticeError('CONFIG_UNREADABLE', `${dataDir} has no secrets.json.`);
+  return { ...secrets, site: endpoints.site, accounts: configuredAccounts(dataDir, endpoints, secrets) };
 }
 
 /** Connects to every broker that is online, so that a change does not wait for a link. */
@@ -68,11 +82,7 @@ function refuseIfTooOld(gateway: string): Promise<void> {
 }
 
 /** The users in the brokers' configuration. `serve` writes no configuration files. */
-export function configuredAccounts(
-  dataDir: string,
-  { brokers, nodes }: Endpoints,
-  secrets: MeshSecrets,
-): ConfiguredAccount[] {
+function configuredAccounts(dataDir: string, { brokers, nodes }: Endpoints, secrets: MeshSecrets): ConfiguredAccount[] {
   const schema = z.object({ accounts: z.array(accountSchema) });
   if (nodes === undefined) return loadConfig(join(dataDir, 'config', `${brokers[0]?.id}.yaml`), schema).accounts;
   return schema.safeParse(readSettings(dataDir)['broker']).data?.accounts ?? accountsOf(secrets);

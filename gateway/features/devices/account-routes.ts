@@ -1,11 +1,12 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import * as accounts from '../../../core/accounts/index.ts';
-import { type AccountDirectory, issuedPassword, validGrants } from '../../../core/auth/index.ts';
+import { issuedPassword, validGrants } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
 import { hearsPassersBy, isHttpKind } from '../../../core/inputs/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import type { Credentials } from '../../../core/operations/accounts.ts';
+import { ADMIN } from '../../../core/operations/admin.ts';
 import { DEVICE_BATCHES, type Selection } from '../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
@@ -39,10 +40,9 @@ export async function selected(parts: Given, { pattern, devices, ...filter }: Se
   }
   let names = await filterDevices(parts, filter);
   if (!isFiltered) {
-    const lockedOut = [...parts.authenticator.directory.lockOuts.keys()].filter(
-      (own) => !parts.authenticator.directory.records.has(own),
-    );
-    names = [...names, ...lockedOut.map((own) => parts.devices.nameOf(own)), ...(await importedAmong(parts))];
+    // A replaced sensor is not listed, but may still have its login.
+    const logins = [...parts.authenticator.directory.records.keys()].map((own) => parts.devices.nameOf(own));
+    names = [...names, ...logins.filter(parts.devices.hasLogin), ...(await importedAmong(parts))];
   }
   if (pattern !== undefined) names = admin.namesMatching(pattern, names);
   const confirmed = devices && new Set(devices);
@@ -140,7 +140,8 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
   });
 
   /** A device without a login sends through another account, or has only imported history. */
-  const hasLogin = (device: string, { records, lockOuts }: AccountDirectory = authenticator.directory): boolean => {
+  const hasLogin = (device: string): boolean => {
+    const { records, lockOuts } = authenticator.directory;
     const [own, entry] = [devices.ownName(device), devices.entry(device)];
     return records.get(own)?.isRemoved === false || lockOuts.has(own) || (entry !== undefined && !entry.input);
   };
@@ -168,6 +169,26 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
         return admin.lockOutDevices({ site, publish }, revocationOf(names, selection, request), access);
       });
     return { site, devices: names, skipped };
+  });
+
+  route(ADMIN.keyStatus, async () => {
+    const [summary, logins] = [admin.summarizeKeys(config, clock.wallMs()), await admin.listKeyUse(accountSite())];
+    const [{ previous, keyId }, keyIds, { directory }] = [summary, new Map(logins), authenticator];
+    const [moved, others]: [string[], { device: string; state: 'old' | 'unseen' }[]] = [[], []];
+    const listed = new Set(previous[0] ? await devices.matching(undefined) : []);
+    const names = previous[0] ? new Set([...listed, ...keyIds.keys().map((own) => devices.nameOf(own))]) : [];
+    for (const device of [...names].sort()) {
+      const own = devices.ownName(device);
+      const [record, login] = [directory.records.get(own), keyIds.get(own)];
+      const usedS = Math.max(record?.issue ?? 0, (devices.entry(device)?.lastSeenMs ?? 0) / 1_000);
+      const isGone = (directory.lockOuts.get(own) ?? -1) > usedS || (record?.isRemoved && !listed.has(device));
+      // Users, and devices that publish through another account, do not depend on the site key.
+      if (isGone || directory.users.has(own) || (login === undefined && !hasLogin(device))) continue;
+      if (login === keyId || (record?.issue ?? 0) * 1_000 > Date.parse(previous[0]?.replacedAt ?? ''))
+        moved.push(device);
+      else others.push({ device, state: previous.some((key) => key.keyId === login) ? 'old' : 'unseen' });
+    }
+    return { ...summary, logins, moved, devices: others };
   });
 
   // Revokes no password, so that the simulator can use the names again.

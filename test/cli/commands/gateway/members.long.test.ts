@@ -71,7 +71,7 @@ describe('lattice gateway and lattice audit', () => {
       code: 0,
       stdout: expect.stringMatching(/^Revoked the signing key of operator/),
     });
-    expect((await site.run('gateway transfer gateway-1')).stderr).toMatch(/^AUTHOR_REVOKED: /);
+    expect((await site.run('drain broker-1')).stderr).toMatch(/^AUTHOR_REVOKED: /);
     await rm(join(site.data, 'operator.key'));
     expect((await site.run('audit revoke nobody')).stderr).toMatch(
       /^COORDINATION_REJECTED: nobody is not an audit log author/,

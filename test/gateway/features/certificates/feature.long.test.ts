@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { AccountAdmin } from '../../../../cli/clients/account-admin.ts';
+import { editAccounts } from '../../../../cli/offline/accounts/brokers.ts';
 import { DAY_MS, HOUR_MS } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, type TestNode } from '../../../support/in-process/index.ts';
@@ -63,13 +63,13 @@ it('reports the certificates that expire within 30 days as one problem, until th
 it('finds the expiry of a certificate from release 0.6.0 in the audit log, and reports it once for two nodes [full]', async () => {
   const { node } = await startSite({ nodes: 2, at: '2031-03-01T12:00Z' });
   await certify(node, 'add meter', 400);
-  const certificateExpiry = await AccountAdmin.use(
+  const certificateExpiry = await editAccounts(
     node.dataDir,
     async ({ directory }) => directory.records.get('meter')?.certificateExpiry,
   );
   await certify(node, 'rotate meter', 5);
   // That release carries the field of the previous certificate forward.
-  await AccountAdmin.use(node.dataDir, (admin) =>
+  await editAccounts(node.dataDir, (admin) =>
     admin.write('meter', { role: 'device', isRemoved: false, certificateExpiry }),
   );
   await eventually(async () => expect(await node.cli('device show meter')).toContain('valid until 2031-03-06'));
