@@ -90,6 +90,10 @@ async function changeMany(
 
 export function removeUser(data: string, username: string, dryRun: boolean) {
   const remove = async (editor: AccountEditor) => {
+    const record = editor.directory.records.get(username);
+    // The gateway may have removed the user just before it failed.
+    if (record?.isRemoved && record.role !== 'device' && !editor.directory.users.has(username))
+      return { role: record.role };
     const { role } = users.userOf(editor, username);
     const act = { act: USERS.remove.audit, details: { username, role } };
     if (!dryRun) await auditedOrDeferred(data, act, () => users.removeUser(editor, resolve(data), username));

@@ -63,8 +63,11 @@ function serve(app: FastifyInstance, site: Given): void {
   /** Revoking or changing a login must not wait for a quorum. */
   const auditOf =
     (request: FastifyRequest): Audit =>
-    (details, action) =>
-      site.requestAudit.change(request, details, action);
+    (details, action) => {
+      // The user may have used this connection before, as through a proxy. The change must not close it before the response.
+      authenticator.openLogins.release(request.socket);
+      return site.requestAudit.change(request, details, action);
+    };
   /**
    * Runs an audited edit of the accounts. They are read only just before `work` runs, so that a change made during a slow earlier step,
    * such as password hashing, is not overwritten.
