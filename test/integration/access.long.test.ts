@@ -236,7 +236,10 @@ it('audits what is done directly at the broker or the store, and what a command 
   const [client, before] = [await connect(user), (await auditEntries(node)).length];
   const broker = node.endpoints.brokers[0]!.id;
   const entries = async () =>
-    (await auditEntries(node)).slice(before).map(({ act, author, details }) => `${act} ${details['by'] ?? author}`);
+    (await auditEntries(node))
+      .slice(before)
+      .filter(({ act }) => act !== 'ledger.author.add')
+      .map(({ act, author, details }) => `${act} ${details['by'] ?? author}`);
   for (const command of [
     'device lock-out pump',
     'device lock-out pump --undo',

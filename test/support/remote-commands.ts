@@ -162,7 +162,7 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['store check', /nothing is damaged.*store is unreachable/s, 3],
   ['node remove node-1', /Removed node-1/],
   ['audit revoke gateway-1', /gateway-1/],
-  ['audit list', /operator@\w{8} +node\.remove/],
+  ['audit list', /node\.remove +\{"by":"operator"/],
   ['audit verify', /Verified \d+ entries/],
   ['gap list', /broker-1|No gaps/],
   ['gap ack --all', /Acknowledged/],
