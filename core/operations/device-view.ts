@@ -108,7 +108,9 @@ export const deviceQuerySchema = deviceFilterSchema.extend({
   imported: z
     .enum(['current', 'cached', 'omit'])
     .optional()
-    .describe('Devices that have only imported history need a query of the store. Default: `current`.'),
+    .describe(
+      'Devices that have only imported history need a query of the store. Default: `current`. `cached` suits a client that polls: a new device may take 15 s to appear, and there are no notes.',
+    ),
   sort: z.enum(DEVICE_SORTS).optional().describe('Default: by `device`. Missing values come last in either order.'),
   order: z.enum(['asc', 'desc']).optional(),
   limit: z.coerce.number().int().min(0).optional().describe('Default: 1,000.'),

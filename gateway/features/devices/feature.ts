@@ -18,6 +18,7 @@ import {
 import { listBatteries } from '../alerts/index.ts';
 import { accountRoutes } from './account-routes.ts';
 import { batchRoutes } from './batch-routes.ts';
+import { KeptList } from './kept-list.ts';
 import { assertNoTwin } from './known-names.ts';
 import { warnOfNames } from './name-warnings.ts';
 import { reserveName } from './new-name.ts';
@@ -62,6 +63,7 @@ function start(parts: Given): Running {
   const [{ site }, { docsMax }, { agreement }] = [config, config.state, cluster];
   const stopped = new AbortController();
   const view = new DeviceView(parts);
+  const kept = new KeptList(parts, view);
   let tenure: AbortController | undefined;
   const unsubscribe = agreement.onLeadership((token) => {
     tenure?.abort();
@@ -120,7 +122,7 @@ function start(parts: Given): Running {
         const { total, batteries } = await listBatteries(devices.entries(), sees, query);
         return { total, batteries: batteries.map((each) => ({ ...each, ...devices.labels.labelOf(each.device) })) };
       });
-      viewRoutes(router(app), parts, view, stopped.signal);
+      viewRoutes(router(app), parts, view, kept, stopped.signal);
       router(app)(DEVICES.name, async ({ params: { site, device }, query, sees }) => {
         if (query.isNew && !sees) await assertNoTwin(parts, device);
         return {
@@ -140,6 +142,7 @@ function start(parts: Given): Running {
     }),
     async onEdit(event) {
       view.imported.forget();
+      kept.forget();
       if (event.kind === 'move') {
         const { kind, from, to, untilMs } = event.move;
         const merge = kind === 'merge' && { isMerge: true, replaced: untilMs === undefined ? to : from };
@@ -150,6 +153,7 @@ function start(parts: Given): Running {
     },
     stop() {
       stopped.abort();
+      kept.forget();
       unsubscribe();
       tenure?.abort();
     },

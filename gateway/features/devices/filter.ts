@@ -25,6 +25,7 @@ export async function selected(
   all: Row[],
   query: DeviceQuery,
   sees?: Sees,
+  isSorted = false,
 ): Promise<Row[]> {
   const { where, state, battery, search, location, tests, sort, order = 'asc' } = query;
   const { devices, alerts } = site;
@@ -51,10 +52,10 @@ export async function selected(
     hasBattery(row);
   let rows: Row[] = [];
   for await (const slice of inSlices(search ? searched(all, search) : all)) rows.push(...slice.filter(passes));
-  if (sort === undefined) {
+  if (sort === undefined && !isSorted) {
     const sign = order === 'asc' ? 1 : -1;
     rows.sort((a, b) => ((a.site === b.site ? a.device < b.device : a.site < b.site) ? -sign : sign));
-  } else
+  } else if (sort !== undefined && !isSorted)
     rows = sortedDevices(rows, sort, order, {
       stateOf,
       alarms: new Map(alertsOf.keys().map((device, rank) => [device, rank])),

@@ -12,6 +12,7 @@ import type { Route } from '../../api/router.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { deviceDetails } from './details.ts';
 import { filterDevices, selected } from './filter.ts';
+import type { KeptList } from './kept-list.ts';
 import { deviceTotals } from './totals.ts';
 import type { DeviceView, Viewer } from './view.ts';
 
@@ -38,7 +39,7 @@ type Given = Needs<
 >;
 
 /** Serves the lists and counts of devices, and single devices. */
-export function viewRoutes(route: Route, parts: Given, view: DeviceView, stopped: AbortSignal): void {
+export function viewRoutes(route: Route, parts: Given, view: DeviceView, kept: KeptList, stopped: AbortSignal): void {
   const { devices, config, features, alerts } = parts;
   const otherSites = ({ sees }: Viewer): string[] => (sees ? [] : devices.otherSites().slice(0, SITES_LISTED_MAX));
   async function page(query: DeviceQuery, viewer: Viewer, site?: string, names?: string, isLiveOnly = false) {
@@ -50,6 +51,14 @@ export function viewRoutes(route: Route, parts: Given, view: DeviceView, stopped
       .values()
       .map(await view.builder(viewer, query.brief));
     return { total: rows.length, lacks, views, next: limit > 0 && offset + limit < rows.length ? offset + limit : 0 };
+  }
+  async function keptPage(query: DeviceQuery, viewer: Viewer) {
+    const all = await kept.selected(query, viewer.sees);
+    const { offset = 0, limit = query.all ? all.length : PAGE_SIZE } = query;
+    const names = all.slice(offset, offset + limit).map(({ device }) => device);
+    const { rows, lacks } = await view.rows(query, viewer, config.site, names);
+    const [byName, build] = [new Map(rows.map((row) => [row.device, row])), await view.builder(viewer, query.brief)];
+    return { total: all.length, lacks, views: names.flatMap((name) => byName.get(name) ?? []).map(build) };
   }
 
   route(DEVICES.list, async ({ query }, request, reply) => {
@@ -69,9 +78,14 @@ export function viewRoutes(route: Route, parts: Given, view: DeviceView, stopped
   });
   route(DEVICE_VIEW.page, async ({ query }, request, reply) => {
     const [viewer, { site = config.site, names }] = [viewerOf(request), query];
-    const { total, views, lacks } = await page(query, viewer, site, names);
     const isWhole = site === config.site && names === undefined;
-    const notes = isWhole && { replacedLogins: view.replacedLogins(viewer.sees), otherSites: otherSites(viewer) };
+    const isKept = isWhole && !viewer.isOperator && kept.serves(query);
+    const { total, views, lacks } = await (isKept ? keptPage(query, viewer) : page(query, viewer, site, names));
+    const notes = isWhole &&
+      query.imported !== 'cached' && {
+        replacedLogins: view.replacedLogins(viewer.sees),
+        otherSites: otherSites(viewer),
+      };
     reply.type(JSON_TYPE);
     return Readable.from(
       jsonArray(`${JSON.stringify({ total, lacks, ...notes }).slice(0, -1)},"devices":[`, views, ']}'),

@@ -1,0 +1,45 @@
+import { expect, it } from 'vitest';
+import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { DEVICE_VIEW } from '../../../../core/operations/device-view.ts';
+import { KEPT_FROM_DEVICES } from '../../../../gateway/features/devices/kept-list.ts';
+import { connect } from '../../../server/served-node.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { startSite } from '../../../support/in-process/index.ts';
+import { addDevices } from '../uses/site.ts';
+
+it("gives a client that polls a fleet the pages that others get, within the user's scope", async () => {
+  const { node, clock } = await startSite();
+  const client = await connect(node, node.endpoints);
+  const send = (at: number) => client.publishAsync(`mesh/v1/home/d${at}/state`, '{"level":1}', { qos: 1 });
+  for (let at = 0; at < KEPT_FROM_DEVICES; at += 100)
+    await Promise.all(Array.from({ length: 100 }, (_, more) => send(at + more)));
+  await client.endAsync();
+  const userOf = async (username: string, options: string) => {
+    const { password } = await node.json(`user add ${username} ${options}`);
+    return { ...node.endpoints, username, password };
+  };
+  const [reader, ada] = [await userOf('rea', '--role reader'), await userOf('ada', '--role staff --location Barn')];
+  const page = async (query: object, account = reader) => {
+    const { total, devices } = await callGateways(account, DEVICE_VIEW.page, { query: { limit: 3, ...query } });
+    return `${total}: ${devices.map(({ name }) => name).join()}`;
+  };
+  const polled = (query: object = {}, account = reader) =>
+    page({ sort: 'name', imported: 'cached', ...query }, account);
+  await eventually(async () => expect(await page({ sort: 'id' })).toBe('2000: d0,d1,d2'));
+  for (const query of [
+    { sort: 'id', order: 'desc' },
+    { sort: 'name', offset: 9 },
+    { sort: 'location', search: 'd19' },
+  ])
+    expect(await polled(query)).toBe(await page(query));
+
+  await node.cli('device set d7 --label Apples');
+  await eventually(async () => expect(await polled()).toBe('2000: Apples,d0,d1'));
+  await node.cli('device set d9 --location Barn');
+  await eventually(async () => expect(await polled({}, ada)).toBe('1: d9'));
+  await node.cli('device remove d0 --yes');
+  await eventually(async () => expect(await polled()).toMatch(/: Apples,d1\b/));
+  await addDevices(node, { b: {} });
+  await clock.advance(15_000);
+  await eventually(async () => expect(await polled()).toBe('2000: Apples,b,d1'));
+});
