@@ -44,13 +44,14 @@ export class Trends {
     return trend && values.length > 1 ? { metric: trend.metric, values } : null;
   }
 
-  /** Reads the sparklines that are new, waiting at most WAIT_MS. Never rejects. */
-  async load(rows: readonly DeviceRow[]): Promise<void> {
+  /** Reads the sparklines that are new, waiting at most WAIT_MS, and returns whether there were any. Never rejects. */
+  async load(rows: readonly DeviceRow[]): Promise<boolean> {
     const wanted = rows.flatMap((row) => this.#trendOf(row) ?? []).filter(({ isRequested }) => !isRequested);
-    if (wanted.length === 0) return;
+    if (wanted.length === 0) return false;
     for (const trend of wanted) trend.isRequested = true;
     // Store errors are ignored: live readings then build the sparklines, and the overview page reports the outage.
     await waitAtMost(this.#options.clock, WAIT_MS, this.#read(wanted)).catch(() => {});
+    return true;
   }
 
   #trendOf(row: DeviceRow): Trend | undefined {

@@ -65,8 +65,9 @@ export class Views {
       const isDown = error instanceof LatticeError && error.code === 'UNREACHABLE';
       throw isDown ? new LatticeError('COORDINATION_UNAVAILABLE', 'No gateway has returned the devices.') : error;
     });
-    await trends.load(this.#latest(view, viewer)?.rows ?? []);
-    return this.#latest(view, viewer) ?? { matched: 0, rows: [] };
+    const { matched = 0, rows = [] } = this.#latest(view, viewer) ?? {};
+    if (await trends.load(rows)) for (const row of rows) row.spark = trends.sparkOf(row);
+    return { matched, rows };
   }
 
   /** The rows of those of `ids` that are devices. Rejects as `list` does. */

@@ -19,7 +19,7 @@ const FLEET = Object.fromEntries(
 );
 
 describeWithPeers('a fleet in the console', ['chromium'], () => {
-  it('leads from Home to the warm freezer, pages the alerts, and keeps to a scope', async () => {
+  it('leads from Home to the warm freezer, pages the alerts, changes a selection, and keeps to a scope', async () => {
     const browser = await launchBrowser();
     onTestFinished(browser.close);
     const { node } = await startSite();
@@ -73,6 +73,18 @@ describeWithPeers('a fleet in the console', ['chromium'], () => {
     expect(await read('/gateway/alerts/active?devices=fr-60')).toEqual({ total: 0, active: [] });
     for (const filter of ['show=alarm', 'battery=low', 'query=type=chiller', 'query=chiller'])
       await eventually(async () => expect(await read(`/devices?${filter}`)).toMatchObject({ rows: [{ id: 'fr-22' }] }));
+
+    // A replaced sensor is neither listed nor changed.
+    await node.cli('device merge fr-00 fr-01 --interleave --yes');
+    await page.goto(`${consoleUrlOf(node)}/devices?query=name%3Dfr-0*`);
+    await page.getByText('Change all 9:').waitFor();
+    await page.getByRole('button', { name: 'Set location or attributes' }).click();
+    const dialog = page.getByRole('dialog', { name: 'Change 9 devices?' });
+    await dialog.getByLabel('Attributes', { exact: true }).fill('region=north');
+    await dialog.getByRole('button', { name: 'Save' }).click();
+    await dialog.waitFor({ state: 'detached' });
+    const { devices } = (await owner.send('GET', '/api/gateway/device-names?where=region=north')).body;
+    expect(devices).toEqual(Object.keys(FLEET).slice(1, 10));
   });
 
   it('offers a device beyond the first 1,000 in the rule form [full]', async () => {

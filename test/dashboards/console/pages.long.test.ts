@@ -393,6 +393,7 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     const choose = (label: string) => page.getByLabel('Turn on', { exact: true }).selectOption({ label });
     const timer = (checked: boolean) => page.getByRole('checkbox', { name: 'turns itself off within 5 min', checked });
     for (const name of ['New automation', 'Schedule']) await press(button(name));
+    await page.getByLabel('At', { exact: true }).fill('06:00');
     await page.getByLabel('For', { exact: true }).fill('10 min');
     await choose('unsure');
     await timer(false).waitFor();

@@ -8,7 +8,6 @@ import { Dialog, ErrorMessage, FormDialog, UsedBy } from '../../components/index
 import { LocationField } from '../../components/locations.tsx';
 import { count } from '../../format.ts';
 import { useAction } from '../../hooks.ts';
-import { FieldError } from '../../input.ts';
 import { AttributesField, attributesIn } from './attributes.tsx';
 import { SavedLogins, saveLogins } from './logins.tsx';
 
@@ -30,7 +29,6 @@ export function BulkActions({ where, shown }: { where: string[] | undefined; sho
     );
   const choose = async (View: typeof SetDialog): Promise<void> => {
     const { devices } = await gateway(DEVICES.matching, { query: { where } });
-    if (devices.length > shown) throw new Error(`${howMany(devices)} match, but the list has fewer so far. Try again.`);
     setOpen({ View, devices, where });
   };
   return (
@@ -51,13 +49,9 @@ export function BulkActions({ where, shown }: { where: string[] | undefined; sho
 function SetDialog({ devices, where, onClose }: Chosen) {
   const [[location, setLocation], [text, setText]] = [useState<string>(), useState('')];
   const save = async (): Promise<void> => {
-    const change = { kind: 'none' as const, location, attributes: attributesIn(text) };
-    let note: string | undefined;
-    for (const some of chunksOf(devices, BATCH_ROWS_MAX)) {
-      const rows = some.map((device) => ({ device, ...change }));
-      note = (await gateway(DEVICE_BATCHES.apply, { body: { rows } })).outcomes[0]?.note;
-    }
-    if (note?.includes('left out')) throw new FieldError('Attributes', `The rest is saved, but this was ${note}.`);
+    await gateway(DEVICE_BATCHES.set, {
+      body: { where: where[0] ? where : ['name=*'], change: { location, attributes: attributesIn(text) } },
+    });
   };
   return (
     <FormDialog title={`Change ${howMany(devices)}?`} submitLabel="Save" onSubmit={save} onClose={onClose}>
