@@ -43,6 +43,7 @@ it('follows readings only while it is used, and its first response is complete',
   const silence = { limitMs: 60_000, intervalMs: 10_000, source: 'learned' };
   const devices = vi.fn(() => ({
     total: 1,
+    lacks: [],
     devices: [listedDevice('pump', { state: 'silent', lastSeenMs, silence, metrics: { level: 3 } })],
   }));
   gateway.routes['GET /device-list'] = devices;
@@ -72,7 +73,7 @@ it('follows readings only while it is used, and its first response is complete',
 
 it("counts a fleet by the gateway's totals, and loads its devices only for a page that lists some", async () => {
   const [broker, gateway] = await Promise.all([startBroker('b1'), startGateway('g1')]);
-  const devices = vi.fn(() => ({ total: 0, devices: [] }));
+  const devices = vi.fn(() => ({ total: 0, devices: [], lacks: [] }));
   const counts = { total: 500, online: 490, silent: 7, offline: 0, never: 3, alarm: 0, urgent: 0 };
   gateway.routes['GET /device-list'] = devices;
   gateway.routes['GET /device-totals'] = () => ({ ...counts, tests: 0, locationCount: 1, locations: [] });

@@ -90,7 +90,7 @@ export function serveDevices(gateway: TestGateway, fleet: readonly TestDevice[])
   gateway.routes['GET /device-list'] = (query) => {
     const named = devices.filter(({ device }) => query.get('names')?.split(',').includes(device) !== false);
     const found = searched(named, query.get('search') ?? '');
-    return { total: found.length, devices: found.slice(0, Number(query.get('limit'))) };
+    return { lacks: [], total: found.length, devices: found.slice(0, Number(query.get('limit'))) };
   };
 }
 
