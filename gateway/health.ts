@@ -28,7 +28,6 @@ export function gatewayHealth(status: Omit<GatewayStatus, 'agreement'>, atMs: nu
 }
 
 function clockHealth({ id, time }: Pick<GatewayStatus, 'id' | 'time'>): Partial<GatewayHealth> {
-  if (time === undefined) return {};
   return {
     timeKind: time.kind,
     timeIsMaster: isMaster({ id, time }),

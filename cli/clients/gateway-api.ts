@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { type Call, callGateways, findAtGateways, type Operation } from '../../core/gateway-client/index.ts';
+import { type Call, callGateways, type Operation } from '../../core/gateway-client/index.ts';
 import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 
@@ -10,7 +10,5 @@ export function callSite<Op extends Operation>({ data }: { data: string }, op: O
 }
 
 export const gatewayStatus = (endpoints: Endpoints, at: Gateway) => callGateways(endpoints, GATEWAY.status, { at });
-/** Undefined if the gateway does not synchronize its clock. */
-export const gatewayTime = (endpoints: Endpoints, at: Gateway) => findAtGateways(endpoints, GATEWAY.time, { at });
-/** Undefined if the gateway's shards are static. */
-export const gatewayShards = (endpoints: Endpoints, at: Gateway) => findAtGateways(endpoints, GATEWAY.shards, { at });
+export const gatewayTime = (endpoints: Endpoints, at: Gateway) => callGateways(endpoints, GATEWAY.time, { at });
+export const gatewayShards = (endpoints: Endpoints, at: Gateway) => callGateways(endpoints, GATEWAY.shards, { at });

@@ -9,7 +9,7 @@ export interface ClockSample {
   id: string;
   askedMs: number;
   answeredMs: number;
-  /** Undefined if the gateway does not synchronize its clock. */
+  /** Undefined if the gateway did not respond. */
   time?: ClockStatus | undefined;
   failure?: string;
 }

@@ -14,11 +14,11 @@ export async function meshShards(endpoints: Endpoints): Promise<MeshShards> {
     Promise.allSettled(endpoints.gateways.map((gateway) => gatewayShards(endpoints, gateway))),
     Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway))),
   ]);
-  const maps = views.flatMap((view) => (view.status === 'fulfilled' && view.value ? [view.value] : []));
+  const maps = views.flatMap((view) => (view.status === 'fulfilled' ? [view.value] : []));
   const map = maps.toSorted((a, b) => b.epoch - a.epoch)[0];
   if (map === undefined) {
     const reasons = views.flatMap((view) => (view.status === 'rejected' ? [messageOf(view.reason)] : []));
-    throw new LatticeError('UNREACHABLE', reasons.join(' ') || 'This mesh uses static sharding.');
+    throw new LatticeError('UNREACHABLE', reasons.join(' '));
   }
   return { map, gateways: statuses.flatMap((status) => (status.status === 'fulfilled' ? [status.value] : [])) };
 }

@@ -69,11 +69,9 @@ function roomLine(members: readonly Member[], leader: string | undefined): strin
   return [`${count(there)} of ${count(voters.length)} voters online: ${room}.`];
 }
 
-export function consensusWarnings(
-  gateways: readonly { id: string; agreement?: ConsensusStatus | undefined }[],
-): string[] {
+export function consensusWarnings(gateways: readonly { id: string; agreement: ConsensusStatus }[]): string[] {
   return gateways.flatMap(({ id, agreement }) => {
-    if (agreement?.role === 'failed') {
+    if (agreement.role === 'failed') {
       const reason = (agreement.reason ?? 'unknown failure').replace(/\.$/, '');
       const { cause } = agreement;
       if (cause === 'disk') return [`${id} is out of the cluster until its disk works: ${reason}.`];
@@ -83,8 +81,8 @@ export function consensusWarnings(
         `${id} is out of the cluster: ${reason}. To rejoin: lattice gateway remove ${id}, and restart it. Unless lattice serve runs it, also: lattice gateway add ${id} HOST:PORT`,
       ];
     }
-    if (agreement?.reason !== undefined) return [`${id} cannot use the KV store: ${agreement.reason}`];
-    if (agreement?.role === 'waiting')
+    if (agreement.reason !== undefined) return [`${id} cannot use the KV store: ${agreement.reason}`];
+    if (agreement.role === 'waiting')
       return [
         `${id} is waiting for the cluster to bootstrap. To join an existing cluster without lattice serve: lattice gateway add ${id} HOST:PORT`,
       ];

@@ -14,7 +14,7 @@ export interface ShardRow {
 }
 
 export function shardRows({ map, gateways }: MeshShards): ShardRow[] {
-  const accounts = new Map(gateways.map(({ id, sharding }) => [id, sharding?.owned ?? []]));
+  const accounts = new Map(gateways.map(({ id, sharding }) => [id, sharding.owned]));
   return map.shards.map(({ shard, owner, standBy, next }) => {
     const told = accounts.get(owner)?.find((each) => each.shard === shard);
     return {

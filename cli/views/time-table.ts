@@ -13,9 +13,7 @@ export function timeText(asked: readonly ClockSample[], now: MeshNow | undefined
     '',
     table(
       HEADINGS,
-      asked.map(
-        ({ id, failure }) => rows.get(id) ?? [id, failure === undefined ? '–' : 'DOWN', failure ?? 'sync disabled'],
-      ),
+      asked.map(({ id, failure }) => rows.get(id) ?? [id, 'DOWN', failure ?? '']),
     ),
   ].join('\n');
 }

@@ -51,14 +51,10 @@ export function isClosed(account: ReadingAccount): boolean {
   return account.missing === 0 && account.lost === 0;
 }
 
-/** Whether all gateways use dynamic sharding, in which the others take over the devices of an offline gateway. */
-export function movesShards(gateways: readonly GatewayStatus[]): boolean {
-  return gateways.length > 0 && gateways.every(({ sharding }) => sharding !== undefined);
-}
-
 function* outages(site: SiteFacts): Generator<Problem> {
   const { brokersDown = [], gatewaysDown = [] } = site;
-  for (const { id } of [...brokersDown, ...(movesShards(site.gateways) ? [] : gatewaysDown)])
+  // While one gateway responds, it takes over the devices of those that are down.
+  for (const { id } of [...brokersDown, ...(site.gateways.length > 0 ? [] : gatewaysDown)])
     yield { ...findingOf('NODE_DOWN', { part: id }), part: id };
   // Nodes report this themselves, but gateways that were configured by hand do not.
   const isReported = site.gateways.some(({ problems }) => problems?.some(({ code }) => code === 'VERSION_MISMATCH'));
@@ -104,7 +100,7 @@ export function* reportedProblems(site: SiteFacts): Generator<Problem> {
 
 function* gatewayFaults({ gateways }: SiteFacts): Generator<Problem> {
   for (const { id, agreement } of gateways) {
-    if (agreement?.role !== 'client' || agreement.reason === undefined) continue;
+    if (agreement.role !== 'client' || agreement.reason === undefined) continue;
     const line = `${id} cannot use its coordination engine (${agreement.driver}); changes to the site fail until it can.`;
     yield { ...findingOf('COORDINATION_UNAVAILABLE', { aspect: 'coordination' }, { driver: agreement.driver }), line };
   }

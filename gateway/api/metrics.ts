@@ -32,11 +32,10 @@ export function fillMetrics(registry: Registry, status: GatewayStatus): void {
   if (status.delivery !== undefined) fillDeliveryMetrics(gauge, status.delivery);
   if (stores !== undefined) fillStoreMetrics(registry, stores);
   if (status.repairs !== undefined) fillRepairMetrics(registry, status.repairs);
-  if (state !== undefined) fillStateMetrics(registry, state);
-  if (membership !== undefined) fillMembershipMetrics(registry, membership);
-  if (sharding !== undefined) fillShardMetrics(gauge, sharding);
-  if (time !== undefined) fillTimeMetrics(registry, status.id, time);
-  if (agreement === undefined) return;
+  fillStateMetrics(registry, state);
+  fillMembershipMetrics(registry, membership);
+  fillShardMetrics(gauge, sharding);
+  fillTimeMetrics(registry, status.id, time);
   gauge('agreement_term', 'Current Raft term', () => agreement.term);
   gauge('agreement_is_leader', '1 when this gateway is the leader', () => Number(agreement.role === 'leader'));
   gauge('agreement_has_leader', '1 when this gateway knows a leader', () => Number(agreement.leader !== undefined));

@@ -49,8 +49,4 @@ describe('the health of a gateway', () => {
     expect(fields).toMatchObject({ timeKind: 0, timeIsMaster: 0 });
     expect(fields).not.toHaveProperty('timeUncertaintyMs');
   });
-
-  it('omits a clock without clock sync, as on an older gateway', () => {
-    expect(fieldsOf()).toEqual({});
-  });
 });

@@ -9,10 +9,10 @@ export function watchFailovers({ endpoints }: LocalMesh, onEvent: (text: string)
   let ownership = '';
   const poll = async (gateway: (typeof endpoints.gateways)[number]): Promise<void> => {
     const { agreement } = await gatewayStatus(endpoints, gateway);
-    if (agreement?.role !== 'leader' || agreement.term < term) return;
+    if (agreement.role !== 'leader' || agreement.term < term) return;
     if (agreement.term > term) onEvent(`${gateway.id} is the leader in term ${agreement.term}`);
     term = agreement.term;
-    const shards = (await gatewayShards(endpoints, gateway))?.shards ?? [];
+    const { shards } = await gatewayShards(endpoints, gateway);
     const owned = endpoints.gateways
       .map(({ id }) => `${id} ${shards.filter(({ owner }) => owner === id).length}`)
       .join(', ');

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { readProtectedFileSync } from '../../../core/files/index.ts';
 import type { Endpoints } from '../../../core/local-mesh/index.ts';
-import type { ShardsView } from '../../../core/protocol/index.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { gatewayShards } from '../../clients/gateway-api.ts';
 import type { MeshStatus } from '../../offline/status/status.ts';
@@ -46,7 +45,7 @@ export function killProcess(pid: number, lostFolder?: string): void {
 /** Throws unless every gateway owns shards and none is moving. */
 export async function assertShardsBalanced({ endpoints }: LocalMesh): Promise<void> {
   for (const gateway of endpoints.gateways) {
-    const { shards } = (await gatewayShards(endpoints, gateway)) as ShardsView;
+    const { shards } = await gatewayShards(endpoints, gateway);
     const owners = new Set(shards.map(({ owner }) => owner)).size;
     const moving = shards.filter(({ next }) => next !== undefined).length;
     if (owners !== endpoints.gateways.length || moving > 0)

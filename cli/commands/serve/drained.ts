@@ -36,7 +36,7 @@ const BACKLOGS: Record<string, (mesh: MeshStatus) => number[]> = {
   'gateway-1 lacks changes to the KV store': ({ gateways }) => {
     const own = gateways[0]?.agreement;
     if (own?.driver !== 'raft') return [];
-    const leader = gateways.find(({ agreement }) => agreement?.role === 'leader')?.agreement;
+    const leader = gateways.find(({ agreement }) => agreement.role === 'leader')?.agreement;
     const end = Math.max(leader?.commit ?? UNKNOWN, ...(leader?.members ?? []).map(({ match = 0 }) => match));
     return [Math.max(0, end - (own.applied ?? 0))];
   },

@@ -61,12 +61,8 @@ async function show(endpoints: Endpoints, clock: Clock, isJson: boolean, isWatch
 
 /** The reasons why mesh time is unreliable, each without a final period. */
 function timeFaults(asked: readonly ClockSample[]): string[] {
-  const answered = asked.filter(({ failure }) => failure === undefined);
   return [
     ...asked.flatMap(({ id, failure }) => (failure === undefined ? [] : [`${id} is unreachable`])),
-    ...(answered.length > 0 && answered.every((each) => each.time === undefined)
-      ? ['No gateway has clock sync enabled']
-      : []),
     ...clockFaults(asked).map(({ text }) => text),
     ...contradictions(asked).map(([one, other]) => `${one} and ${other} report inconsistent times`),
   ];

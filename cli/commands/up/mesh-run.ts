@@ -231,7 +231,7 @@ export class MeshRun {
     const endpoints = this.endpoints();
     const answers = await Promise.allSettled(endpoints.gateways.map((gateway) => gatewayStatus(endpoints, gateway)));
     const statuses = answers.flatMap((answer) =>
-      answer.status === 'fulfilled' && answer.value.agreement?.driver === 'raft' ? [answer.value.agreement] : [],
+      answer.status === 'fulfilled' && answer.value.agreement.driver === 'raft' ? [answer.value.agreement] : [],
     );
     const { gateways } = this.#layout;
     const running = gateways.map(({ id, peerPort }) => ({ id, address: `${LOOPBACK}:${peerPort}` }));

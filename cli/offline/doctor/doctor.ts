@@ -56,7 +56,7 @@ export async function doctor(options: DoctorOptions): Promise<number> {
 
 function consensusFaults(statuses: readonly GatewayStatus[]): string[] {
   const faults = consensusWarnings(statuses);
-  const best = bestConsensusStatus(statuses.flatMap(({ agreement }) => agreement ?? []));
+  const best = bestConsensusStatus(statuses.map(({ agreement }) => agreement));
   if (best !== undefined && best.leader === undefined) {
     const { what, remedy } = ERROR_CODES.COORDINATION_UNAVAILABLE;
     faults.unshift(`The gateways have no leader. COORDINATION_UNAVAILABLE: ${what} ${remedy}`);

@@ -53,7 +53,7 @@ class HopFailure extends Error {
 
 /**
  * Sends one probe from each broker through each gateway to the store, concurrently. Skips online gateways that own no shard.
- * `map` is omitted for static sharding.
+ * `map` is omitted if no gateway has returned one.
  */
 export async function probePaths(
   endpoints: Endpoints,

@@ -31,7 +31,7 @@ import {
   type ReadingAccount,
 } from '../../../core/protocol/index.ts';
 import { suspectsOf } from '../../../core/protocol/status/delivery.ts';
-import { movesShards, storeShortfall, verdictOf } from '../../../core/protocol/verdict.ts';
+import { storeShortfall, verdictOf } from '../../../core/protocol/verdict.ts';
 import {
   COUNT_DELETED,
   countReadings,
@@ -82,7 +82,7 @@ export interface MeshStatus {
   delivery?: MeshDelivery | undefined;
   /** Delivery accounting by the devices' sequence numbers. */
   account: ReadingAccount;
-  /** With dynamic sharding, the shards that no reachable gateway owns. */
+  /** The shards that no reachable gateway owns. */
   unownedShards?: number;
   /** Readings in the store that have a sequence number; undefined if the store was not queried, did not respond or is too large to scan. */
   storeCount?: number | undefined;
@@ -382,7 +382,7 @@ export function statusText(mesh: MeshStatus): string {
   const links = linksTable(mesh.brokers);
   const stores = storesTable(mesh.gateways);
   const clocks = clockLines(mesh.gateways);
-  const agreement = consensusText(mesh.gateways.flatMap((gateway) => gateway.agreement ?? []));
+  const agreement = consensusText(mesh.gateways.map((gateway) => gateway.agreement));
   return [
     table(['BROKER', 'STATE', 'CLIENTS', 'PUBLISHED', 'QUEUED', 'LINKS'], brokers),
     ...replicationLines(mesh.ack, mesh.brokers),
@@ -495,16 +495,16 @@ function gatewayState({ brokerUp, storeUp, buffer, problems = [] }: GatewayStatu
 }
 
 function outdatedMaps({ gateways }: MeshStatus): string[] {
-  const latest = Math.max(...gateways.map(({ sharding }) => sharding?.epoch ?? 0));
+  const latest = Math.max(...gateways.map(({ sharding }) => sharding.epoch));
   return gateways
-    .filter(({ sharding, problems = [] }) => !problems.every(isDeviceProblem) && (sharding?.epoch ?? latest) < latest)
+    .filter(({ sharding, problems = [] }) => !problems.every(isDeviceProblem) && sharding.epoch < latest)
     .map(
       ({ id }) => `${id} has an outdated shard map, so its row overlaps the others. The totals count each shard once.`,
     );
 }
 
 function takenOver({ gateways, gatewaysDown, unownedShards }: MeshStatus): string[] {
-  if (gatewaysDown.length === 0 || !movesShards(gateways)) return [];
+  if (gatewaysDown.length === 0 || gateways.length === 0) return [];
   const names = gatewaysDown.map(({ id }) => id).join(', ');
   return unownedShards === 0
     ? [`Other gateways have taken over the devices of ${names}.`]

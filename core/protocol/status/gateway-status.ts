@@ -112,8 +112,7 @@ export const gatewayStatusSchema = z.object({
   limits: z.array(z.object({ name: z.string(), used: count, max: count, advice: z.string() })).optional(),
   /** This gateway's own store writes, regardless of which gateway owns the devices now. */
   written: z.object({ stored: count, rejected: count }).optional(),
-  /** Absent when shards are static, as without a cluster. */
-  sharding: shardsStatusSchema.optional(),
+  sharding: shardsStatusSchema,
   /**
    * `lostPositions`: records lost to disk damage. `givenUp`: readings dropped at a limit since startup. `refuses`: why the buffer
    * is rejecting writes.
@@ -174,12 +173,11 @@ export const gatewayStatusSchema = z.object({
   stream: z.object({ published: count, queued: count, dropped: count }).optional(),
   /** From device timestamp to stored, over the last one to two minutes. */
   latencyMs: z.object({ p50: count, p99: count }),
-  /** The consensus cluster. This and the next two are absent if the gateway does not participate. */
-  agreement: consensusStatusSchema.optional(),
-  membership: membershipStatusSchema.optional(),
-  time: clockStatusSchema.optional(),
+  agreement: consensusStatusSchema,
+  membership: membershipStatusSchema,
+  time: clockStatusSchema,
   /** The shared state (CRDTs). */
-  state: stateStatusSchema.optional(),
+  state: stateStatusSchema,
   /** Absent while the site has never had an alert rule. */
   alerts: alertsStatusSchema.optional(),
   /** Set if the site is connected to a hub: the site's name there, and counts of the readings that this gateway forwards to the hub. */
@@ -191,25 +189,24 @@ export type GatewayStatus = z.infer<typeof gatewayStatusSchema>;
 
 /**
  * Sums a mesh's accounting. Each shard is counted once, from the gateway with the newest map, because during a handover it may
- * have two owners or none. With `unowned` shards the total is incomplete. Gateways with static shards are simply summed.
+ * have two owners or none. With `unowned` shards the total is incomplete.
  */
-export function meshAccount(statuses: readonly Pick<GatewayStatus, 'account' | 'sharding'>[]): {
+export function meshAccount(statuses: readonly Pick<GatewayStatus, 'sharding'>[]): {
   account: ReadingAccount;
   unowned: number;
 } {
   const best = new Map<number, { epoch: number; account: ReadingAccount }>();
   const parts: ReadingAccount[] = [];
-  for (const { account, sharding } of statuses) {
-    parts.push(sharding?.own ?? account);
-    for (const owned of sharding?.owned ?? []) {
-      const { epoch } = sharding as ShardsStatus;
+  for (const { sharding } of statuses) {
+    parts.push(sharding.own);
+    for (const owned of sharding.owned) {
+      const { epoch } = sharding;
       if (epoch >= (best.get(owned.shard)?.epoch ?? 0)) best.set(owned.shard, { epoch, account: owned.account });
     }
   }
-  const moves = statuses.some(({ sharding }) => sharding !== undefined);
   return {
     account: sumAccounts([...parts, ...[...best.values()].map(({ account }) => account)]),
-    unowned: moves ? SHARD_COUNT - best.size : 0,
+    unowned: statuses.length > 0 ? SHARD_COUNT - best.size : 0,
   };
 }
 

@@ -175,7 +175,7 @@ export const brokerHealthSchema = z.object({
 export type BrokerHealth = z.infer<typeof brokerHealthSchema>;
 
 /**
- * A gateway's clock; all absent without clock sync. For graphing, the kind is stored as 0 (none), 1 (relative) or 2 (absolute),
+ * A gateway's clock. For graphing, the kind is stored as 0 (none), 1 (relative) or 2 (absolute),
  * and booleans as 0 or 1.
  */
 const clockFields = {

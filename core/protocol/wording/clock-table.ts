@@ -1,7 +1,7 @@
 import type { ClockMemberStatus, ClockStatus } from '../status/clock-status.ts';
 import { pinnedText, wrongTimeText } from './wrong-time.ts';
 
-/** `time` is absent for a gateway without clock sync. */
+/** `time` is absent for a gateway that did not respond. */
 export interface NamedClock {
   id: string;
   time?: ClockStatus | undefined;

@@ -252,7 +252,7 @@ export class MeshModel {
         latencyP50Ms: status.latencyMs.p50,
         latencyP99Ms: status.latencyMs.p99,
         account: status.account,
-        agreement: status.agreement ?? null,
+        agreement: status.agreement,
       },
     };
     gateway.time = status.time;

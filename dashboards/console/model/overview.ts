@@ -138,7 +138,7 @@ export function deadNodes({ nodes = [], brokers, gateways }: Parts): NonNullable
 /** Reports no leader only if all reachable gateways agree: a single one may be partitioned. */
 function consensusWords(gateways: readonly GatewayRow[]): string[] {
   const views = gateways.flatMap(({ id, state, status }) =>
-    state === 'up' && status?.agreement ? [{ id, ...status.agreement }] : [],
+    state === 'up' && status ? [{ id, ...status.agreement }] : [],
   );
   if (views.length > 0 && views.every(({ leader }) => leader === undefined)) return [NO_LEADER];
   return views

@@ -23,7 +23,7 @@ export class Replicas {
     return gateways.map(({ id, state, status }) =>
       state === 'down'
         ? { id, state: 'no response' }
-        : { id, ...this.#judge(id, status?.agreement?.members.length || gateways.length, nowMs) },
+        : { id, ...this.#judge(id, status?.agreement.members.length || gateways.length, nowMs) },
     );
   }
 

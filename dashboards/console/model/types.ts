@@ -81,8 +81,7 @@ export interface GatewayRow {
     latencyP50Ms: number;
     latencyP99Ms: number;
     account: ReadingAccount;
-    /** Consensus status; null if the gateway does not take part. */
-    agreement: ConsensusStatus | null;
+    agreement: ConsensusStatus;
   } | null;
 }
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { saveEndpoints } from '../../../core/local-mesh/index.ts';
 import { type GatewayStatus, PROTOCOL_HEADER, PROTOCOL_VERSION, sumAccounts } from '../../../core/protocol/index.ts';
+import { clusterStatus } from '../../support/cluster-status.ts';
 
 /** The headers of a gateway's response. */
 export const JSON_HEADERS = { 'content-type': 'application/json', [PROTOCOL_HEADER]: PROTOCOL_VERSION };
@@ -26,6 +27,7 @@ export function plainStatus(id: string, time?: Time): GatewayStatus {
     account: sumAccounts([]),
     buffer: { readings: 0, bytes: 0, lostPositions: 0 },
     latencyMs: { p50: 1, p99: 2 },
+    ...clusterStatus(),
     ...(time && { time }),
   };
 }
@@ -33,7 +35,7 @@ export function plainStatus(id: string, time?: Time): GatewayStatus {
 /** Fake gateways that report scripted clocks over HTTP, and a data folder that lists them. */
 export class FakeGateways {
   readonly data: string;
-  /** Each gateway's clock for GET /time and GET /status. Undefined means no clock sync. */
+  /** Each gateway's clock for GET /time and GET /status. */
   readonly times: Map<string, () => Time>;
   readonly #servers = new Map<string, Server>();
 

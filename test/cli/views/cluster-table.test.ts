@@ -73,7 +73,10 @@ describe('the consensus table', () => {
   it('reports a missing leader, and why a gateway is not participating', () => {
     expect(consensusText([candidate])).toContain('NO LEADER');
     const failed: ConsensusStatus = { ...candidate, role: 'failed', reason: 'Its log is damaged' };
-    const told = consensusWarnings([{ id: 'g2', agreement: failed }, { id: 'g1', agreement: leader }, { id: 'g0' }]);
+    const told = consensusWarnings([
+      { id: 'g2', agreement: failed },
+      { id: 'g1', agreement: leader },
+    ]);
     expect(told).toHaveLength(1);
     expect(told[0]).toMatch(/^g2 is out of the cluster: Its log is damaged\. To rejoin: lattice gateway remove g2/);
   });

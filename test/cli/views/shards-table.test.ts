@@ -28,14 +28,6 @@ describe('delivery accounting of a mesh whose shards move', () => {
     expect(sum).toMatchObject({ sent: 14, stored: 14, buffered: 0, unnumbered: 2, duplicates: 3 });
     expect(unowned).toBe(63);
   });
-
-  it('is the sum when shards never move', () => {
-    const { account: sum, unowned } = meshAccount([
-      { account: account({ sent: 1 }) },
-      { account: account({ sent: 2 }) },
-    ]);
-    expect([sum.sent, unowned]).toEqual([3, 0]);
-  });
 });
 
 describe('the human-readable shard table', () => {

@@ -11,6 +11,7 @@ import { CounterRate, type MeshEvent, MeshModel } from '../../../dashboards/cons
 import { Spark } from '../../../dashboards/console/model/spark.ts';
 import type { Overview } from '../../../dashboards/console/model/types.ts';
 import { clockStatus, memberStatus, NTP_REFERENCE, unsynchronised } from '../../support/clocks.ts';
+import { clusterStatus } from '../../support/cluster-status.ts';
 import { brokerHealth, SITE } from '../support/mesh.ts';
 
 const NO_DEVICES = { total: 0, online: 0, silent: 0, offline: 0, forgotten: 0 };
@@ -69,6 +70,7 @@ function status(id: string, account: Partial<ReadingAccount> = {}): GatewayStatu
     account: { ...zero, ...account },
     buffer: { readings: 0, bytes: 0, lostPositions: 0 },
     latencyMs: { p50: 1, p99: 2 },
+    ...clusterStatus({ ...zero, ...account }),
   };
 }
 
@@ -250,9 +252,8 @@ describe('the overview', () => {
 });
 
 describe('mesh time', () => {
-  it('is absent while no gateway participates', () => {
-    const { apply, overview } = modelWithClock();
-    apply({ type: 'gatewayStatus', id: 'g1', status: status('g1') });
+  it('is absent while no gateway responds', () => {
+    const { overview } = modelWithClock();
     expect(overview().time).toBeNull();
   });
 

@@ -219,7 +219,6 @@ describeWithPeers('the console in Chromium', ['chromium', 'influxd'], () => {
     await openPage(page, 'System');
     await open('Components');
     await page.locator('#nodes').waitFor();
-    expect(await page.locator('#time').count()).toBe(0);
     synchronize();
     await page.getByText('Time master gateway-2 · ntp, 1 of 2 servers selected · ± 8.50 ms').waitFor();
     const cells = (id: string): Promise<string[]> => page.locator(`#time tr[data-key=${id}] td`).allTextContents();

@@ -5,6 +5,7 @@ import { Aedes } from 'aedes';
 import { basicAuthHeader, loginPassword } from '../../../core/auth/index.ts';
 import type { BrokerHealth, GatewayStatus, ReadingAccount } from '../../../core/protocol/index.ts';
 import { JSON_HEADERS } from '../../cli/support/gateways.ts';
+import { clusterStatus } from '../../support/cluster-status.ts';
 import { deliveryStatus } from '../../support/delivery-status.ts';
 
 export const SITE = 'home';
@@ -132,9 +133,9 @@ export interface TestGateway {
   /** Replaces the counts that follow from `account`. */
   delivery?: GatewayStatus['delivery'];
   /** Consensus state for the next status response. */
-  agreement: GatewayStatus['agreement'];
+  agreement: GatewayStatus['agreement'] | undefined;
   /** Clock state for the next status response. */
-  time: GatewayStatus['time'];
+  time: GatewayStatus['time'] | undefined;
   /** JSON responses by method and path, such as `GET /rollouts`. */
   routes: Record<string, (query: URLSearchParams) => unknown>;
   stop(): Promise<void>;
@@ -183,6 +184,7 @@ export async function startGateway(id: string, account: Partial<ReadingAccount> 
         deliveryStatus({ received: full.stored + full.buffered, stored: full.stored, queued: full.buffered }),
       buffer: { readings: full.buffered, bytes: full.buffered * 140, lostPositions: 0 },
       latencyMs: { p50: 18, p99: 74 },
+      ...clusterStatus(full),
       ...(gateway.agreement && { agreement: gateway.agreement }),
       ...(gateway.time && { time: gateway.time }),
     };

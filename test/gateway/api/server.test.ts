@@ -4,6 +4,7 @@ import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { clockStatus } from '../../support/clocks.ts';
+import { clusterStatus } from '../../support/cluster-status.ts';
 import { loneConsensus } from '../../support/lone-consensus.ts';
 
 const SITE_KEY = 'a site key of some length';
@@ -31,6 +32,7 @@ const status: GatewayStatus = {
   },
   buffer: { readings: 2, bytes: 100, lostPositions: 0 },
   latencyMs: { p50: 3, p99: 9 },
+  ...clusterStatus(),
   time: clockStatus({ master: 'gateway-1' }),
 };
 

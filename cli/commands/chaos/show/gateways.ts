@@ -11,7 +11,7 @@ import type { ShowSite } from './site.ts';
 function untilLeader({ endpoints }: ShowSite, timeline: Timeline, down?: string) {
   return timeline.until('a leader', async () => {
     const asked = endpoints.gateways.filter(({ id }) => id !== down);
-    const all = await Promise.all(asked.map(async (at) => (await gatewayStatus(endpoints, at)).agreement!));
+    const all = await Promise.all(asked.map(async (at) => (await gatewayStatus(endpoints, at)).agreement));
     const own = all.find(({ role }) => role === 'leader');
     if (own === undefined || all.some(({ leader }) => leader !== own.leader)) return undefined;
     timeline.observe(own.leader!, `leads in term ${own.term}, as ${all.length} gateways confirm`, 'raft');
@@ -72,11 +72,11 @@ export async function berkeley(site: ShowSite, timeline: Timeline): Promise<stri
   await site.start(...GATEWAYS);
   return timeline.until('the clocks to agree', async () => {
     const all = await Promise.all(endpoints.gateways.map((at) => gatewayTime(endpoints, at)));
-    const { master, lastAverage } = all.find((time) => time?.lastAverage)!;
+    const { master, lastAverage } = all.find((time) => time.lastAverage)!;
     const { round, clocks } = lastAverage!;
     const worstMs = Math.max(...clocks.map(({ offsetMs }) => Math.abs(offsetMs)));
     timeline.observe(master!, `round ${round} measured ${clocks.length} clocks within ${worstMs.toFixed(1)} ms`);
-    const isAgreed = round >= 4 && clocks.length === 3 && worstMs < 20 && all.every((time) => time!.steps > 0);
+    const isAgreed = round >= 4 && clocks.length === 3 && worstMs < 20 && all.every((time) => time.steps > 0);
     return isAgreed && `the master measures both other clocks within ${worstMs.toFixed(2)} ms of mesh time.`;
   });
 }

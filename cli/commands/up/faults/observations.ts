@@ -8,20 +8,20 @@ import type { MeshStatus } from '../../../offline/status/status.ts';
 type Observation = [node: string, subject: string, text: string];
 
 export function leaderOf({ gateways }: MeshStatus): GatewayStatus | undefined {
-  const claimants = gateways.filter(({ id, agreement }) => agreement?.leader === id);
-  return claimants.sort((one, other) => other.agreement!.term - one.agreement!.term)[0];
+  const claimants = gateways.filter(({ id, agreement }) => agreement.leader === id);
+  return claimants.sort((one, other) => other.agreement.term - one.agreement.term)[0];
 }
 
 /** The owners under the newest shard map; undefined while some shard has none that responds. */
 export function shardOwners({ gateways }: MeshStatus): string[] | undefined {
-  const epoch = Math.max(...gateways.map(({ sharding }) => sharding?.epoch ?? 0));
-  const owners = gateways.filter(({ sharding }) => sharding?.epoch === epoch && sharding.owned.length > 0);
-  const owned = owners.reduce((sum, { sharding }) => sum + sharding!.owned.length, 0);
+  const epoch = Math.max(...gateways.map(({ sharding }) => sharding.epoch));
+  const owners = gateways.filter(({ sharding }) => sharding.epoch === epoch && sharding.owned.length > 0);
+  const owned = owners.reduce((sum, { sharding }) => sum + sharding.owned.length, 0);
   return owned === SHARD_COUNT ? owners.map(({ id }) => id) : undefined;
 }
 
 /** The clocks that the last Berkeley round compared. */
-export const clocksOf = (mesh: MeshStatus): ClockAverage['clocks'] => leaderOf(mesh)?.time?.lastAverage?.clocks ?? [];
+export const clocksOf = (mesh: MeshStatus): ClockAverage['clocks'] => leaderOf(mesh)?.time.lastAverage?.clocks ?? [];
 export const outliersOf = (mesh: MeshStatus): ClockAverage['clocks'] =>
   clocksOf(mesh).filter(({ isOutlier }) => isOutlier);
 
@@ -38,13 +38,13 @@ export function* statesOf(mesh: MeshStatus): Generator<Observation> {
   // The leader comes first, so that its election precedes its followers' lines.
   for (const gateway of new Set([...(leader ? [leader] : []), ...mesh.gateways])) {
     const { id, agreement, membership, brokerUp } = gateway;
-    const role = agreement?.leader === id ? 'elected leader' : `following ${agreement?.leader}`;
-    yield [id, 'leader', agreement?.leader ? `${role} in term ${agreement.term}` : 'no leader'];
+    const role = agreement.leader === id ? 'elected leader' : `following ${agreement.leader}`;
+    yield [id, 'leader', agreement.leader ? `${role} in term ${agreement.term}` : 'no leader'];
     yield [id, 'broker', brokerUp ? 'connected to a broker' : 'no broker'];
     const outage = gateway.storeUp ? 'one store unreachable, writing to the others' : 'store unreachable';
     yield [id, 'store', reachesStores(gateway) ? 'writing to the store again' : outage];
     if (gateway !== leader) continue;
-    for (const { name, state } of membership?.members ?? []) yield ['SWIM', name, `${name} is ${state}`];
+    for (const { name, state } of membership.members) yield ['SWIM', name, `${name} is ${state}`];
   }
   for (const { name, isOutlier } of clocksOf(mesh))
     yield [
@@ -69,7 +69,7 @@ export function* troublesOf(mesh: MeshStatus): Generator<{ code: string; reason:
   yield* verdictOf(mesh);
   const outages = [
     ...mesh.gatewaysDown,
-    ...mesh.gateways.filter((each) => !(each.brokerUp && reachesStores(each) && each.agreement?.leader)),
+    ...mesh.gateways.filter((each) => !(each.brokerUp && reachesStores(each) && each.agreement.leader)),
     ...mesh.brokers.filter(({ links }) => links.some(({ state }) => state !== 'up')),
   ];
   for (const { id } of outages) yield { code: id, reason: `${id} is not fully connected.` };

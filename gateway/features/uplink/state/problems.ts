@@ -20,9 +20,7 @@ export async function problemsOf({ config, clock, readings }: Given, status: Gat
     .flatMap(({ broker, state }) => (state === 'up' && readings.brokerHealth.get(broker)) || [])
     .filter(({ node }) => status.shards.includes(shardOf(config.site, node)));
   const found = [
-    ...(membership?.members ?? []).map(
-      ({ name, state }) => ['dead', 'left'].includes(state) && `${nodeOf(name)} is down.`,
-    ),
+    ...membership.members.map(({ name, state }) => ['dead', 'left'].includes(state) && `${nodeOf(name)} is down.`),
     !status.brokerUp && `${nodeOf(id)} cannot reach a broker.`,
     status.buffer.refuses && `${nodeOf(id)} has stopped taking readings: ${status.buffer.refuses}`,
     stores.some(({ isUp }) => !isUp) && `${nodeOf(id)} cannot write to a store.`,
@@ -39,7 +37,7 @@ export async function problemsOf({ config, clock, readings }: Given, status: Gat
       replication?.state === 'stopped' && `${nodeOf(node)} refuses devices until it has a second copy.`,
       ...problems.map(({ reason }) => reason),
     ]),
-    agreement?.role === 'client' && agreement.reason && `${nodeOf(id)} cannot use ${agreement.driver}.`,
+    agreement.role === 'client' && agreement.reason && `${nodeOf(id)} cannot use ${agreement.driver}.`,
     ...problems.map(({ reason }) => reason),
     ...(http ? await readStoreDamage(http).finally(() => http.close()) : []),
     ...clockFaults([status]).map(({ fault, text }) => fault === 'wrong' && `${text}.`),

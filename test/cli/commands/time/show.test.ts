@@ -91,16 +91,6 @@ describe('lattice time', () => {
     expect(text()).toContain("gateway-1's clock disagrees with the others.");
   });
 
-  it('skips a non-participating gateway, and says so when none participates', async () => {
-    mesh.times.set('gateway-1', () => undefined);
-    expect(await show()).toBe(0);
-    expect(text()).toMatch(/^gateway-1 +– +sync disabled$/m);
-    for (const id of mesh.times.keys()) mesh.times.set(id, () => undefined);
-    expect(await show()).toBe(1);
-    expect(text()).toContain('Mesh time  unknown (no master)');
-    expect(text()).toContain('No gateway has clock sync enabled.');
-  });
-
   it('uses the available clocks while the master is down, and exits with 3 when none responds', async () => {
     await mesh.kill('gateway-2');
     expect(await show()).toBe(1);
@@ -156,7 +146,5 @@ describe('the time in lattice status and lattice doctor', () => {
     expect(await check()).toBe(1);
     expect(text()).toContain("gateway-1's clock is not synchronized; see `lattice time`.");
     expect(text()).toMatch(/gateway-3's clock may be off by up to 80 ms; .*; see `lattice time`\./);
-    for (const id of mesh.times.keys()) mesh.times.set(id, () => undefined);
-    expect(await check()).toBe(0);
   });
 });

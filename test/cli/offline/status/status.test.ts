@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { findingsOf } from '../../../../cli/offline/status/findings.ts';
 import { type MeshStatus, statusText, withStore } from '../../../../cli/offline/status/status.ts';
-import { type GatewayStatus, meshDelivery, type ShardsStatus, sumAccounts } from '../../../../core/protocol/index.ts';
+import { type GatewayStatus, meshDelivery } from '../../../../core/protocol/index.ts';
 import { deliveryStatus, LOSSY_DELIVERY } from '../../../support/delivery-status.ts';
 import { plainStatus } from '../../support/gateways.ts';
 
@@ -111,28 +111,17 @@ describe('delivery accounting', () => {
 });
 
 describe('unresponsive gateways', () => {
-  const sharding: ShardsStatus = {
-    epoch: 1,
-    owned: [],
-    own: sumAccounts([]),
-    standsBy: [],
-    next: [],
-    withoutStandBy: 0,
-    watermarksRefused: 0,
-    takeovers: { shards: 0, readings: 0, lastMs: 0 },
-  };
   const gatewaysDown = [{ id: 'g2', reason: 'gone' }];
-  const text = (unownedShards: number, moves = true): string =>
+  const text = (unownedShards: number): string =>
     statusText({
       ...parts,
       gatewaysDown,
       unownedShards,
-      gateways: [{ ...plainStatus('g1'), ...(moves ? { sharding } : {}) }],
+      gateways: [plainStatus('g1')],
     });
 
   it('are reported with the state of their devices', () => {
     expect(text(0)).toContain('Other gateways have taken over the devices of g2.');
     expect(text(21)).toContain('The devices of g2 have not failed over yet');
-    expect(text(0, false)).not.toContain('devices of g2');
   });
 });

@@ -9,6 +9,7 @@ import { verdictOf } from '../../../../core/protocol/verdict.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import { seededRandom } from '../../../../core/random/index.ts';
 import { undeliveredFindings } from '../../../../gateway/features/notifications/delivery/findings.ts';
+import { clusterStatus } from '../../../support/cluster-status.ts';
 import { bench, type Reported } from './bench.ts';
 
 const DAY = 24 * 60;
@@ -72,7 +73,11 @@ it("gives a failed backup's cause, although another gateway sees it as overdue",
 function rejectedEvery(stepMs: number, devices: string[]) {
   const outcomes = devices.map((device, at) => ({ device, outcome: 'rejected', code: 'X', lastMs: at * stepMs }));
   const delivery = { origins: [], gaps: [], counts: { rejected: 1 }, devices: outcomes };
-  return verdictOf({ brokers: [], gateways: [{ id: 'gateway-1', deadLetters: 1 }], delivery } as never);
+  return verdictOf({
+    brokers: [],
+    gateways: [{ id: 'gateway-1', deadLetters: 1, ...clusterStatus() }],
+    delivery,
+  } as never);
 }
 const rejected = (...devices: string[]) => rejectedEvery(86_400_000, devices);
 

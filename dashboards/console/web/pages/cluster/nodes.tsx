@@ -4,7 +4,7 @@ import { Badge, Card, Table } from '../../components/index.ts';
 import { count, duration, rate } from '../../format.ts';
 import { isCutOff } from '../overview/map-text.ts';
 
-type Consensus = NonNullable<NonNullable<GatewayRow['status']>['agreement']>;
+type Consensus = NonNullable<GatewayRow['status']>['agreement'];
 
 interface NodeRow {
   id: string;
@@ -76,9 +76,7 @@ function State({ state, warnings }: NodeRow) {
 /** The Raft status as the leader reports it, or else as the gateway with the newest term does. */
 function consensusOf(gateways: readonly GatewayRow[]): Consensus | undefined {
   const rank = ({ role, leader }: Consensus): number => (role === 'leader' ? 2 : 0) + (leader === undefined ? 0 : 1);
-  const views = gateways.flatMap(({ state, status }) =>
-    state === 'up' && status?.agreement ? [status.agreement] : [],
-  );
+  const views = gateways.flatMap(({ state, status }) => (state === 'up' && status ? [status.agreement] : []));
   return views.toSorted((a, b) => rank(b) - rank(a) || b.term - a.term)[0];
 }
 
@@ -88,7 +86,7 @@ function rowsOf(overview: Overview, consensus: Consensus | undefined): NodeRow[]
     items.filter((item) => typeof item === 'string');
   const roleOf = ({ id, state, status }: GatewayRow): string | undefined => {
     if (id === consensus?.leader) return 'leader';
-    const role = state === 'up' ? status?.agreement?.role : undefined;
+    const role = state === 'up' ? status?.agreement.role : undefined;
     return role === 'follower' || role === 'learner' || role === 'candidate' ? role : undefined;
   };
   return [
@@ -122,7 +120,7 @@ function rowsOf(overview: Overview, consensus: Consensus | undefined): NodeRow[]
           isCutOff(overview, id) && 'Cut off from the other gateways',
           status?.brokerUp === false && 'No broker connection',
           status?.storeUp === false && 'Cannot write to the store',
-          status?.agreement?.role === 'failed' && 'Not participating in consensus',
+          status?.agreement.role === 'failed' && 'Not participating in consensus',
         ),
       };
     }),

@@ -2,8 +2,8 @@ import { useState } from 'preact/hooks';
 import { GATEWAY } from '../../../../../core/operations/gateway.ts';
 import type { ShardsView } from '../../../../../core/protocol/index.ts';
 import { SHARD_WEIGHT_MAX } from '../../../../../core/protocol/shards/shard-weight.ts';
-import { ApiError, gateway } from '../../api.ts';
-import { Card, Empty, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
+import { gateway } from '../../api.ts';
+import { Card, FormDialog, Loaded, Table, TextField } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';
 import { numberOf } from '../../input.ts';
 import { useIsOperator } from '../../session.ts';
@@ -12,14 +12,9 @@ const REFRESH_MS = 5_000;
 
 export function Shards() {
   const shards = useGateway(GATEWAY.shards, {}, REFRESH_MS);
-  const isStatic = shards.error instanceof ApiError && shards.error.status === 404;
   return (
     <Card title="Shards" hint="A shard's owner stores its readings, and its standby takes over when the owner fails">
-      {isStatic ? (
-        <Empty title="The gateways use static shard assignment." />
-      ) : (
-        <Loaded resource={shards}>{(view) => <ShardMap view={view} onChange={shards.reload} />}</Loaded>
-      )}
+      <Loaded resource={shards}>{(view) => <ShardMap view={view} onChange={shards.reload} />}</Loaded>
     </Card>
   );
 }

@@ -71,7 +71,7 @@ export function gatewayText({ id, state, address, status }: GatewayRow, isCutOff
   return {
     name: id,
     state,
-    ...(status.agreement?.role === 'leader' && { tag: 'leader', narrowTag: '★' }),
+    ...(status.agreement.role === 'leader' && { tag: 'leader', narrowTag: '★' }),
     ...(isCutOff && { tag: 'cut off', narrowTag: '!' }),
     lines: [
       `${rate(status.storedPerS)} stored/s${isCutOff ? '' : ` · ${status.shards} shards`}`,

@@ -54,7 +54,6 @@ function election(overview: Overview): MechanismText {
     title: driver === 'raft' ? 'Raft leader election' : 'Leader election',
     summary: driver ? `${who}, ${driver === 'raft' ? `term ${term}` : `on ${driver}`}` : 'Unknown',
     rows: gatewayRows(gateways, ({ agreement: own }, id) => {
-      if (own === null) return ['not a member'];
       if (driver === 'raft' && isCutOff(overview, id)) return ['cut off', 'bad', 'cannot reach a majority'];
       if (own.leader === undefined) return [own.role, 'warn', 'sees no leader'];
       return own.leader === leader

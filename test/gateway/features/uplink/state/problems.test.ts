@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { shardOf } from '../../../../../core/protocol/index.ts';
 import { problemsOf } from '../../../../../gateway/features/uplink/state/problems.ts';
+import { clusterStatus } from '../../../../support/cluster-status.ts';
 
 const delivery = (origin: object) => ({ origins: [{ broker: 'b', ...origin }], gaps: [] });
 const HEALTHY = {
@@ -30,5 +31,7 @@ it.each<[RegExp, object, object]>([
     config: { site: 'home', store: { driver: 'victoriametrics' } },
     readings: { brokerHealth },
   };
-  expect(String(await problemsOf(site as never, { ...HEALTHY, ...status } as never))).toMatch(expected);
+  expect(String(await problemsOf(site as never, { ...clusterStatus(), ...HEALTHY, ...status } as never))).toMatch(
+    expected,
+  );
 });
