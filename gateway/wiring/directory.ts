@@ -5,7 +5,7 @@ import type { SilenceLimit } from '../../core/liveness/index.ts';
 import { factsOfListed } from '../../core/protocol/devices/listing.ts';
 import { type DeviceFacts, isProbe, matchesWhere } from '../../core/protocol/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
-import { DeviceLimits, type Presence } from '../devices/live-state/index.ts';
+import type { DeviceLimits, Presence } from '../devices/live-state/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';
 import { DeviceNames, EditLog, type NameUse } from '../edits/index.ts';
 import type { FleetParts } from './fleet.ts';
@@ -27,21 +27,20 @@ export function deviceDirectory(
   labels: LabelMirror,
   accounts: Pick<AccountDirectory, 'records' | 'lockOuts'>,
 ): DeviceDirectory {
-  const complete = (own: DeviceEntry): DeviceEntry | undefined =>
-    fleet.state ? fleet.state.devices.complete(own) : own;
+  const complete = (own: DeviceEntry): DeviceEntry | undefined => fleet.state.devices.complete(own);
   const entryIn = (site: string, device: string): DeviceEntry | undefined => {
     const own = registry.get(site, device);
-    return own === undefined ? fleet.state?.devices.get(site, device) : complete(own);
+    return own === undefined ? fleet.state.devices.get(site, device) : complete(own);
   };
   function* listed(): Generator<Listed> {
     const unshared = new Set(registry.devices());
-    for (const each of fleet.state?.devices.known() ?? []) {
+    for (const each of fleet.state.devices.known()) {
       const own = registry.find(each.site, each.device);
       if (own && unshared.delete(own) && own.wasSeenAfter(each.lastSeenMs ?? 0)) each.lastSeenMs = own.lastSeenMs;
       yield each;
     }
     for (const { row, lastSeenMs, input } of unshared)
-      if (input === undefined || !fleet.state) yield { site: row.site, device: row.device, lastSeenMs };
+      if (input === undefined) yield { site: row.site, device: row.device, lastSeenMs };
   }
   const isCurrent = ({ site, device, lastSeenMs }: Listed): boolean =>
     lastSeenMs !== undefined || site !== ownSite || standingOf(device, lastSeenMs) !== 'replaced';
@@ -61,7 +60,7 @@ export function deviceDirectory(
   const namesBySite = new Map([[ownSite, fleet.names]]);
   /** A site's device renames. Those of another site come from its replicated edit log, and are undefined until that log has arrived. */
   const namesIn = (site = ownSite): DeviceNames | undefined => {
-    const log = namesBySite.has(site) ? undefined : fleet.state && EditLog.find(site, fleet.state.shared);
+    const log = namesBySite.has(site) ? undefined : EditLog.find(site, fleet.state.shared);
     if (log !== undefined) namesBySite.set(site, new DeviceNames(log));
     return namesBySite.get(site);
   };
@@ -107,11 +106,10 @@ export function deviceDirectory(
     return found.join(' ');
   };
   const factsOf = (device: string): DeviceFacts => {
-    const meta = fleet.state?.devices.meta(ownSite, device) ?? registry.find(ownSite, device)?.meta;
+    const meta = fleet.state.devices.meta(ownSite, device) ?? registry.find(ownSite, device)?.meta;
     return factsOfListed({ meta, location: labels.locationOf(device), attributes: labels.attributesOf(device) });
   };
-  const limitsOf = (entry: DeviceEntry): DeviceLimits =>
-    fleet.state?.devices.limitsOf(entry) ?? new DeviceLimits(entry, [], undefined);
+  const limitsOf = (entry: DeviceEntry): DeviceLimits => fleet.state.devices.limitsOf(entry);
   function* everyName(): Generator<string> {
     const reported = new Set(eachName());
     yield* reported;
@@ -139,7 +137,7 @@ export function deviceDirectory(
       const isListed = each.site !== ownSite || standingOf(each.device, each.lastSeenMs) === 'listed';
       return isListed && !isProbe(each.device) ? each : undefined;
     };
-    for (const each of fleet.state?.devices.presences(site) ?? []) yield ifListed(each);
+    for (const each of fleet.state.devices.presences(site)) yield ifListed(each);
     if (site !== undefined && site !== ownSite) return;
     // The replicated state lacks a device only if that state is full.
     for (const own of registry.devices())

@@ -8,7 +8,7 @@ import { HUB, HUB_KEYS, type UplinkStatus } from '../../../core/operations/hub.t
 import { auditLogOf } from '../../api/index.ts';
 import { auditedTransaction } from '../../cluster/audit-log/index.ts';
 import type { Needs } from '../../wiring/index.ts';
-import type { SourceFactory } from './source.ts';
+import type { SourceFactory, UplinkServices } from './source.ts';
 import { Uplink } from './uplink.ts';
 
 const key = HUB_KEYS.uplink;
@@ -25,27 +25,7 @@ const read = ({ config }: Needs, value = '') => savedSchema.safeParse(decryptSec
 const endOf = (id: string) => ({ collection: 'hub-enrolment', key: id, leaf: '=ended' });
 const hasEnded = (site: Needs<'state'>, id: string): boolean => site.state.shared.state.leaf(endOf(id))?.value === true;
 
-type Given = Needs<
-  | 'admin'
-  | 'alerts'
-  | 'authenticator'
-  | 'cluster'
-  | 'collections'
-  | 'connected'
-  | 'decoding'
-  | 'deps'
-  | 'devices'
-  | 'fleet'
-  | 'livenessOf'
-  | 'readings'
-  | 'settings'
-  | 'shards'
-  | 'state'
-  | 'status'
-  | 'store'
->;
-
-export function uplinkOf(site: Given, value: string, sources?: readonly SourceFactory[]): Uplink | undefined {
+export function uplinkOf(site: UplinkServices, value: string, sources?: readonly SourceFactory[]): Uplink | undefined {
   const saved = read(site, value);
   if (saved === undefined) throw new LatticeError('HUB_REFUSED', "This site's credential for its hub is unreadable.");
   return hasEnded(site, saved.id) ? undefined : new Uplink(site, saved, sources);

@@ -37,7 +37,8 @@ export interface SourceContext {
   source<S extends Source>(kind: number): S | undefined;
 }
 
-type Given = Needs<
+/** The services of all sources together. */
+export type UplinkServices = Needs<
   | 'admin'
   | 'alerts'
   | 'authenticator'
@@ -57,4 +58,7 @@ type Given = Needs<
   | 'store'
 >;
 
-export type SourceFactory = (site: Given, context: SourceContext) => Source | Source[] | Promise<Source | Source[]>;
+export type SourceFactory = (
+  site: UplinkServices,
+  context: SourceContext,
+) => Source | Source[] | Promise<Source | Source[]>;

@@ -3,7 +3,6 @@ import { SECTION } from '../../../core/hub/sections.ts';
 import type { Credential } from '../../../core/hub/token.ts';
 import type { UplinkStatus } from '../../../core/operations/hub.ts';
 import { outputOf } from '../../../core/store-client/index.ts';
-import type { Needs } from '../../wiring/index.ts';
 import { historyDocOf, PLAN } from './history/doc.ts';
 import type { HistorySource } from './history/source.ts';
 import { historySources } from './history/source.ts';
@@ -13,7 +12,7 @@ import type { ReadingsSource } from './readings/source.ts';
 import { readingsSources } from './readings/source.ts';
 import { recordsSource } from './records/source.ts';
 import { SendLoop } from './send-loop.ts';
-import type { Source, SourceContext, SourceFactory } from './source.ts';
+import type { Source, SourceContext, SourceFactory, UplinkServices } from './source.ts';
 import { StateSource } from './state/source.ts';
 
 /**
@@ -26,39 +25,19 @@ const SOURCES: readonly SourceFactory[] = [
   recordsSource,
 ];
 
-type Given = Needs<
-  | 'admin'
-  | 'alerts'
-  | 'authenticator'
-  | 'cluster'
-  | 'collections'
-  | 'connected'
-  | 'decoding'
-  | 'deps'
-  | 'devices'
-  | 'fleet'
-  | 'livenessOf'
-  | 'readings'
-  | 'settings'
-  | 'shards'
-  | 'state'
-  | 'status'
-  | 'store'
->;
-
 /** One node's link to its site's hub. */
 export class Uplink implements SourceContext {
   readonly id: string;
   readonly name: string;
   readonly connectedMs: number;
-  readonly #site: Given;
+  readonly #site: UplinkServices;
   readonly #urls: string[];
   readonly #factories: readonly SourceFactory[];
   readonly #sources: Source[] = [];
   readonly #loop: SendLoop;
   readonly #claimant: Claimant;
 
-  constructor(site: Given, saved: Credential & { connectedMs: number }, factories = SOURCES) {
+  constructor(site: UplinkServices, saved: Credential & { connectedMs: number }, factories = SOURCES) {
     const { config, clock, log, deps } = site;
     this.id = saved.id;
     this.name = saved.name;

@@ -6,6 +6,7 @@ import { status } from '../../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
 import { PASSWORD, startEmbedded, tempFolder, USERNAME } from '../../../store/servers.ts';
+import { clusterStatus } from '../../../support/cluster-status.ts';
 import { plainStatus } from '../../support/gateways.ts';
 
 const DAY_MS = 86_400_000;
@@ -18,7 +19,8 @@ it('does not count readings expired by retention as lost', async () => {
   const store = await startEmbedded();
   undo.push(() => store.stop());
   const plain = plainStatus('gateway-1');
-  const answer = JSON.stringify({ ...plain, account: { ...plain.account, sent: 3, stored: 3, received: 3 } });
+  const account = { ...plain.account, sent: 3, stored: 3, received: 3 };
+  const answer = JSON.stringify({ ...plain, account, ...clusterStatus(account) });
   const gateway = createServer((_request, response) => response.end(answer)).listen(0, '127.0.0.1');
   await once(gateway, 'listening');
   undo.push(() => gateway.close());

@@ -4,6 +4,7 @@ import { PROBLEMS_PREFIX } from '../../../../gateway/features/notifications/inde
 import { Notifier } from '../../../../gateway/features/problems/index.ts';
 import { CHECK_MS } from '../../../../gateway/features/problems/tracker.ts';
 import { migratedEntries } from '../../../../migrations/kv.ts';
+import { clusterStatus } from '../../../support/cluster-status.ts';
 
 export type Reported = NonNullable<GatewayStatus['problems']>[number];
 /** The findings by the id of the broker or gateway that reports them. */
@@ -36,6 +37,7 @@ export function bench({ labels = {}, reword }: { labels?: Record<string, string>
     Object.entries(state.reports)
       .filter(([id]) => id.startsWith(kind))
       .map(([id, all]) => ({
+        ...clusterStatus(),
         id,
         links: [],
         problems: all.map((each) => ({ ...each, reason: reword?.() ?? each.reason })),
