@@ -6,9 +6,18 @@ import { hashPassword } from '../../core/auth/index.ts';
 import { systemRandom } from '../../core/random/index.ts';
 import { systemClock } from '../../core/time/index.ts';
 import { gatewayConfigSchema } from '../../gateway/config.ts';
-import { startGateway } from '../../gateway/gateway.ts';
+import { type GatewayService, startGateway } from '../../gateway/gateway.ts';
+import type { Needs, Services } from '../../gateway/wiring/index.ts';
 import { cleanup, SITE, SITE_KEY } from '../broker/support/harness.ts';
 import { freePort } from '../support/free-port.ts';
+
+/** The services of a gateway, with those of the features that tests' helpers need. */
+export function allServices({ services, features }: Pick<GatewayService, 'services' | 'features'>) {
+  const provided = ['alerts', 'connected', 'hub', 'notifications', 'uplink'] as const;
+  return { ...services, ...Object.fromEntries(provided.map((name) => [name, () => features.get(name)])) } as Needs<
+    keyof Services | (typeof provided)[number]
+  >;
+}
 
 export const OPERATOR = { username: 'ann', password: 'right' };
 

@@ -8,7 +8,7 @@ import { FEATURES } from '../../gateway/features/index.ts';
 import { uplinkWith } from '../../gateway/features/uplink/feature.ts';
 import type { SourceFactory } from '../../gateway/features/uplink/source.ts';
 import { SITE_KEY, startBroker } from '../broker/support/harness.ts';
-import { gatewayAt, OPERATOR } from '../gateway/lone-gateway.ts';
+import { allServices, gatewayAt, OPERATOR } from '../gateway/lone-gateway.ts';
 import { eventually } from './eventually.ts';
 
 interface NodeOptions {
@@ -38,7 +38,7 @@ export async function startNode({ sources, receivers, config }: NodeOptions = {}
     uplink: { intervalMs: 200 },
     ...config,
   });
-  const site = gateway.services;
+  const site = allServices(gateway);
   // A gateway serves requests before its Raft member has started, and before it has loaded the site's settings.
   await eventually(() => site.cluster.agreement.coordinator.get('ready'));
   await eventually(() => expect(site.settings.state).toBe('current'));

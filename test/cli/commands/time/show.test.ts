@@ -131,11 +131,11 @@ describe('the time in lattice status and lattice doctor', () => {
       account: sumAccounts([]),
     });
 
-  it('is one line per gateway, and absent when none participates', () => {
+  it('is one line per gateway, and absent when none responds', () => {
     const lines = status(meshClocks().map(({ id, time: clock }) => plainStatus(id, clock)));
     expect(lines).toMatch(/^CLOCK +ROLE +KIND +BEHIND +±$/m);
     expect(lines).toMatch(/^gateway-2 +master +absolute +\+0 µs +420 µs$/m);
-    expect(status([plainStatus('gateway-1')])).not.toContain('CLOCK');
+    expect(status([])).not.toContain('CLOCK');
   });
 
   it('is a fault that the doctor reports when a clock is unreliable', async () => {

@@ -40,8 +40,6 @@ describe('shards', () => {
   });
 
   it('gives each shard to one member, in about equal parts, whatever the order of the list', () => {
-    const shardsOwnedBy = (member: string, members: string[]) =>
-      [...Array(SHARD_COUNT).keys()].filter((shard) => shardPreference(shard, members)[0] === member);
     const owned = MEMBERS.map((member) => shardsOwnedBy(member, MEMBERS));
     expect(owned.flat().sort((a, b) => a - b)).toEqual(Array.from({ length: SHARD_COUNT }, (_, shard) => shard));
     for (const shards of owned) expect(shards.length).toBeGreaterThan(SHARD_COUNT / 6);

@@ -25,7 +25,7 @@ const echo: Receiver = {
   },
 };
 const receivers = [() => echo];
-const kvOf = (node: TestNode) => node.agreement?.coordinator as Coordinator;
+const kvOf = (node: TestNode) => node.site.cluster.agreement.coordinator as Coordinator;
 const dump = async (node: TestNode) => JSON.stringify(await kvOf(node).range({ prefix: '' }));
 
 function clientOf(token: string, siteKey = 'one', changes: Partial<Credential> = {}): HubClient {

@@ -14,6 +14,7 @@ import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite } from '../../../support/in-process/index.ts';
 import { IS_FULL } from '../../../support/tier.ts';
+import { allServices } from '../../lone-gateway.ts';
 
 const FEBRUARY_MS = Date.UTC(2054, 1);
 
@@ -27,8 +28,12 @@ async function start(nodes = 1) {
       const engine = each.get('alerts')?.engine;
       return nodes === 1 || (engine?.isActing && !engine.signal.aborted);
     });
-  const site = () => started.mock.calls[acting()]![1] as Services;
-  const service = () => (started.mock.contexts[acting()] as Features).get('alerts')!;
+  const site = () =>
+    allServices({
+      services: started.mock.calls[acting()]![1] as Services,
+      features: started.mock.contexts[acting()] as Features,
+    });
+  const service = () => site().alerts()!;
   const pass = (ms: number) => clock.advance(ms, { stepMs: Math.max(500, ms / 20) });
   const until = (check: () => unknown) => eventually(() => pass(2_000).then(check));
   async function publish(device: string, ...readings: object[]) {
