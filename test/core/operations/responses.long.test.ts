@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { gatewayRequest, type Operation, urlOf } from '../../../core/gateway-client/index.ts';
+import { IMPORT } from '../../../core/operations/adding.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { GATEWAY_OPERATIONS } from '../../docs/reference/gateway-routes.ts';
@@ -46,6 +47,20 @@ it('declares every field of what each read returns', async () => {
     expect.soft(op.response?.parse(JSON.parse(text)), op.name).toMatchObject(JSON.parse(text));
   }
   expect(answered.length).toBeGreaterThan(50);
+});
+
+const base64 = (text: string): string => Buffer.from(text).toString('base64');
+const CSV = 'time,device,temperature,energy (kWh)\n2026-01-01T00:00:00Z,old,1,5\n2026-01-01T01:00:00Z,old,2,6\n';
+
+it.each([
+  [DEVICES.decode, { topic: 'mesh/v1/home/tank/state', payloadBase64: base64('{"temperature":7,"open":true}') }],
+  [DEVICES.decode, { topic: 'mesh/v1/home/tank/state', payloadBase64: base64('{') }],
+  [DEVICES.decode, { topic: 'mesh/v1/home/tank/meta', payloadBase64: base64('{"name":"Tank"}') }],
+  [IMPORT.file, { name: 'old.csv', contentBase64: base64(CSV), dryRun: true }],
+])('declares every field of preview %#', async (op, body) => {
+  const { endpoints } = site.node;
+  const sent = await (await gatewayRequest(endpoints.gateways[0]!.http + op.path, { account: endpoints, body })).json();
+  expect(op.response.parse(sent)).toEqual(sent);
 });
 
 it('refuses to send a response that does not fit its schema, in tests', async () => {
