@@ -5,7 +5,10 @@ export const revisionQuery = z.object({
   revision: z.string().max(64).optional().describe('Refuses the change unless the record still has this `revision`.'),
 });
 
-const revision = z.string().optional().describe('Changes with the configuration. A user with a scope may not get it.');
+const revision = z
+  .string()
+  .optional()
+  .describe('Changes with the configuration. Absent if part of that is hidden from you.');
 
 /**
  * The schema of a record that users edit, as it is read. Users declare its `configuration`. Lattice derives or tracks its `state`, whose

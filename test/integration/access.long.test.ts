@@ -141,6 +141,7 @@ it.each([
   for (const path of ['mqtt', '/devices/:site/:device/shadow'])
     expect(seen[path]?.includes('of-the-shadow'), path).toBe(!isScoped);
   expect([seen['/automations']?.includes(ACTION), seen['mqtt']?.includes(CALL)]).toEqual([isOperator, isOperator]);
+  expect(!!seen['/automations']?.includes('"revision"')).toBe(isOperator);
   const forbidden = [
     ...[KEYS, user.password, node.endpoints.password, ...Object.values(logins).map(({ password }) => password)],
     ...(isOperator ? [] : [ACTION, CALL]),

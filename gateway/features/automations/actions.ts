@@ -58,11 +58,14 @@ export function writtenAction(action: Action, keys: SiteKeyRing): string {
   return destination?.channel === 'webhook' ? `webhook ${destination.url}` : actionText(action);
 }
 
-/** For the audit log, and for users other than operators: payloads, arguments and settings may hold secrets. */
+/**
+ * For the audit log, and for users other than operators: payloads, arguments and settings may hold secrets. The revision is left out too,
+ * since it is a digest of them, against which a guess could be tested.
+ */
 export function withoutPayloads<View extends Record<'onEnter' | 'onLeave', string[]>>(view: View): View {
   const hide = (text: string): string =>
     text.replace(/^(publish (?:"[^"]+"|\S+)|call \S+ \S+|shadow \S+) .+$/s, `$1 ${HIDDEN}`);
-  return { ...view, onEnter: view.onEnter.map(hide), onLeave: view.onLeave.map(hide) };
+  return { ...view, onEnter: view.onEnter.map(hide), onLeave: view.onLeave.map(hide), revision: undefined };
 }
 
 /** For operators. It leaves out a webhook's URL. */

@@ -187,7 +187,7 @@ export class AutomationService {
     const { book, directory, engine } = this.#options;
     const rule = await this.#ruleOf(request, by, revision);
     const { state, sinceMs, reason, reasonFact, reported, problem, problemFacts, ...rest } = ruleView(engine, rule, []);
-    const { warnings, warningFacts, createdBy, isUnconfirmed, offAfterMs, revision: _, ...settings } = rest;
+    const { warnings, warningFacts, createdBy, isUnconfirmed, offAfterMs, ...settings } = rest;
     await book.change(
       { id: rule.name, revision },
       { act: AUTOMATIONS.add.audit, details: JSON.parse(JSON.stringify({ ...withoutPayloads(settings), by })) },
