@@ -23,20 +23,15 @@ export const AUTOMATIONS = {
     }),
     response: z.array(schemas.automationEventSchema),
   }),
-  add: operation(
-    'POST /automations',
-    'Add or replace an automation. With a `revision` and no `replace`, its actions stay.',
-    {
-      ...change,
-      access: 'admin',
-      query: revisionQuery,
-      audit: 'automation.add',
-      body: schemas.automationRequestSchema.extend(ruleLimits),
-    },
-  ),
+  add: operation('POST /automations', 'Add or replace an automation.', {
+    ...change,
+    access: 'admin',
+    query: revisionQuery,
+    audit: 'automation.add',
+    body: schemas.automationRequestSchema.extend(ruleLimits),
+  }),
   preview: operation('POST /automations/preview', 'What an automation would have done over the last 24 hours.', {
     console: true,
-    query: revisionQuery,
     body: schemas.automationRequestSchema.extend(ruleLimits),
     response: schemas.automationPreviewSchema,
   }),

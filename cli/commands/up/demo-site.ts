@@ -30,7 +30,7 @@ const retried = <T>(call: () => Promise<T>): Promise<T> => eventually(call, 60_0
 const NAMES = Object.keys(DEMO_DEVICES) as DemoDevice[];
 /** The simulated third-party devices in scenarios/demo.yaml, by message format. They publish no metadata that marks them as simulated. */
 const THIRD_PARTY = { tasmota: ['tasmota-001', 'tasmota-002'], zigbee2mqtt: ['zigbee-001', 'zigbee-002'] };
-const settingsSchema = automationRequestSchema.omit({ replace: true, isPaused: true }).strip();
+const settingsSchema = automationRequestSchema.omit({ replace: true, revision: true, isPaused: true }).strip();
 const COOLING = settingsSchema.parse({
   name: 'demo-cooling',
   label: 'Cooling (demo)',

@@ -65,6 +65,11 @@ export const automationRequestSchema = z.strictObject({
   onLeave: actions,
   isPaused: z.boolean().optional().describe('Default: as it was. Only `resume` ends a pause.'),
   replace: z.boolean().default(false),
+  revision: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('Edits the automation, if still at this revision. Its actions stay.'),
   requireSensors: z.boolean().optional().describe('Refuses a sensor or metric that has never reported.'),
 });
 export type AutomationRequest = z.input<typeof automationRequestSchema>;
@@ -86,7 +91,7 @@ const switchStateSchema = z.object({
 export const automationSchema = recordSchema(
   'Automation',
   {
-    ...automationRequestSchema.omit({ replace: true, requireSensors: true }).shape,
+    ...automationRequestSchema.omit({ replace: true, revision: true, requireSensors: true }).shape,
     /**
      * Unlike in a request, this list has no length limit. While a location is being renamed, the list has both the old and the new name,
      * which could exceed a request's limit.

@@ -40,11 +40,11 @@ export function automationRoutes(
     automationWriteBack(service),
   );
   route(AUTOMATIONS.switches, () => service().switches());
-  route(AUTOMATIONS.preview, async ({ body, query, user }, _request, reply) => {
+  route(AUTOMATIONS.preview, async ({ body, user }, _request, reply) => {
     const { source, readers } = openSource({ ...config, clock });
     try {
       const store = { source, isCancelled: () => reply.raw.destroyed };
-      return await service().preview(await stored(body, user), user, store, query.revision);
+      return await service().preview(await stored(body, user), user, store);
     } finally {
       for (const reader of readers) reader.close();
     }

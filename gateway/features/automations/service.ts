@@ -123,14 +123,10 @@ export class AutomationService {
     return [untimed, faults, unconfirmed, unsaved, unregistered].flat();
   }
 
-  /** Builds and checks the rule that a request describes. With a `revision` and no `replace`, it edits the rule, whose actions stay. */
-  async #ruleOf(
-    { replace, requireSensors, switch: name, ...request }: Request,
-    by: string,
-    revision?: string,
-  ): Promise<Rule> {
+  /** Builds and checks the rule that a request describes. */
+  async #ruleOf({ replace, revision, requireSensors, switch: name, ...request }: Request, by: string): Promise<Rule> {
     const { book, keys, timeZone, directory } = this.#options;
-    const old = revision === undefined || replace ? undefined : existing(await book.rules(), request.name);
+    const old = revision === undefined ? undefined : existing(await book.rules(), request.name);
     if (old && request.onEnter.length + request.onLeave.length > 0) refuse('An edit cannot change the actions.');
     const [device, ...output] = name?.split(':') ?? [];
     const [onEnter = [], onLeave = []] = [request.onEnter, request.onLeave].map((texts) =>
@@ -178,14 +174,14 @@ export class AutomationService {
     );
   }
 
-  async preview(request: Request, by: string, store: Pick<ReplayOptions, 'source' | 'isCancelled'>, revision?: string) {
+  async preview(request: Request, by: string, store: Pick<ReplayOptions, 'source' | 'isCancelled'>) {
     const toMs = Math.floor(this.#options.clock.wallMs());
-    return replay(await this.#ruleOf(request, by, revision), { ...this.#options, ...store, toMs });
+    return replay(await this.#ruleOf(request, by), { ...this.#options, ...store, toMs });
   }
 
-  async add(request: Request, by: string, revision?: string): Promise<api.Automation> {
+  async add(request: Request, by: string, revision = request.revision): Promise<api.Automation> {
     const { book, directory, engine } = this.#options;
-    const rule = await this.#ruleOf(request, by, revision);
+    const rule = await this.#ruleOf(request, by);
     const { state, sinceMs, reason, reasonFact, reported, problem, problemFacts, ...rest } = ruleView(engine, rule, []);
     const { warnings, warningFacts, createdBy, isUnconfirmed, offAfterMs, ...settings } = rest;
     await book.change(
@@ -197,7 +193,7 @@ export class AutomationService {
         const kept =
           old?.cron && rule.cron && old.cron !== rule.cron ? ` To keep its times too: ${timeFlags(old, rule)}` : '';
         const conflict =
-          old && !request.replace && revision === undefined
+          old && !request.replace && request.revision === undefined
             ? [`The automation ${rule.name} exists.`, { advice: ` Add --replace to change it.${kept}` }]
             : conflictOf(rule, others, directory);
         if (conflict !== undefined) throw new LatticeError('AUTOMATION_CONFLICT', conflict);

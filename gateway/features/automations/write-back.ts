@@ -18,13 +18,14 @@ export const automationWriteBack = (automations: () => AutomationService) =>
           const at = placeOf(all, place, view?.[key]);
           return written && at !== undefined ? written(key, at) : refuseMasked(key, 'Write `webhook URL`.');
         });
-      // On another site, the listed limits cannot have been typed.
+      // A revision means nothing on another site, where the listed limits cannot have been typed either.
       const stored = !view && { storedUnits: true };
       const isDefault = record.hasDefaultStale && record.staleMs === (view?.hasDefaultStale ? view : record).staleMs;
       return {
         ...body,
         ...stored,
         ...(isDefault && { staleMs: undefined }),
+        revision: undefined,
         onEnter: actions('onEnter'),
         onLeave: actions('onLeave'),
       };

@@ -43,7 +43,10 @@ export type Action =
 
 /** An automation in the KV store. */
 export interface Rule
-  extends Omit<Request, 'replace' | 'requireSensors' | 'switch' | 'isPaused' | 'staleMs' | 'onEnter' | 'onLeave'> {
+  extends Omit<
+    Request,
+    'replace' | 'revision' | 'requireSensors' | 'switch' | 'isPaused' | 'staleMs' | 'onEnter' | 'onLeave'
+  > {
   /** Changes with every edit, pause and resume. */
   id: string;
   /** Changes only with a resume, which ends a lockout. */

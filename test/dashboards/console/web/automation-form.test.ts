@@ -28,7 +28,7 @@ const LIMITS = {
   deviceTimerMs: 60_000,
 };
 const ruleOf = (settings: object) =>
-  automationRequestSchema.parse({ name: 'a', switch: 'fan:relay', devices: ['air'], ...settings });
+  automationRequestSchema.parse({ name: 'a', switch: 'fan:relay', devices: ['air'], revision: 'r', ...settings });
 
 function edited(rule: object, change: Partial<Form>) {
   const form = formOf(rule, ROWS);

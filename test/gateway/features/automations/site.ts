@@ -132,11 +132,8 @@ export class Site {
     Object.assign(entry, rest, { metrics: { ...entry.metrics, ...metrics } });
   }
 
-  add(
-    { revision, ...rule }: Partial<AutomationRequest> & { revision?: string } = {},
-    by = 'ada',
-  ): ReturnType<AutomationService['add']> {
-    return this.settle(this.service.add(automationRequestSchema.parse({ ...FAN, ...rule }), by, revision));
+  add(rule: Partial<AutomationRequest> = {}, by = 'ada'): ReturnType<AutomationService['add']> {
+    return this.settle(this.service.add(automationRequestSchema.parse({ ...FAN, ...rule }), by));
   }
 
   /** `ageMs` is the reading's age on receipt, and `waitedMs` its time at the broker. The last gateway ingests it. */

@@ -196,5 +196,5 @@ export function editOf(rule: Automation, before: Settings, after: Settings): Aut
   const settings = Object.fromEntries(keys.map((key) => [key, (isSame(key) ? rule : after)[key]]));
   const requireSensors = !(isSame('when') && isSame('until') && isSame('devices'));
   const { staleMs } = rule.hasDefaultStale || !isSame('staleMs') ? after : rule;
-  return { ...settings, staleMs, name: rule.name, requireSensors };
+  return { ...settings, staleMs, name: rule.name, revision: rule.revision, requireSensors };
 }

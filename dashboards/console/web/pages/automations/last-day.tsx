@@ -9,15 +9,13 @@ import { useDebounced, useResource } from '../../hooks.ts';
 
 const LISTED_MAX = 4;
 
-type Props = { body: AutomationRequest | undefined; query: { revision: string | undefined }; timeZone: string };
-
 /** What a rule would have done. `body` is undefined while the form is incomplete. */
-export function LastDay({ body, query, timeZone }: Props) {
+export function LastDay({ body, timeZone }: { body: AutomationRequest | undefined; timeZone: string }) {
   const { fields = [] } = useContext(FormContext);
   const key = body && JSON.stringify({ ...body, name: '', label: '' });
   const settled = useDebounced(key, 400) === key ? key : undefined;
   const { data, error } = useResource(settled, (signal) =>
-    gateway(AUTOMATIONS.preview, { query, body: { ...body!, storedUnits: true }, signal }),
+    gateway(AUTOMATIONS.preview, { body: { ...body!, storedUnits: true }, signal }),
   );
   if (error) return <p>No preview. {explain(error, [...fields]).text.split('\n')[0]}</p>;
   if (!data) return <p>{body ? 'Checking the last 24 hours…' : 'Complete the rule to see what it would have done.'}</p>;

@@ -73,9 +73,8 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
   } catch {
     // An invalid form has no preview. Its error is shown when the user saves.
   }
-  const query = { revision: rule?.revision };
   const save = async (): Promise<void> =>
-    gateway(AUTOMATIONS.add, { query, body: { ...request(), storedUnits: true } }).then(onSaved, (error) => {
+    gateway(AUTOMATIONS.add, { body: { ...request(), storedUnits: true } }).then(onSaved, (error) => {
       if (error.code !== 'AUTOMATION_CONFLICT') throw error;
       const [name, text] = [form.switch, explain(error).text];
       error.message = name?.includes(':') ? text.replace(name, () => switchText(name, rows)) : text;
@@ -147,7 +146,7 @@ export function RuleDialog({ rule, view, rows, search, onChoose, onSaved, onClos
       <div class="rule-summary">
         {kind !== 'custom' && <b>{sentenceOf(form, rows)}.</b>}
         <div role="status">
-          <LastDay body={draft} query={query} timeZone={view.timeZone} />
+          <LastDay body={draft} timeZone={view.timeZone} />
         </div>
       </div>
       {(timer || hasTimer) && (
