@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { LatticeError } from '../../core/errors/index.ts';
+import { assertRevision } from '../collections/index.ts';
 
 type Fields = Record<string, unknown>;
 type Found<View> = NoInfer<Partial<View>> | undefined;
@@ -45,7 +46,10 @@ export async function writtenBack(
   // A stored record whose secret cannot be decrypted counts as different, so that it can be replaced.
   const [body, known] = [await convert(given), stored && (await convert(flat(stored)).catch(() => undefined))];
   const isSame = known && isDeepStrictEqual({ ...body, replace: true }, { ...known, replace: true });
-  if (isSame) return { body, unchanged: stored };
+  if (isSame) {
+    assertRevision(Object(request.query).revision, Object(stored).revision);
+    return { body, unchanged: stored };
+  }
   check(schema.strict(), body);
   return { body };
 }

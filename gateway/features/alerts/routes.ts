@@ -41,7 +41,9 @@ export function alertRoutes(
       const known = await recordOf(typed.name);
       const body = limits.rule(typed, known);
       limits.checkRule({ until: null, ...body }, known);
-      const lists = { silences: silences?.map((each) => timed(each, clock.wallMs())), recurringSilences };
+      // The revision does not cover one-time silences, so a conditional write must not undo a change to them.
+      const once = query.revision === undefined ? silences : undefined;
+      const lists = { silences: once?.map((each) => timed(each, clock.wallMs())), recurringSilences };
       const added = await service.add(body, user, query.revision);
       return warned(await withSilences(service, added, lists, user), user);
     },

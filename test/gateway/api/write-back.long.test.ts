@@ -2,6 +2,8 @@ import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import '../../../core/operations/index.ts';
+import { callGateways } from '../../../core/gateway-client/index.ts';
+import { ALERTS } from '../../../core/operations/alerts.ts';
 import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 import { CLIENT, startProvider } from '../../dashboards/support/oidc-provider.ts';
 import { eventually } from '../../support/eventually.ts';
@@ -354,6 +356,8 @@ it.each(ROWS)('writes back what it reads: $title', async (row) => {
     ...(/^(alert rule|automation|board|contact)/.test(row.title) && { replace: true }),
   };
   await expect(call(staging, `${write}?revision=0`, again)).rejects.toThrow(/^412 .*RECORD_CHANGED/);
+  await expect(call(staging, `${write}?revision=0`, record)).rejects.toThrow(/^412 .*RECORD_CHANGED/);
+  await call(staging, `${write}?revision=${revision}`, record);
   await call(staging, `${write}?revision=${revision}`, again);
 });
 
@@ -363,6 +367,18 @@ it('lets only one of several writes that name the same revision through', async 
   expect((await Promise.allSettled(edits)).filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
   await expect(call(staging, `/alerts/rules/race/test?revision=${revision}`, {})).rejects.toThrow(/^400 .*revision/);
   await staging.cli('alert remove race');
+});
+
+it('does not bring back an ended silence with a write that names a revision', async () => {
+  await call(staging, '/alerts/rules', { name: 'muted', when: 'temperature > 90' });
+  const record = await call(staging, '/alerts/rules/muted/silence', { forMs: 3_600_000 });
+  await callGateways(staging.endpoints, ALERTS.unsilence, { params: record });
+  const edited = { ...record, forMs: 9_000, replace: true };
+  expect(await call(staging, `/alerts/rules?revision=${record.revision}`, edited)).toMatchObject({
+    forMs: 9_000,
+    silences: [],
+  });
+  await staging.cli('alert remove muted');
 });
 
 it("keeps a contact's revision when the site's services change", async () => {
