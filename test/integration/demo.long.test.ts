@@ -118,12 +118,9 @@ describe('lattice up', () => {
   });
 
   it('withdraws its unchanged automation, as it does on Ctrl-C', async () => {
-    const revisions = async () =>
-      (await callGateways(mesh.endpoints, AUTOMATIONS.view)).automations.map(({ revision }) => revision);
-    const before = await revisions();
     await withdrawCooling(mesh.dataDir, mesh.endpoints.site);
-    // The running demo adds the automation again, with another revision.
-    await expect.poll(revisions).not.toEqual(before);
+    // The running demo adds the same automation again, so only the audit log shows its removal.
+    expect((await lattice('audit', 'list', '--json', '--data', mesh.dataDir)).stdout).toContain('automation.remove');
   });
 
   it('would continue the farm at the next start, and create nothing again', async () => {
