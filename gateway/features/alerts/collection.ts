@@ -8,6 +8,7 @@ import {
   movedLocations,
   movedSelector,
   movedWhen,
+  type Rule,
   type RuleRecord,
   ruleOf,
   selectedRefs,
@@ -27,7 +28,8 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
     return [silences, selector.devices, selector.exclude, selector.locations].every(Array.isArray);
   }),
   configurationOf(record) {
-    const rule = ruleOf(record);
+    // A listing passes rules that it has already parsed.
+    const rule = 'condition' in record ? (record as Rule) : ruleOf(record);
     const { id, isEdit, selection, silences, staffSilences, createdBy, createdAtMs, ...rest } = rule;
     const { condition, flapWindowMs, timeZone, factsOf, ...declared } = rest;
     // A save may spell out a default, and it encrypts the destinations again, even an empty list.
