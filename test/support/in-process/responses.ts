@@ -1,7 +1,13 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
+import type { Operation } from '../../../core/gateway-client/index.ts';
 import { runningNodes } from './threads.ts';
+
+/** These answer a record that is written back unchanged with that record (docs/api.md), which their own response cannot express. */
+const ECHOING = /^POST \/(alerts\/rules\/:name\/silence|inputs\/add|invitations|users(\/:username)?)$/;
+const isWrittenBack = ({ name, body: schema }: Operation, body: unknown): boolean =>
+  ECHOING.test(name) && Object.keys(Object(body)).some((key) => !(key in (schema as z.ZodObject).shape));
 
 /*
  * A gateway in the test's process responds with an error instead of a body that does not fit its operation's schema. The compiler cannot
@@ -12,6 +18,7 @@ subscribe('fastify.initialization', (message) => {
   const { fastify } = message as { fastify: FastifyInstance };
   fastify.addHook('onSend', (request, reply, payload, done) => {
     const op = request.routeOptions.config.operation;
+    if (op && isWrittenBack(op, request.body)) return done(null, payload);
     const isChecked = op?.response && !op.responseType && reply.statusCode < 300 && typeof payload === 'string';
     const error = isChecked && op.response?.safeParse(JSON.parse(payload)).error;
     if (!error) return done(null, payload);
