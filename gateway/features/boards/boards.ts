@@ -100,9 +100,8 @@ export class Boards {
     actor: Actor,
     revision?: string,
   ): Promise<{ id: string }> {
-    const known = replace
-      ? [...(await this.records.read()).records.values()].find((each) => each.name === name)
-      : undefined;
+    const known = [...(await this.records.read()).records.values()].find((each) => each.name === name);
+    if (known && !replace) throw new LatticeError('BOARD_INVALID', `A board named ${name} exists.`);
     const board: Stored = { id: known?.id ?? randomBytes(6).toString('hex'), name, units, pins: [], links: [] };
     for (const pin of item ? [{ item, isRemoved: false }, ...pins] : pins) {
       // A removed device's pin must not pass to the next device of that name.

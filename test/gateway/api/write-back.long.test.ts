@@ -381,6 +381,12 @@ it('does not bring back an ended silence with a write that names a revision', as
   await staging.cli('alert remove muted');
 });
 
+it('asks for `replace`, not for another read, if a board has the named revision', async () => {
+  const board = named('Cold', 'boards')(await call(staging, '/boards'));
+  const write = call(staging, `/boards?revision=${board.revision}`, { ...board, units: 'metric' });
+  await expect(write).rejects.toThrow('A board named Cold exists');
+});
+
 it("keeps a contact's revision when the site's services change", async () => {
   const revisionOf = async () => named('ann', 'contacts')(await call(staging, '/alerts')).revision;
   const before = await revisionOf();
