@@ -166,7 +166,9 @@ export const DEVICES = {
       audit: 'device.set',
       query: z.object({ isNew: z.literal('true').optional().describe('The device need not exist yet.') }),
       body: protocol.deviceSettingsSchema.describe('An empty text removes a label, location or attribute.'),
-      response: protocol.deviceSettingsSchema.loose(),
+      response: deviceSchema
+        .pick({ label: true, location: true, attributes: true })
+        .extend({ silentAfterMs: z.int().nullish(), site: z.string(), device: z.string() }),
     },
   ),
   labels: operation('GET /device-labels', 'Labels and locations of all devices.', {

@@ -30,7 +30,7 @@ const SHARE_MAX = 2 / 3;
 const COMMANDS = ['device list', 'device list --json', 'device show d7'];
 /** A lone gateway saves a device's values within a millisecond for each device, which must not count as a command's work. */
 const SIZES = [
-  { devices: 500, runs: 11, settleMs: 2_000 },
+  { devices: 500, runs: 9, settleMs: 2_000 },
   { devices: 50_000, runs: 3, settleMs: 62_000 },
 ];
 /** The node's work for a command, such as closing its connections, has ended by then. */
@@ -43,10 +43,14 @@ for (const root of roots)
 
 await runIn(tmpdir(), 'bench-device-view', async (folder) => {
   const figures: OwnFigure[] = [];
-  for (const { devices, runs, settleMs } of SIZES.slice(0, options.quick ? 1 : undefined)) {
-    await using cleanup = new AsyncDisposableStack();
-    const sites = await Array.fromAsync(roots, (root) => fleetAt(root, folder, devices, cleanup));
-    await sleep(settleMs);
+  await using cleanup = new AsyncDisposableStack();
+  // The large sites start first, and settle while the small ones are measured. Two sites that start at once could choose the same ports.
+  const fleets = await Array.fromAsync(SIZES.slice(0, options.quick ? 1 : undefined).reverse(), async (size) => {
+    const sites = await Array.fromAsync(roots, (root) => fleetAt(root, folder, size.devices, cleanup));
+    return { ...size, sites, settled: sleep(size.settleMs) };
+  });
+  for (const { devices, runs, sites, settled } of fleets.reverse()) {
+    await settled;
     for (const command of COMMANDS) {
       const costs = sites.map((): Cost[] => []);
       // The first round loads code, in the nodes too. The checkouts take turns, so that a busy machine slows both alike.

@@ -189,6 +189,11 @@ export class AlertService {
     return { total: all.length, active: this.#worded(all.sort(byUrgency).slice(offset, offset + limit), units) };
   }
 
+  /** Whether the rules are known, so that a read need not wait for them. */
+  get isLoaded(): boolean {
+    return this.engine.mirror.revision > 0;
+  }
+
   /** The firing alerts about devices that the user may see, most urgent first. */
   async firing(sees?: Sees): Promise<Firing[]> {
     await this.#loaded();

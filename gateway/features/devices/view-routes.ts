@@ -92,7 +92,10 @@ export function viewRoutes(route: Route, parts: Given, view: DeviceView, kept: K
     );
   });
   route(DEVICES.get, async ({ params: { site, device } }, request, reply) => {
-    const [found] = device.includes(',') ? [] : (await page({}, viewerOf(request), site, device)).views;
+    const viewer = viewerOf(request);
+    // A removed device is in no list, but a late message of it can be looked up here.
+    const [row = devices.entryIn(site, device)] = (await view.rows({}, viewer, site, [device])).rows;
+    const found = row && (await view.builder(viewer))(row);
     if (found === undefined) return notFound(reply, `Device ${site}/${device} not found on this gateway.`);
     // The warning about an unknown name does not know of imported devices.
     reply.removeHeader(WARNING_HEADER);

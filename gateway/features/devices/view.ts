@@ -99,7 +99,7 @@ export class DeviceView {
     const { directory } = authenticator;
     const service = alerts();
     // A gateway that has started without a quorum may lack the rules, and lists its devices all the same.
-    const firing = service?.engine.mirror.revision ? await service.firing(sees) : [];
+    const firing = service?.isLoaded ? await service.firing(sees) : [];
     const [alertsOf, reader] = [Map.groupBy(firing, ({ device }) => device), stateReader(this.#site)];
     return (row) => {
       const { site, device, imported } = row;
