@@ -11,7 +11,7 @@ import { historyReceivers } from './history/receiver.ts';
 import { Lineage } from './lineage/lineage.ts';
 import { Members } from './members.ts';
 import { readingsReceivers } from './readings/receiver.ts';
-import type { Receiver, ReceiverContext, ReceiverFactory, Sender } from './receiver.ts';
+import type { Receiver, ReceiverContext, ReceiverFactory, ReceiverServices, Sender } from './receiver.ts';
 import { recordsReceiver } from './records/receiver.ts';
 import { Sessions } from './sessions.ts';
 import { StateReceiver } from './state.ts';
@@ -28,19 +28,7 @@ const RECEIVERS: readonly ReceiverFactory[] = [
   deletionsReceiver,
 ];
 
-type Given = Needs<
-  | 'admin'
-  | 'cluster'
-  | 'collections'
-  | 'copies'
-  | 'currentAuthority'
-  | 'deps'
-  | 'features'
-  | 'meshTime'
-  | 'readings'
-  | 'state'
-  | 'store'
->;
+type Given = ReceiverServices & Needs<'collections' | 'currentAuthority'>;
 
 /** Runs the hub role on one gateway: it authenticates connected sites' requests and passes each section of a request to its receiver. */
 export class Hub implements ReceiverContext {

@@ -43,9 +43,11 @@ export interface ReceiverContext {
   receiver<R extends Receiver>(kind: number): R | undefined;
 }
 
-type Given = Needs<'admin' | 'cluster' | 'copies' | 'deps' | 'features' | 'meshTime' | 'readings' | 'state' | 'store'>;
+export type ReceiverServices = Needs<
+  'admin' | 'cluster' | 'copies' | 'deps' | 'features' | 'meshTime' | 'readings' | 'state' | 'store'
+>;
 
 export type ReceiverFactory = (
-  site: Given,
+  site: ReceiverServices,
   context: ReceiverContext,
 ) => Receiver | Receiver[] | Promise<Receiver | Receiver[]>;

@@ -31,7 +31,9 @@ export const notes = defineFeature({
   start: (site) => ({ routes: (app) => serve(router(app), site) }),
 });
 
-export function notesOf(site: Given): Notes {
+type NoteSources = Needs<'authenticator' | 'collections' | 'devices' | 'fleet'>;
+
+export function notesOf(site: NoteSources): Notes {
   return new Notes(site.collections.deps, (device) => reusedSinceMs(site, device));
 }
 
@@ -39,7 +41,7 @@ export function notesOf(site: Given): Notes {
  * When a device of this name was last removed, if the name is in use again; otherwise 0. The time comes from the device's account, which
  * records a removal even while no gateway runs.
  */
-function reusedSinceMs({ authenticator, clock, devices, fleet }: Given, device: string): number {
+function reusedSinceMs({ authenticator, clock, devices, fleet }: NoteSources, device: string): number {
   const { isRemoved, removedIssue = 0 } = authenticator.directory.records.get(devices.ownName(device)) ?? {};
   const atMs = removedIssue * 1_000;
   const isInUse = !isRemoved || (devices.entry(device)?.lastSeenMs ?? 0) >= atMs;

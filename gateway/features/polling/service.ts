@@ -13,7 +13,6 @@ const TICK_MS = 500;
 
 export interface PollingOptions extends Omit<Host, 'scheduler' | 'counts'> {
   accounts: Pick<AccountDirectory, 'records' | 'isRevoked'>;
-  /** Undefined for a gateway without a cluster. */
   transport: Pick<Transport, 'send' | 'onFrame' | 'peers'>;
   isBrokerUp: () => boolean;
 }

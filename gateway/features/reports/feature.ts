@@ -9,7 +9,7 @@ import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { sendMail } from '../notifications/index.ts';
 import { MAILS_KEY, mailsIn, ReportMails } from './index.ts';
-import { reportOf } from './report.ts';
+import { REPORT_NEEDS, reportOf } from './report.ts';
 
 const NAME = 'report-mails';
 /** Limits concurrent reports, since each holds one page of readings in memory, as an export does. */
@@ -18,18 +18,7 @@ const RUNNING_MAX = 32;
 /** Serves the monthly report on a device's readings, which the console calls a record. */
 export const report = defineFeature({
   name: 'report',
-  needs: [
-    'alerts',
-    'authenticator',
-    'collections',
-    'connected',
-    'decoding',
-    'devices',
-    'fleet',
-    'settings',
-    'state',
-    'store',
-  ],
+  needs: REPORT_NEEDS,
   start: (site) => ({
     routes(app) {
       const running = quotasOf(app).of('reports', RUNNING_MAX);
@@ -41,22 +30,7 @@ export const report = defineFeature({
   }),
 });
 
-const NEEDS = [
-  'admin',
-  'alerts',
-  'authenticator',
-  'cluster',
-  'collections',
-  'connected',
-  'decoding',
-  'deps',
-  'devices',
-  'fleet',
-  'notifications',
-  'settings',
-  'state',
-  'store',
-] as const;
+const NEEDS = [...REPORT_NEEDS, 'admin', 'cluster', 'deps', 'notifications'] as const;
 type Given = Needs<(typeof NEEDS)[number]>;
 
 /** E-mails the monthly reports. The job has a separate JobRunner, which runs only while at least one such e-mail is configured. */

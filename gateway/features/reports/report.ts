@@ -31,18 +31,19 @@ import { meterSections } from './meters.ts';
 const UNKNOWN = 'The alert rules are unknown for some of these readings. To check them, give your own limits.';
 const SECTIONS_MAX = 12;
 
-type Given = Needs<
-  | 'alerts'
-  | 'authenticator'
-  | 'collections'
-  | 'connected'
-  | 'decoding'
-  | 'devices'
-  | 'fleet'
-  | 'settings'
-  | 'state'
-  | 'store'
->;
+export const REPORT_NEEDS = [
+  'alerts',
+  'authenticator',
+  'collections',
+  'connected',
+  'decoding',
+  'devices',
+  'fleet',
+  'settings',
+  'state',
+  'store',
+] as const;
+type Given = Needs<(typeof REPORT_NEEDS)[number]>;
 
 /** Throws USAGE, SETTINGS_NOT_LOADED, or the error of the store or the KV store. */
 export async function reportOf(site: Given, request: ReportRequest, scope?: Scope, sees?: Sees): Promise<Report> {

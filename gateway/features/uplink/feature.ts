@@ -6,7 +6,7 @@ import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
 import { actorOf, adminAccess, auditedRequest, router } from '../../api/index.ts';
 import { defineFeature, type Feature, type Needs, type OnDemand, onDemand } from '../../wiring/index.ts';
 import type { HistorySource } from './history/source.ts';
-import type { SourceFactory } from './source.ts';
+import { type SourceFactory, UPLINK_NEEDS } from './source.ts';
 import type { Uplink } from './uplink.ts';
 
 declare module '../../wiring/feature.ts' {
@@ -20,25 +20,7 @@ const load = () => import('./enrolment.ts');
 export const uplinkWith = (sources?: readonly SourceFactory[]): Feature =>
   defineFeature({
     name: 'uplink',
-    needs: [
-      'admin',
-      'alerts',
-      'authenticator',
-      'cluster',
-      'collections',
-      'connected',
-      'decoding',
-      'deps',
-      'devices',
-      'fleet',
-      'livenessOf',
-      'readings',
-      'settings',
-      'shards',
-      'state',
-      'status',
-      'store',
-    ],
+    needs: UPLINK_NEEDS,
     start(site) {
       const loaded = onDemand(site, HUB_KEYS.uplink, async (value) => (await load()).uplinkOf(site, value, sources));
       loaded.provides = { uplink: loaded };

@@ -38,25 +38,26 @@ export interface SourceContext {
 }
 
 /** The services of all sources together. */
-export type UplinkServices = Needs<
-  | 'admin'
-  | 'alerts'
-  | 'authenticator'
-  | 'cluster'
-  | 'collections'
-  | 'connected'
-  | 'decoding'
-  | 'deps'
-  | 'devices'
-  | 'fleet'
-  | 'livenessOf'
-  | 'readings'
-  | 'settings'
-  | 'shards'
-  | 'state'
-  | 'status'
-  | 'store'
->;
+export const UPLINK_NEEDS = [
+  'admin',
+  'alerts',
+  'authenticator',
+  'cluster',
+  'collections',
+  'connected',
+  'decoding',
+  'deps',
+  'devices',
+  'fleet',
+  'livenessOf',
+  'readings',
+  'settings',
+  'shards',
+  'state',
+  'status',
+  'store',
+] as const;
+export type UplinkServices = Needs<(typeof UPLINK_NEEDS)[number]>;
 
 export type SourceFactory = (
   site: UplinkServices,

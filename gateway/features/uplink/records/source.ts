@@ -21,18 +21,7 @@ const OVER_QUOTA_INTERVALS = 8;
 const READ_TIMEOUT_MS = 2_000;
 
 type Given = Needs<
-  | 'admin'
-  | 'alerts'
-  | 'authenticator'
-  | 'cluster'
-  | 'collections'
-  | 'connected'
-  | 'decoding'
-  | 'devices'
-  | 'fleet'
-  | 'settings'
-  | 'state'
-  | 'store'
+  'admin' | 'alerts' | 'authenticator' | 'cluster' | 'collections' | 'devices' | 'fleet' | 'settings' | 'state'
 >;
 
 /** While this node leads the site, sends the rules, notes, prices and audit entries that the hub needs for monthly records and costs. */
