@@ -209,9 +209,14 @@ export async function assemble(options: AssemblyOptions): Promise<Assembly> {
     scopes: new Scopes(config.site, { labels, settings: state.settings, names, gate: shards.settings }),
     authority: { keys: config, directory },
     currentAuthority: () =>
-      editDevices(adminAccess(config).accountSite(), deps.clock, async ({ directory }) => ({ keys: config, directory }), {
-        groups: ['users'],
-      }),
+      editDevices(
+        adminAccess(config).accountSite(),
+        deps.clock,
+        async ({ directory }) => ({ keys: config, directory }),
+        {
+          groups: ['users'],
+        },
+      ),
     trialName: (device, login) => trialName({ ...known, bridges }, device, login),
     status: (how) => wholeStatus(running, startedMs, how),
     livenessOf(entry) {
@@ -243,7 +248,16 @@ export async function assemble(options: AssemblyOptions): Promise<Assembly> {
         ...features.shutdown('close'),
         ...stopsOf(labels, accounts, shards, readings),
         closeApi,
-        ...stopsOf(requestAudit, fleet, settings, leaderTasks, cluster.sites, cluster.time, cluster.membership, agreement),
+        ...stopsOf(
+          requestAudit,
+          fleet,
+          settings,
+          leaderTasks,
+          cluster.sites,
+          cluster.time,
+          cluster.membership,
+          agreement,
+        ),
         ...[readings.buffer.log, store, ...outputs].map((each) => () => each.close()),
       ]),
   };

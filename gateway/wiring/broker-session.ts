@@ -1,3 +1,4 @@
+import type { Logger } from 'pino';
 import { type AuditNotice, auditNoticeSchema, auditNoticeTopic } from '../../core/accounts/index.ts';
 import { loginPassword } from '../../core/auth/index.ts';
 import { tryParseJson } from '../../core/bytes/index.ts';
@@ -12,15 +13,14 @@ import {
   parseMeshTopic,
   parseShardTopic,
 } from '../../core/protocol/index.ts';
+import type { ClockService } from '../clock-sync/index.ts';
 import { GatewayTopics } from '../clock-sync/time-topics.ts';
 import { brokersOf, type GatewayConfig, otherSitesOf } from '../config.ts';
 import { FeedClient } from '../pipeline/feed/index.ts';
 import { MeshClient } from '../pipeline/ingest/index.ts';
-import type { ClockService } from '../clock-sync/index.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
 import type { ShardParts } from './shards.ts';
-import type { Logger } from 'pino';
 
 /**
  * The topic kinds whose messages the gateway fetches from the brokers' journals (the feed). They arrive by MQTT subscription only if they

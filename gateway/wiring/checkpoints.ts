@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { repeat, type Timer } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import { BufferHold, type GatewayProgress, PROGRESS_FILE, ProgressSaver } from '../pipeline/checkpoint/index.ts';
-import { PACES } from './paces.ts';
-import type { ReadingsOptions } from './readings-options.ts';
 import type { RecordBuffer } from '../pipeline/buffer/index.ts';
+import { BufferHold, type GatewayProgress, PROGRESS_FILE, ProgressSaver } from '../pipeline/checkpoint/index.ts';
 import type { Intake } from '../pipeline/ingest/index.ts';
 import type { Replicator } from '../pipeline/replication/index.ts';
 import type { ReadingStream } from '../pipeline/stream.ts';
+import { PACES } from './paces.ts';
+import type { ReadingsOptions } from './readings-options.ts';
 
 const PROGRESS_CHECK_MS = 1_000;
 /** With fewer new records than this, a checkpoint is saved only at this interval, since a restart replays them quickly anyway. */
@@ -72,8 +72,7 @@ export class Checkpoints {
     const isPrompt = (freesSegment && !this.hold.hasRoom) || recovered.delivery.version !== this.#last.version;
     const ageMs = deps.clock.monotonicMs() - this.#last.atMs;
     const { intake, replicator, hasFault } = this.#parts;
-    const isQuiet =
-      !hasFault() && replicator.isStoreUp && intake.takenPosition - this.#last.position < QUIET.records;
+    const isQuiet = !hasFault() && replicator.isStoreUp && intake.takenPosition - this.#last.position < QUIET.records;
     const intervalMs = isQuiet ? QUIET.intervalMs : checkpointMs;
     if (ageMs >= (isPrompt ? promptMs : intervalMs)) await this.#saver.saveThrottled();
   }

@@ -9,12 +9,12 @@ import {
   type ReplayResult,
   replay,
 } from '../pipeline/dead-letters/index.ts';
-import { type Intake, keyOf } from '../pipeline/ingest/index.ts';
-import type { Amendment } from '../pipeline/retime/index.ts';
-import type { ReadingsOptions } from './readings-options.ts';
-import type { Replicator } from '../pipeline/replication/index.ts';
-import type { Checkpoints } from './checkpoints.ts';
 import type { FeedConsumer } from '../pipeline/feed/index.ts';
+import { type Intake, keyOf } from '../pipeline/ingest/index.ts';
+import type { Replicator } from '../pipeline/replication/index.ts';
+import type { Amendment } from '../pipeline/retime/index.ts';
+import type { Checkpoints } from './checkpoints.ts';
+import type { ReadingsOptions } from './readings-options.ts';
 import type { Unstored } from './unstored.ts';
 
 const RULES_TIMEOUT_MS = 3_000;

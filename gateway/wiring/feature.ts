@@ -2,14 +2,14 @@ import type { FastifyInstance } from 'fastify';
 import type { Registry } from 'prom-client';
 import type { Item } from '../../core/hub/state.ts';
 import type { SiteContacts } from '../../core/operations/sites.ts';
-import type { Expiry } from '../api/index.ts';
-import type { SiteView } from '../history/index.ts';
 import type { Revocable } from '../../core/operations/tokens.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
+import type { Expiry } from '../api/index.ts';
 import type { ReadOptions } from '../cluster/coordination/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { EditEvent } from '../edits/index.ts';
+import type { SiteView } from '../history/index.ts';
 import type { ReadingBatch } from '../series/index.ts';
 
 /** A problem that `status`, `doctor` and the console report. */

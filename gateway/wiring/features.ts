@@ -21,7 +21,8 @@ export class Features {
 
   /** Starts the features in order. Each gets only the services that it names, and `config`, `clock` and `log`. */
   async start<Given>(features: readonly Startable<Given>[], services: object): Promise<void> {
-    const serviceOf = (name: string): unknown => Reflect.get(services, name) ?? (() => this.get(name as keyof Provided));
+    const serviceOf = (name: string): unknown =>
+      Reflect.get(services, name) ?? (() => this.get(name as keyof Provided));
     for (const { needs, start } of features) {
       const given = ['config', 'clock', 'log', ...needs].map((name) => [name, serviceOf(name)]);
       const running = await start(Object.fromEntries(given));

@@ -7,8 +7,8 @@ import { secureApp } from '../../core/tls/index.ts';
 import { type ApiOptions, adminRoutes, createApi, storeRoutes } from '../api/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';
-import type { Needs, Services } from './services.ts';
 import type { Features } from './features.ts';
+import type { Needs, Services } from './services.ts';
 import { faultsOf } from './status.ts';
 
 /**

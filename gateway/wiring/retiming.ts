@@ -1,16 +1,19 @@
 import { join } from 'node:path';
 import { repairSide } from '../outputs/index.ts';
+import type { RecordBuffer } from '../pipeline/buffer/index.ts';
 import { NO_EDITS } from '../pipeline/edit-filter.ts';
 import { ProvisionalLog, Retimer, type RetimeTarget } from '../pipeline/retime/index.ts';
-import type { ReadingsOptions } from './readings-options.ts';
-import type { RecordBuffer } from '../pipeline/buffer/index.ts';
 import type { Checkpoints } from './checkpoints.ts';
 import type { Delivery } from './delivery.ts';
 import type { Outputs } from './outputs.ts';
+import type { ReadingsOptions } from './readings-options.ts';
 
 const PROVISIONAL_BYTES_MAX = 128 * 1_024 * 1_024;
 
-export function createRetimer(options: ReadingsOptions, parts: { buffer: RecordBuffer; outputs: Outputs; delivery: Delivery; checkpoints: Checkpoints }): Retimer {
+export function createRetimer(
+  options: ReadingsOptions,
+  parts: { buffer: RecordBuffer; outputs: Outputs; delivery: Delivery; checkpoints: Checkpoints },
+): Retimer {
   const { config, deps, meshClock, recovered, stores, letters, devices } = options;
   const { buffer, outputs, delivery, checkpoints } = parts;
   const { clock, log } = deps;

@@ -30,7 +30,8 @@ export class Scopes {
   /** Returns a cached object until a setting, or the location or name of a device, changes. Throws SETTINGS_NOT_LOADED. */
   async facts(): Promise<ScopeFacts> {
     const sources = this.#sources;
-    if (!sources.gate.hasCopy) throw new LatticeError('SETTINGS_NOT_LOADED', "The gateway is waiting for the site's settings.");
+    if (!sources.gate.hasCopy)
+      throw new LatticeError('SETTINGS_NOT_LOADED', "The gateway is waiting for the site's settings.");
     const { labels, settings, names } = sources;
     await labels.load();
     const forget = (): void => {

@@ -20,8 +20,8 @@ import {
   Watermarks,
   watchUnreachable,
 } from '../pipeline/shards/index.ts';
-import type { Cluster } from './cluster.ts';
 import type { LiveSettings } from '../settings/index.ts';
+import type { Cluster } from './cluster.ts';
 import type { GatewayDeps } from './deps.ts';
 import type { Readings } from './readings.ts';
 

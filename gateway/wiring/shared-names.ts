@@ -25,7 +25,9 @@ export function isUnprefixed({ declarations }: Needs<'declarations'>, source: st
 }
 
 /** Names the devices that do not belong to the account that reports them: those behind a bridge, and Bluetooth sensors. */
-export function sharedNames(own: Needs<'authenticator' | 'claims' | 'declarations' | 'devices' | 'fleet'>): NonNullable<DecodeOptions['sharedName']> {
+export function sharedNames(
+  own: Needs<'authenticator' | 'claims' | 'declarations' | 'devices' | 'fleet'>,
+): NonNullable<DecodeOptions['sharedName']> {
   const { site } = own.config;
   const { directory } = own.authenticator;
   let receivers = { version: -1, accounts: [] as string[] };
@@ -77,7 +79,12 @@ export function sharedNames(own: Needs<'authenticator' | 'claims' | 'declaration
 }
 
 /** Delays a bridge's first messages, whose names decide all later ones, for its account record: 60 s at most, or 2 s once all are read. */
-export async function awaitBridgeRecords(own: Pick<Services, 'authenticator' | 'deps'> & Bridges, accounts: string[], isBehind: () => boolean, signal: AbortSignal) {
+export async function awaitBridgeRecords(
+  own: Pick<Services, 'authenticator' | 'deps'> & Bridges,
+  accounts: string[],
+  isBehind: () => boolean,
+  signal: AbortSignal,
+) {
   for (const account of new Set(accounts.filter((each) => each.startsWith(REMOTE_BRIDGE) && !own.bridges.has(each)))) {
     const isMissing = () => isBehind() || !own.authenticator.directory.records.has(plainAccount(account));
     for (let ms = 0; ms < 60_000 && isMissing(); ms += isBehind() ? 50 : 1_500) await delay(own.deps.clock, 50, signal);
@@ -86,7 +93,11 @@ export async function awaitBridgeRecords(own: Pick<Services, 'authenticator' | '
   }
 }
 
-export function trialName(own: Needs<'authenticator' | 'claims' | 'declarations' | 'decoding'> & Bridges, device: string, login: string): string {
+export function trialName(
+  own: Needs<'authenticator' | 'claims' | 'declarations' | 'decoding'> & Bridges,
+  device: string,
+  login: string,
+): string {
   const record = own.authenticator.directory.records.get(login);
   const bridge = (record ? REMOTE_BRIDGE : '$bridge/') + login;
   const known = record?.bridgeSinceMs ?? own.declarations.get(scopeOf(bridge), UNPREFIXED);

@@ -103,10 +103,14 @@ export class HttpSite {
     const api = createApi({
       authenticator: this.#authenticator,
       agreement: agreementOf(member),
-      author: selfEnrolling({ group: member.coordinator, clock: systemClock }, { siteKey: SITE_KEY }, {
-        name: member.name,
-        key,
-      }),
+      author: selfEnrolling(
+        { group: member.coordinator, clock: systemClock },
+        { siteKey: SITE_KEY },
+        {
+          name: member.name,
+          key,
+        },
+      ),
       clock: systemClock,
       status: () => Promise.reject(new Error('nobody asks')),
       health: () => ({ id: member.name, brokerUp: true, storeUp: true }),
