@@ -8,7 +8,9 @@ import { JSON_HEADERS } from '../../support/gateways.ts';
 /** A site whose gateway lists these finished edits. */
 export async function siteWith(edits: object[], renamed: string[][] = []): Promise<Endpoints> {
   const server = createServer(({ url }, response) => {
-    const body = url?.endsWith('/log') ? edits.map((edit) => ({ edit, isDone: true })) : { edits: [], renamed };
+    const body = url?.endsWith('/log')
+      ? edits.map((edit, at) => ({ edit: { id: `e${at}`, summary: '', ...edit }, isDone: true }))
+      : { edits: [], renamed };
     response.writeHead(200, JSON_HEADERS).end(JSON.stringify(body));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
