@@ -8,7 +8,7 @@ import type { CopiesReport } from '../../../core/operations/updates.ts';
 import { rendezvousOrder } from '../../../core/protocol/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { PeerId } from '../../cluster/transport/index.ts';
-import { type Artifact, Catalogue } from './catalogue.ts';
+import { type Artifact, Catalogue, newestKey } from './catalogue.ts';
 import { ChunkFiles } from './chunk-files.ts';
 import { ChunkReconciler, type ChunkReconcilerOptions } from './chunk-reconciler.ts';
 import type { ArtifactsConfig } from './config.ts';
@@ -147,6 +147,12 @@ export class Artifacts {
       throw new LatticeError('ARTIFACT_INVALID', `No gateway has the chunk ${chunk}.`);
     }
     await this.#catalogue.publish(release, this.#options.clock.wallMs());
+  }
+
+  /** The highest version ever published, even if it was removed; 0 if there is none. */
+  async newestVersion(name: string): Promise<number> {
+    const { group, site } = this.#options;
+    return Number((await group.range({ key: newestKey(site, name) })).keyValues[0]?.value ?? 0);
   }
 
   /** False if the artifact does not exist. Chunks that no other artifact uses are deleted after an hour. */

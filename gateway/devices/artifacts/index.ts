@@ -1,4 +1,4 @@
 export { announceAddress, gatewayAddresses, keepAddressesAnnounced, reachableUrls } from './addresses.ts';
 export { Artifacts } from './artifacts.ts';
-export { type Artifact, newestKey, planPublish } from './catalogue.ts';
+export { type Artifact, planPublish } from './catalogue.ts';
 export { artifactsConfigSchema } from './config.ts';

@@ -4,16 +4,10 @@ import { ARTIFACT_VERSION_MAX } from '../../../core/device/artifacts/index.ts';
 import { APP_TRACK, FIRMWARE_TRACK, parseWanted, updateReportSchema } from '../../../core/device/updates/index.ts';
 import { keepBytesFor } from '../../../core/files/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
-import { ARTIFACTS, isApp, ROLLOUTS } from '../../../core/operations/updates.ts';
+import { ROLLOUTS } from '../../../core/operations/updates.ts';
 import type { SnapshotRecord } from '../../admin/index.ts';
 import { router } from '../../api/index.ts';
-import {
-  type Artifact,
-  Artifacts,
-  keepAddressesAnnounced,
-  newestKey,
-  reachableUrls,
-} from '../../devices/artifacts/index.ts';
+import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../../devices/artifacts/index.ts';
 import { canUpdate, type Evidence, mayRunApps, outcomeIn, Rollouts } from '../../devices/rollouts/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { programTargets } from './program-targets.ts';
@@ -117,15 +111,8 @@ async function start({
   };
   return {
     routes(app) {
-      void app.register(artifactRoutes(artifacts, rollouts, config, makeRoom, wantedBy));
+      void app.register(artifactRoutes(artifacts, rollouts, config, makeRoom, wantedBy, reportedVersion));
       rolloutRoutes(router(app), rollouts);
-      router(app)(ARTIFACTS.reported, async () => ({ version: reportedVersion() }));
-      router(app)(ARTIFACTS.nextVersion, async ({ params: { name } }) => {
-        // Removed versions count too. After a restore, a Pi may also have a version that the site has forgotten, and would take a new
-        // program of that number for its own.
-        const newest = Number((await group.get(newestKey(site, name)))?.value ?? 0);
-        return { version: 1 + Math.max(newest, isApp(name) ? reportedVersion() : 0) };
-      });
       router(app)(ROLLOUTS.programTargets, ({ body }) => programTargets(devices, body));
       app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));
     },

@@ -11,6 +11,7 @@ import type { Rollouts } from '../../devices/rollouts/index.ts';
 /**
  * The artifact routes, as a plugin so that only they accept a binary body. `keys` re-sign releases after a key rotation.
  * `makeRoom` runs before a program is published. `wantedBy` gives the releases that a device is told to install.
+ * `reportedVersion` gives the highest version of a program that a device reports.
  */
 export function artifactRoutes(
   artifacts: Artifacts,
@@ -18,6 +19,7 @@ export function artifactRoutes(
   keys?: SiteKeyRing,
   makeRoom?: () => Promise<void>,
   wantedBy: (device: string) => { name: string; version: number }[] = () => [],
+  reportedVersion = (): number => 0,
 ): FastifyPluginAsync {
   const found = async ({ name, version }: { name: string; version: number | 'newest' }): Promise<Artifact> => {
     const artifact = await artifacts.get(name, version === 'newest' ? undefined : version);
@@ -47,6 +49,11 @@ export function artifactRoutes(
         atMs,
       })),
     );
+    route(ARTIFACTS.reported, async () => ({ version: reportedVersion() }));
+    // After a restore, a Pi may have a version that the site has forgotten, and would take a new program of that number for its own.
+    route(ARTIFACTS.nextVersion, async ({ params: { name } }) => ({
+      version: 1 + Math.max(await artifacts.newestVersion(name), isApp(name) ? reportedVersion() : 0),
+    }));
     route(ARTIFACTS.release, async ({ params }, request) => {
       const asked = await artifacts.get(params.name, params.version === 'newest' ? undefined : params.version);
       const isAsked = ({ manifest }: Artifact) =>

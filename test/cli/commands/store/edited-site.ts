@@ -9,7 +9,7 @@ import { JSON_HEADERS } from '../../support/gateways.ts';
 export async function siteWith(edits: object[], renamed: string[][] = []): Promise<Endpoints> {
   const server = createServer(({ url }, response) => {
     const body = url?.endsWith('/log')
-      ? edits.map((edit, at) => ({ edit: { id: `e${at}`, summary: '', ...edit }, isDone: true }))
+      ? edits.map((edit, at) => ({ edit: { id: `e${at}`, summary: '', by: 'admin', ...edit }, isDone: true }))
       : { edits: [], renamed };
     response.writeHead(200, JSON_HEADERS).end(JSON.stringify(body));
   });
