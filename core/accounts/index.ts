@@ -7,7 +7,6 @@ export {
   addDevice,
   additionOf,
   forgetDevices,
-  type IssueOptions,
   publishRemovals,
   removeDevice,
   revokeDevices,

@@ -20,7 +20,6 @@ export {
 } from './encryption-key.ts';
 export {
   credentialFile,
-  environmentKeyFile,
   findKeyNote,
   KEY_CREDENTIAL,
   KEY_NOTE,

@@ -17,7 +17,7 @@ export { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from './declarati
 export { isExpired, OFF_TIMERS, type OffTimer } from './decoders/homeassistant/off-delay.ts';
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
 export { parseInfluxTopic } from './decoders/influxdb/topic.ts';
-export type { Login, Switching, SwitchMessage, SwitchTimer } from './descriptor.ts';
+export type { Login, Switching, SwitchMessage } from './descriptor.ts';
 export { CLOCK, DeviceClocks, WRONG_CLOCK_LAG_MS } from './device-clocks.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';
 export { type DraftContext, draftRule } from './draft-rule.ts';

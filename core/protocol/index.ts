@@ -24,7 +24,6 @@ export {
   type DeviceMeta,
   deviceMetaSchema,
   type PollState,
-  pollStateSchema,
   SIMULATED_BOOT,
   SIMULATOR,
 } from './device-meta.ts';
@@ -312,7 +311,7 @@ export {
 export { SHARD_WEIGHT_MAX } from './shards/shard-weight.ts';
 export { parseShardTopic, SHARD_COUNT, shardOf, shardOfTopic, shardPreference, shardTopic } from './shards/shards.ts';
 export { type ClockMemberStatus, type ClockStatus, clockStatusSchema } from './status/clock-status.ts';
-export { type ConsensusStatus, consensusStatusSchema } from './status/consensus-status.ts';
+export type { ConsensusStatus } from './status/consensus-status.ts';
 export {
   type DeliveryCounts,
   type DeliveryGap,

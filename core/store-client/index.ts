@@ -20,7 +20,6 @@ export {
   HttpClient,
   type HttpRequest,
   type RawAnswer,
-  streamRequest,
   unreachableAt,
 } from './http-client.ts';
 export { type ImportedDevice, importedDevices } from './imported-devices.ts';

@@ -1,6 +1,5 @@
 export { changeAccount, listAccounts, listKeyUse, withBrokers } from './accounts.ts';
 export { auditedGrants, changeAcl } from './acl.ts';
-export { type BuiltInChange, shareBuiltInUser } from './built-in-users.ts';
 export { adminConfigSchema } from './config.ts';
 export { describeSite } from './describe.ts';
 export { type DeviceCertificate, issueDeviceCertificate } from './device-certificates.ts';

@@ -4,7 +4,6 @@ export { Session } from '../../../core/coordination/session.ts';
 export type { CallOptions, Coordinator, CoordinatorStatus, ReadOptions } from '../../../core/coordination/types.ts';
 export type {
   Compare,
-  Consistency,
   KeyRange,
   KeyValue,
   Lease,

@@ -1,5 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import type { Identity } from '../../../core/auth/index.ts';
+import { oneLine } from '../../../core/command/output.ts';
 import {
   createInputs,
   explainMessage,
@@ -12,9 +13,12 @@ import {
 import { hasDigest } from '../../../core/inputs/sources.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { INPUTS } from '../../../core/operations/inputs.ts';
+import { INPUT_STATUS } from '../../../core/protocol/device-meta.ts';
+import type { Finding } from '../../../core/protocol/status/finding.ts';
+import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { Clock } from '../../../core/time/index.ts';
 import { auditedRequest, type Route, router, writeBack } from '../../api/index.ts';
-import { inputProblems } from '../../devices/registry/index.ts';
+import type { DeviceEntry } from '../../devices/registry/live-device.ts';
 import { watchOffDelays } from '../../pipeline/ingest/index.ts';
 import { defineFeature, type Needs } from '../../wiring/index.ts';
 import { withoutInvalid } from '../metrics/invalid-values.ts';
@@ -39,6 +43,8 @@ const NEEDS = [
   'readings',
   'trialName',
 ] as const;
+const REASON_LENGTH_MAX = 400;
+
 type Given = Needs<(typeof NEEDS)[number]>;
 
 /**
@@ -149,5 +155,16 @@ function serve(route: Route, site: Given, inputs: SiteInputs): void {
     const message = { topic, payload: Buffer.from(payloadBase64, 'base64'), account: '', ...trialAt(clock) };
     const inputs = createInputs(inputsConfig, declarations);
     return withoutInvalid(explainMessage(message, { ...decoding, inputsConfig, inputs }));
+  });
+}
+
+/** The failing sensor inputs of a device that runs the firmware shim. Empty if the device is offline, as its last report is outdated. */
+export function inputProblems({ device, availability, meta, metrics }: DeviceEntry): Finding[] {
+  return (availability === 'offline' ? [] : (meta?.inputs ?? [])).flatMap((metric) => {
+    const status = metrics[metric] === null ? 'It cannot be read.' : metrics[metric];
+    if (typeof status !== 'string' || Object.values(INPUT_STATUS).includes(status)) return [];
+    const subject = { device, input: metric.replace(/_status$/, '') };
+    const finding = findingOf('INPUT_FAILED', subject, { cause: oneLine(status, REASON_LENGTH_MAX) });
+    return { ...finding, reason: oneLine(finding.reason, REASON_LENGTH_MAX) };
   });
 }

@@ -4,17 +4,19 @@ import { ARTIFACT_VERSION_MAX } from '../../../core/device/artifacts/index.ts';
 import { APP_TRACK, FIRMWARE_TRACK, parseWanted, updateReportSchema } from '../../../core/device/updates/index.ts';
 import { keepBytesFor } from '../../../core/files/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
-import { ROLLOUTS } from '../../../core/operations/updates.ts';
+import { isApp, ROLLOUTS } from '../../../core/operations/updates.ts';
+import type { ShadowState } from '../../../core/protocol/index.ts';
 import type { SnapshotRecord } from '../../admin/index.ts';
 import { router } from '../../api/index.ts';
 import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../../devices/artifacts/index.ts';
 import { canUpdate, type Evidence, mayRunApps, outcomeIn, Rollouts } from '../../devices/rollouts/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { programTargets } from './program-targets.ts';
-import { prunePrograms } from './prune-programs.ts';
 import { artifactRoutes, rolloutRoutes } from './routes.ts';
 
 const NEEDS = ['cluster', 'deps', 'devices', 'fleet', 'state'] as const;
+const KEPT_MAX = 10;
+
 type Given = Needs<(typeof NEEDS)[number]>;
 
 /** Over-the-air updates: the stored releases (artifacts), and their rollouts to devices. */
@@ -136,5 +138,21 @@ async function* chunksOf(artifacts: Artifacts, releases: readonly Artifact[]): A
   for (const [hash, artifact] of chunks) {
     const bytes = await artifacts.read(hash);
     yield { type: 'chunk', artifact, hash, data: bytes && Buffer.from(bytes).toString('base64') };
+  }
+}
+
+/** Removes all but the newest releases of programs, except those that a device's desired state or a rollout in progress names. */
+export async function prunePrograms(
+  artifacts: Pick<Artifacts, 'list' | 'remove'>,
+  rollouts: Pick<Rollouts, 'isNeeded'>,
+  desired: () => ShadowState[],
+): Promise<void> {
+  const programs = (await artifacts.list()).map(({ manifest }) => manifest).filter(({ name }) => isApp(name));
+  const old = programs.sort((one, other) => other.version - one.version).slice(KEPT_MAX);
+  if (old.length === 0) return;
+  const wanted = desired().map((settings) => parseWanted(settings[APP_TRACK.wanted] ?? null));
+  for (const { name, version } of old) {
+    const isWanted = wanted.some((one) => typeof one === 'object' && one.version === version);
+    if (!isWanted && !(await rollouts.isNeeded(name, version))) await artifacts.remove({ name, version });
   }
 }

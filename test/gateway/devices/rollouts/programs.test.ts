@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { deviceMetaSchema } from '../../../../core/protocol/index.ts';
 import { outcomeIn } from '../../../../gateway/devices/rollouts/index.ts';
-import { prunePrograms } from '../../../../gateway/features/updates/prune-programs.ts';
+import { prunePrograms } from '../../../../gateway/features/updates/feature.ts';
 
 const URL = 'http://127.0.0.1:1';
 const PLAN = { name: '_app.fan', version: 5 };

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { deviceMetaSchema } from '../../../../core/protocol/index.ts';
-import { inputProblems } from '../../../../gateway/devices/registry/index.ts';
+import { inputProblems } from '../../../../gateway/features/inputs/feature.ts';
 
 it('names the failing inputs that a shim still has, unless it is offline', () => {
   const metrics = {
