@@ -185,6 +185,8 @@ export async function startGateway(id: string, account: Partial<ReadingAccount> 
       buffer: { readings: full.buffered, bytes: full.buffered * 140, lostPositions: 0 },
       latencyMs: { p50: 18, p99: 74 },
       ...clusterStatus(full),
+      // Without peers, the console would show the gateway as cut off.
+      state: { ...clusterStatus().state, peers: ['peer-1', 'peer-2'].map((name) => ({ name, lag: 0 })) },
       ...(gateway.agreement && { agreement: gateway.agreement }),
       ...(gateway.time && { time: gateway.time }),
     };
