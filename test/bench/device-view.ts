@@ -18,7 +18,7 @@ const HELP = `npm run bench -- device-view [OPTIONS]
 
 Measures the CPU time of \`device list\` and \`device show\` on a \`lattice serve\` with 500 and with 50,000 devices, each of which has a
 login and has reported three metrics. A figure is the median of several runs, for the command and the node together, and for the command
-alone. Run npm run build first, in the reference too. It takes about 4 minutes with a reference.
+alone. Run npm run build first, in the reference too. It takes about 5 minutes with a reference.
 Exit code 1 when a goal is missed, 2 when it cannot run.
 
   --reference DIR   another checkout to compare with; the goal is two thirds of its CPU time
@@ -30,11 +30,15 @@ const SHARE_MAX = 2 / 3;
 const COMMANDS = ['device list', 'device list --json', 'device show d7'];
 /** A lone gateway saves a device's values within a millisecond for each device, which must not count as a command's work. */
 const SIZES = [
-  { devices: 500, runs: 9, settleMs: 2_000 },
+  { devices: 500, runs: 5, settleMs: 2_000 },
   { devices: 50_000, runs: 3, settleMs: 62_000 },
 ];
 /** The node's work for a command, such as closing its connections, has ended by then. */
 const AFTER_MS = 200;
+/** Two sites that start at once could choose the same ports. */
+const STAGGER_MS = 15_000;
+/** Showing a device is quick at any size, and so varies the most. */
+const SHOW_RUNS = 15;
 
 const options = readOptions(HELP, { quick: FLAG, reference: TEXT });
 const roots = [resolve(import.meta.dirname, '../..'), ...(options.reference ? [resolve(options.reference)] : [])];
@@ -44,9 +48,11 @@ for (const root of roots)
 await runIn(tmpdir(), 'bench-device-view', async (folder) => {
   const figures: OwnFigure[] = [];
   await using cleanup = new AsyncDisposableStack();
-  // The large sites start first, and settle while the small ones are measured. Two sites that start at once could choose the same ports.
+  // The large sites start first, and settle while the small ones are measured.
   const fleets = await Array.fromAsync(SIZES.slice(0, options.quick ? 1 : undefined).reverse(), async (size) => {
-    const sites = await Array.fromAsync(roots, (root) => fleetAt(root, folder, size.devices, cleanup));
+    const sites = await Promise.all(
+      roots.map((root, at) => sleep(at * STAGGER_MS).then(() => fleetAt(root, folder, size.devices, cleanup))),
+    );
     return { ...size, sites, settled: sleep(size.settleMs) };
   });
   for (const { devices, runs, sites, settled } of fleets.reverse()) {
@@ -54,7 +60,7 @@ await runIn(tmpdir(), 'bench-device-view', async (folder) => {
     for (const command of COMMANDS) {
       const costs = sites.map((): Cost[] => []);
       // The first round loads code, in the nodes too. The checkouts take turns, so that a busy machine slows both alike.
-      for (let round = 0; round <= runs; round++)
+      for (let round = 0; round <= (command.includes('show') ? SHOW_RUNS : runs); round++)
         for (const [at, site] of sites.entries())
           costs[at]?.push(await costOf(roots[at] as string, site, command, devices));
       for (const part of ['together', 'alone'] as const) {
