@@ -28,7 +28,9 @@ describe('the source tree', () => {
     );
     expect(imports.filter(({ to }) => !entries.test(to))).toEqual([]);
     const users = globSync('gateway/features/*/**/*.ts', { cwd: ROOT }).filter((file) =>
-      /(?:service[!?]?|alerts(?:\(\)[!?])?|Service)(?:\.engine|\['engine'\])/.test(readFileSync(join(ROOT, file), 'utf8')),
+      /(?:service[!?]?|alerts(?:\(\)[!?])?|Service)(?:\.engine|\['engine'\])/.test(
+        readFileSync(join(ROOT, file), 'utf8'),
+      ),
     );
     expect(new Set(users.map(featureOf))).toEqual(new Set(['alerts']));
   });
