@@ -1,9 +1,9 @@
 import { CommanderError } from 'commander';
 import { type CommandIo, withIo } from '../core/command/io.ts';
-import { overrideExits } from '../core/command/options.ts';
 import { pasteableText } from '../core/command/pasteable-command.ts';
 import { reportedAs } from '../core/errors/exit-codes.ts';
 import { EXIT, errorLine, exitCodeOf } from '../core/errors/index.ts';
+import { overrideExits } from './arguments/common-options.ts';
 import { createProgram } from './program.ts';
 
 /**

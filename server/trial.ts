@@ -19,5 +19,5 @@ export async function confineTrial(dataDir: string, own?: Endpoints): Promise<vo
     ...(console && { consolePort: portOf(console) }),
   };
   setEnvironmentData(TRIAL_KEY, trial);
-  await import('../core/trial/sandbox.ts');
+  await import('./trial-sandbox.ts');
 }

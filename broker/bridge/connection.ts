@@ -1,10 +1,10 @@
 import { type Duplex, Transform } from 'node:stream';
 import mqtt, { type IClientOptions, type IConnackPacket, type IPublishPacket, type MqttClient } from 'mqtt';
 import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { acknowledgeWhenDurable } from '../../core/net/mqtt/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
 import { PacketScanner } from '../mqtt/validation/index.ts';
 import type { StoredSubscription } from '../persistence/state/index.ts';
+import { acknowledgeWhenDurable } from './durable-acks.ts';
 import { connectFault } from './faults.ts';
 import type { InMessage } from './inbox.ts';
 import type { EchoMemory } from './loop-guard.ts';

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { meshOptions } from '../../core/command/options.ts';
+import { meshOptions } from './common-options.ts';
 import type { Command } from './lattice-command.ts';
 
 export const yesOption = (): Option => new Option('--yes', 'do not ask for confirmation').default(false);

@@ -1,5 +1,5 @@
 import { Command as Commander } from 'commander';
-import { run } from '../../core/command/options.ts';
+import { run } from './common-options.ts';
 
 /** A commander command with the conventions that all of Lattice's commands share. Its subcommands have them too. */
 export class Command extends Commander {

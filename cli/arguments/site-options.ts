@@ -1,4 +1,4 @@
-import { dataOption, jsonOption } from '../../core/command/options.ts';
+import { dataOption, jsonOption } from './common-options.ts';
 import type { Command } from './lattice-command.ts';
 
 export function siteOptions(command: Command): Command {

@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
 import { io } from '../../core/command/io.ts';
-import { dataOption, jsonOption } from '../../core/command/options.ts';
 import { EXIT, LatticeError } from '../../core/errors/index.ts';
+import { dataOption, jsonOption } from '../arguments/common-options.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
 export function addCaCommands(program: Command): void {

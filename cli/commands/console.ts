@@ -1,4 +1,4 @@
-import { configOption } from '../../core/command/options.ts';
+import { configOption } from '../arguments/common-options.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
 export function addConsoleCommand(program: Command): void {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
-import { meshOptions } from '../../core/command/options.ts';
 import { printResult } from '../../core/command/output.ts';
 import { LatticeError } from '../../core/errors/index.ts';
+import { meshOptions } from '../arguments/common-options.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
 export function addCredentialsCommand(program: Command): void {

@@ -1,8 +1,8 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { dataOption, jsonOption, whole } from '../../core/command/options.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
+import { dataOption, jsonOption, whole } from '../arguments/common-options.ts';
 import { positiveDurationOf } from '../arguments/duration.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 import { isContext } from '../clients/contexts.ts';

@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
-import { jsonOption } from '../../core/command/options.ts';
 import { EXIT } from '../../core/errors/index.ts';
+import { jsonOption } from '../arguments/common-options.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
 export function addShimCommand(program: Command): void {

@@ -1,5 +1,4 @@
 export { ColumnChoices } from './column-choices.ts';
-export { readHeadedList } from './csv/list.ts';
 export { parseNumber } from './csv/numbers.ts';
 export { readTable, type Table, type TableOptions, type TableRow } from './csv/table.ts';
 export { epochUnit } from './csv/time-column.ts';

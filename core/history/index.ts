@@ -29,7 +29,6 @@ export {
   unitFactor,
   unitsFor,
   withDevices,
-  withRoles,
 } from './costs/index.ts';
 export { QUANTITIES } from './costs/prices.ts';
 export {
@@ -80,7 +79,7 @@ export {
   NoMatchError,
 } from './export.ts';
 export { influxQlSource } from './influxql-source.ts';
-export { chartMeans, eachStretch, exportMeans } from './means/index.ts';
+export { eachStretch, exportMeans } from './means/index.ts';
 export {
   ancestorsOf,
   hasRoleIn,

@@ -18,7 +18,6 @@ export { isExpired, OFF_TIMERS, type OffTimer } from './decoders/homeassistant/o
 export { CONVENTIONS, type Convention, DECODERS, descriptorOf } from './decoders/index.ts';
 export { parseInfluxTopic } from './decoders/influxdb/topic.ts';
 export type { Login, Switching, SwitchMessage } from './descriptor.ts';
-export { CLOCK, DeviceClocks, WRONG_CLOCK_LAG_MS } from './device-clocks.ts';
 export { discoveryFilters, isAnnounceable } from './discovery.ts';
 export { type DraftContext, draftRule } from './draft-rule.ts';
 export {
@@ -32,7 +31,6 @@ export {
 export { HTTP_KIND_NAMES, HTTP_KINDS, type HttpKind, type HttpKindName, isHttpKind } from './http/kinds.ts';
 export type { Upload } from './http/messages.ts';
 export { createInputs, PAYLOAD_RULES } from './inputs.ts';
-export { hearsPassersBy } from './passers-by.ts';
 export { liveTarget } from './recorded-fields.ts';
 export { createInputRouter, type InputRouter } from './router.ts';
 export { ruleOptions } from './rule-text.ts';

@@ -1,4 +1,3 @@
-export { PaceLearner } from './learner.ts';
 export {
   learnedLimitMs,
   limitForGapMs,

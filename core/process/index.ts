@@ -4,4 +4,3 @@ export { awaitStart, type ChildMessage, hostService, listenError, type Service }
 export { lastNtpSyncMs } from './ntp-status.ts';
 export { type CallHandler, parentCaller } from './parent-calls.ts';
 export { residentBytes } from './resident-memory.ts';
-export { BROKER_SEMI_SPACE_MIB, GATEWAY_SEMI_SPACE_MIB, Supervised, smallProcess } from './supervised.ts';

@@ -1,4 +1,3 @@
 export { addMonths, minuteAt, monthAt } from './calendar.ts';
 export { REPORT_STYLE, reportFileName, reportHtml, reportSummary, reportTitle, SIDES } from './page.ts';
-export { sectionOf } from './section.ts';
 export type { Limit, Log, LogEntry, MeterSection, Report } from './types.ts';

@@ -22,7 +22,6 @@ export {
   type RawAnswer,
   unreachableAt,
 } from './http-client.ts';
-export { type ImportedDevice, importedDevices } from './imported-devices.ts';
 export { quoteIdentifier, quoteLiteral, regexOfAny } from './influxql-quoting.ts';
 export { COUNT_DELETED, countReadings, policyDurationMs } from './influxql-reader.ts';
 export { type LocalRequest, type LocalResponse, LocalStore, localStoreAt } from './local-store.ts';
@@ -66,7 +65,6 @@ export {
   storeTargetSchema,
   withoutLogin,
 } from './target.ts';
-export { readTexts, TEXTS_MAX } from './texts.ts';
 export { flagDurationMs } from './victoria-duration.ts';
 export {
   PEEKS_MAX,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { getEnvironmentData } from 'node:worker_threads';
 import { LatticeError } from '../errors/index.ts';
 
-/** A data folder with this file holds a trial copy: a restored backup that must not affect the real site. See sandbox.ts. */
+/** A data folder with this file holds a trial copy: a restored backup that must not affect the real site. See server/trial-sandbox.ts. */
 export const TRIAL_FILE = 'TRIAL-COPY.txt';
 export const TRIAL_NOTICE =
   'This is a trial copy. It takes no readings, switches nothing and notifies nobody. For a real site, restore the backup again on a new installation.';

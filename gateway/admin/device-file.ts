@@ -1,5 +1,5 @@
 import { parentsOf } from '../../core/auth/index.ts';
-import { headOf, parseNumber, readHeadedList, type TextFile } from '../../core/data-files/index.ts';
+import { headOf, parseNumber, type TextFile } from '../../core/data-files/index.ts';
 import { LatticeError } from '../../core/errors/index.ts';
 import { unguarded } from '../../core/history/text-formats.ts';
 import { type BatchRow, type DeviceFile, deviceRowSchema } from '../../core/operations/device-batches.ts';
@@ -11,6 +11,7 @@ import {
   RESERVED_KEYS,
   secretText,
 } from '../../core/protocol/index.ts';
+import { readHeadedList } from './csv-list.ts';
 import { grantsOfRow } from './device-kinds.ts';
 import { type JsonRecord, readJsonList } from './json-device-list.ts';
 

@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { amount, meshOptions, whole } from '../../../core/command/options.ts';
 import { ALERT_SEVERITIES } from '../../../core/protocol/alerts/alert-selection.ts';
+import { amount, meshOptions, whole } from '../../arguments/common-options.ts';
 import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { daysOf } from '../../arguments/weekdays.ts';

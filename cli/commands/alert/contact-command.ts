@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
+import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { destinationOptions } from './destination-options.ts';
 

@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
-import { verifyAuditLogBytes, verifyAuditLogFile } from '../../../core/audit/ndjson.ts';
 import { auditLogError, type Trust } from '../../../core/audit/verify.ts';
 import { decodeText, tryParseJson } from '../../../core/bytes/index.ts';
 import { io } from '../../../core/command/io.ts';
@@ -10,6 +9,7 @@ import { SITE } from '../../../core/operations/site.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
 import { flushDeferredAudit, revokeAuthor } from '../../offline/audit-log.ts';
+import { verifyAuditLogBytes, verifyAuditLogFile } from './ndjson.ts';
 
 /** Time to first byte, after which the next gateway is tried. */
 const ANSWER_WITHIN_MS = 3_000;

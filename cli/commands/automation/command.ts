@@ -1,5 +1,5 @@
 import { Argument, InvalidArgumentError, Option } from 'commander';
-import { amount, meshOptions, whole } from '../../../core/command/options.ts';
+import { amount, meshOptions, whole } from '../../arguments/common-options.ts';
 import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 

@@ -1,8 +1,8 @@
 import { getPriority, setPriority } from 'node:os';
 import { Option } from 'commander';
 import { ownsProcess } from '../../../core/command/io.ts';
-import { meshOptions, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { gather } from '../../arguments/selection-options.ts';
 

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { jsonOption, run, whole } from '../../../core/command/options.ts';
+import { jsonOption, run, whole } from '../../arguments/common-options.ts';
 import { positiveDurationOf } from '../../arguments/duration.ts';
 import { MODEL_FAULTS } from './model/fault-kinds.ts';
 import { SHOW_NAMES } from './show/names.ts';

@@ -1,5 +1,5 @@
-import { amount, meshOptions } from '../../../core/command/options.ts';
 import { withPreview } from '../../arguments/account-options.ts';
+import { amount, meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { selectionOptions, TIMES_HELP } from '../../arguments/selection-options.ts';
 

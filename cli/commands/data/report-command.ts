@@ -1,6 +1,6 @@
 import { Option } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
 import { UNIT_SYSTEMS } from '../../../core/units/display.ts';
+import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addReportCommand(data: Command): void {

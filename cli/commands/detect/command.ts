@@ -1,4 +1,4 @@
-import { dataOption } from '../../../core/command/options.ts';
+import { dataOption } from '../../arguments/common-options.ts';
 import { fileOptions } from '../../arguments/file-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 

@@ -1,9 +1,9 @@
 import { Option } from 'commander';
-import { meshOptions, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../../../core/inputs/index.ts';
 import { DEVICE_STATES } from '../../../core/protocol/devices/selector.ts';
 import { defineAcl, withGrants } from '../../arguments/account-options.ts';
+import { meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { batteryLimit, whereOption } from '../../arguments/where.ts';
 import { addDeviceImportCommand, attributeOption, isBulk, loginsOption, withSelector } from './bulk-options.ts';

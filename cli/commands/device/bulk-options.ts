@@ -1,8 +1,8 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { parseAttribute } from '../../../core/operations/device-batches.text.ts';
 import { yesOption } from '../../arguments/account-options.ts';
+import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { whereOption } from '../../arguments/where.ts';
 

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { connectionOptions, jsonOption, meshOptions, whole } from '../../../core/command/options.ts';
+import { connectionOptions, jsonOption, meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { addSwitchCommand } from '../automation/command.ts';
 import { addDeviceAccountCommands } from './account-commands.ts';

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
 import { withPreview } from '../../arguments/account-options.ts';
+import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { addDeviceApproveCommands } from './approve-commands.ts';
 

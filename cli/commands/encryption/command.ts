@@ -1,4 +1,4 @@
-import { jsonOption } from '../../../core/command/options.ts';
+import { jsonOption } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const EXAMPLES = `

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { meshOptions, whole } from '../../../core/command/options.ts';
+import { meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const FORMATS = ['json', 'value', 'line-protocol', 'senml', 'refine', 'codec', 'cbor', 'protobuf'];

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
+import { meshOptions } from '../../arguments/common-options.ts';
 import { durationMs, parseGrace } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { whole } from '../../../core/command/options.ts';
+import { whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { siteOptions } from '../../arguments/site-options.ts';
 

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import type { Command as Commander } from 'commander';
 import { Option } from 'commander';
 import { io } from '../../../core/command/io.ts';
-import { jsonOption } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
+import { jsonOption } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/contexts.ts';
 

@@ -1,4 +1,4 @@
-import { meshOptions } from '../../../core/command/options.ts';
+import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const METER = 'a counter or a power, as DEVICE:METRIC';

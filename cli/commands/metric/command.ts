@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { amount, meshOptions } from '../../../core/command/options.ts';
+import { amount, meshOptions } from '../../arguments/common-options.ts';
 import { positiveDurationOf } from '../../arguments/duration.ts';
 import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
 import type { Command } from '../../arguments/lattice-command.ts';

@@ -1,4 +1,4 @@
-import { jsonOption, whole } from '../../../core/command/options.ts';
+import { jsonOption, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const READ_HELP = `

@@ -1,4 +1,4 @@
-import { decimal, meshOptions } from '../../../core/command/options.ts';
+import { decimal, meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { meterOf, ratesOf, spotOf, standingOf } from './terms.ts';
 

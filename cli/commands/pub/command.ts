@@ -1,4 +1,4 @@
-import { connectionOptions, qosOption } from '../../../core/command/options.ts';
+import { connectionOptions, qosOption } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addPubCommand(program: Command): void {

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { factor, meshOptions, whole } from '../../../core/command/options.ts';
+import { factor, meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { whereOption } from '../../arguments/where.ts';
 

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
-import { encryptionOption, meshOptions, whole } from '../../../core/command/options.ts';
 import { serviceFolder } from '../../../core/files/service-folder.ts';
 import { ROLES, type Role } from '../../../server/roles.ts';
+import { encryptionOption, meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { ENGINES_HELP, engineOptions } from '../up/engine-options.ts';
 

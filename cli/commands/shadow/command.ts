@@ -1,4 +1,4 @@
-import { dataOption, jsonOption } from '../../../core/command/options.ts';
+import { dataOption, jsonOption } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { whereOption } from '../../arguments/where.ts';
 

@@ -1,5 +1,5 @@
-import { factor, meshOptions } from '../../../core/command/options.ts';
 import { SHARD_WEIGHT_MAX } from '../../../core/protocol/shards/shard-weight.ts';
+import { factor, meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addShardsCommands(program: Command): void {

@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { InvalidArgumentError, Option } from 'commander';
-import { dataOption, factor, jsonOption, whole } from '../../../core/command/options.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import { DAY_MS } from '../../../core/time/units.ts';
 import type { Scenario } from '../../../device-sim/index.ts';
+import { dataOption, factor, jsonOption, whole } from '../../arguments/common-options.ts';
 import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
 import { withScope, yesOption } from '../../arguments/account-options.ts';
+import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const SET = 'set https://id.example/realms/farm --client-id lattice --client-secret-stdin';

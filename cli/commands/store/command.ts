@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { configOption, dataOption, meshOptions, whole } from '../../../core/command/options.ts';
+import { configOption, dataOption, meshOptions, whole } from '../../arguments/common-options.ts';
 import { fileOptions } from '../../arguments/file-options.ts';
 import { KINDS_HELP } from '../../arguments/kind-option.ts';
 import type { Command } from '../../arguments/lattice-command.ts';

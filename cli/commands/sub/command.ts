@@ -1,4 +1,4 @@
-import { connectionOptions, jsonOption, qosOption, whole } from '../../../core/command/options.ts';
+import { connectionOptions, jsonOption, qosOption, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addSubCommand(program: Command): void {

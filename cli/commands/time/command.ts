@@ -1,4 +1,4 @@
-import { dataOption, meshOptions, whole } from '../../../core/command/options.ts';
+import { dataOption, meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addTimeCommands(program: Command): void {

@@ -1,4 +1,4 @@
-import { meshOptions, whole } from '../../../core/command/options.ts';
+import { meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 export function addTopCommand(program: Command): void {

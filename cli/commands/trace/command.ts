@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { meshOptions, whole } from '../../../core/command/options.ts';
+import { meshOptions, whole } from '../../arguments/common-options.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 

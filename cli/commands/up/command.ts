@@ -1,4 +1,4 @@
-import { dataOption, encryptionOption, jsonOption, whole } from '../../../core/command/options.ts';
+import { dataOption, encryptionOption, jsonOption, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { ENGINES_HELP, engineOptions } from './engine-options.ts';
 

@@ -34,12 +34,12 @@ import {
   withSettings,
 } from '../../../core/local-mesh/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
-import type { Supervised } from '../../../core/process/index.ts';
 import { delay, systemClock } from '../../../core/time/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
 import { probePaths, warningOf } from '../../offline/doctor/trace.ts';
 import { memberWarnings } from '../../views/member-warnings.ts';
+import type { Supervised } from './supervised.ts';
 import { Supervisor, type SupervisorOptions } from './supervisor.ts';
 
 /** How long startup waits for the end-to-end probes. */

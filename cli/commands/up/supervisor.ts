@@ -1,13 +1,9 @@
 import { join } from 'node:path';
 import { makePrivateDirectory } from '../../../core/files/index.ts';
 import { type ProcessConfig, writeConfig } from '../../../core/local-mesh/index.ts';
-import {
-  BROKER_SEMI_SPACE_MIB,
-  type CallHandler,
-  GATEWAY_SEMI_SPACE_MIB,
-  Supervised,
-} from '../../../core/process/index.ts';
+import { type CallHandler } from '../../../core/process/index.ts';
 import { FAULTS_VARIABLE } from '../../../dashboards/console/model/faults.ts';
+import { BROKER_SEMI_SPACE_MIB, GATEWAY_SEMI_SPACE_MIB, Supervised } from './supervised.ts';
 
 /**
  * Processes stop in reverse dependency order, so that devices and gateways can flush. A process that outlasts its stage's

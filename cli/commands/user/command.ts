@@ -1,6 +1,6 @@
 import { Option } from 'commander';
-import { meshOptions } from '../../../core/command/options.ts';
 import { defineAcl, withGrants, withScope, yesOption } from '../../arguments/account-options.ts';
+import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const ROLES = ['reader', 'staff', 'operator', 'client'];

@@ -7,6 +7,5 @@ export { logText, notice } from './log-line.ts';
 export type { LogLine, LogPage } from './log-page.ts';
 export { LOG_LINES, type RecentLines } from './logs-method.ts';
 export { type Method, method } from './method.ts';
-export { readLog } from './read-log.ts';
 export { type CallRecords, MemoryCallRecords } from './records.ts';
 export { Switch, type Timing } from './switch.ts';

@@ -15,4 +15,3 @@ export {
   withDevices,
 } from './prices.ts';
 export { SpotPrices, type SpotReader } from './spot-prices.ts';
-export { withRoles } from './supply.ts';

@@ -1,4 +1,3 @@
-export { chartMeans } from './chart.ts';
 export { exportMeans } from './export.ts';
 export { limitTotals } from './limits.ts';
 export { eachStretch } from './stretches.ts';

@@ -1,5 +1,4 @@
 export { BrokerConnector, type BrokerConnectorOptions, type FailoverConnection } from './connector.ts';
-export { acknowledgeWhenDurable } from './durable-acks.ts';
 export {
   type AcceptInProcess,
   type BrokerChannel,

@@ -1,4 +1,3 @@
-import { chartMeans } from '../../../core/history/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import {
   type Bucket,
@@ -8,12 +7,12 @@ import {
   outputOf,
   type ReadTarget,
   readStoreDamage,
-  readTexts,
-  TEXTS_MAX,
 } from '../../../core/store-client/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
 import type { History } from '../model/history.ts';
+import { chartMeans } from './chart-means.ts';
 import { type Extremes, readExtremes } from './extremes.ts';
+import { readTexts, TEXTS_MAX } from './stored-texts.ts';
 
 const QUERY_TIMEOUT_MS = 8_000;
 const PING_TIMEOUT_MS = 1_500;

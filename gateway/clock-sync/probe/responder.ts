@@ -1,4 +1,4 @@
-import { ReplayWindow } from '../../../core/net/datagram/index.ts';
+import { ReplayWindow } from '../../cluster/datagram/index.ts';
 import type { ProbeLimits } from './limits.ts';
 import type { Probe } from './packet.ts';
 import type { RefusalReason } from './types.ts';

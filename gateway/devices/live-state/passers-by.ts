@@ -1,6 +1,6 @@
-import { hearsPassersBy } from '../../../core/inputs/index.ts';
 import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
+import { hearsPassersBy } from '../registry/passers-by.ts';
 import {
   ACCOUNT_LEAF,
   ADDRESS_LEAF,

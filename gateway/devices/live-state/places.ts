@@ -1,4 +1,5 @@
-import { CLOCK, HISTORY_PREFIX } from '../../../core/inputs/index.ts';
+import { HISTORY_PREFIX } from '../../../core/inputs/index.ts';
+import { CLOCK } from './device-clocks.ts';
 
 /* Layout of a device's document in the CRDT state. Each field of a document (a "leaf") is a last-writer-wins register. */
 

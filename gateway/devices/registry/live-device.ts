@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { type Pace, PaceLearner } from '../../../core/liveness/index.ts';
+import { type Pace } from '../../../core/liveness/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/device-view.ts';
 import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
 import { interned } from '../../../core/structures/index.ts';
@@ -13,6 +13,7 @@ import {
   Shape,
   takenMsOf,
 } from '../../series/index.ts';
+import { PaceLearner } from './pace-learner.ts';
 import { type STATED, sendsOnChange } from './quantity.ts';
 
 export interface DeviceEntry extends DeviceSnapshot {

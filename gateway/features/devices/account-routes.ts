@@ -3,7 +3,7 @@ import * as accounts from '../../../core/accounts/index.ts';
 import { issuedPassword, validGrants } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/errors/index.ts';
 import type { Output } from '../../../core/gateway-client/index.ts';
-import { hearsPassersBy, isHttpKind } from '../../../core/inputs/index.ts';
+import { isHttpKind } from '../../../core/inputs/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import type { Credentials } from '../../../core/operations/accounts.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
@@ -14,6 +14,7 @@ import { chunksOf } from '../../../core/structures/index.ts';
 import * as admin from '../../admin/index.ts';
 import { adminAccess, assertDirect, router } from '../../api/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
+import { hearsPassersBy } from '../../devices/registry/passers-by.ts';
 import { assertDevice, importedAmong, type Needs } from '../../wiring/index.ts';
 import { filterDevices } from './filter.ts';
 

@@ -1,8 +1,9 @@
 import { isProbe } from '../../../core/protocol/index.ts';
-import { type ImportedDevice, importedDevices, outputOf } from '../../../core/store-client/index.ts';
+import { outputOf } from '../../../core/store-client/index.ts';
 import { waitAtMost } from '../../../core/time/index.ts';
 import { openSource } from '../../history/index.ts';
 import type { Needs } from '../../wiring/index.ts';
+import { type ImportedDevice, importedDevices } from './imported-query.ts';
 
 /** A list of devices waits no longer than this for each response of the store. */
 const STORE_WAIT_MS = 3_000;

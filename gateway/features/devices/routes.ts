@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import type { FastifyInstance } from 'fastify';
 import { assertName } from '../../../core/accounts/index.ts';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { readLog } from '../../../core/device/calls/index.ts';
 import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { type DeviceLabels, withoutSecrets } from '../../../core/protocol/index.ts';
@@ -19,6 +18,7 @@ import { adminAccess } from '../../api/admin-access.ts';
 import { actorOf, auditedRequest, auditLogOf } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';
 import type { DeviceNames } from '../../edits/index.ts';
+import { readLog } from './read-log.ts';
 
 const LOGS_TIMEOUT_MS = 10_000;
 

@@ -4,10 +4,10 @@ import { LatticeError } from '../../../core/errors/index.ts';
 import type { Device, DevicePage, DeviceQuery } from '../../../core/operations/device-view.ts';
 import { displayNameOf, type ListedDevice } from '../../../core/protocol/devices/listing.ts';
 import { deviceKey, isProbe, meshTopic, SIMULATOR, withoutSecrets } from '../../../core/protocol/index.ts';
-import type { ImportedDevice } from '../../../core/store-client/index.ts';
 import { filterRecords, inSlices } from '../../../core/structures/index.ts';
 import type { Member, Needs } from '../../wiring/index.ts';
 import { ImportedDevices } from './imported.ts';
+import type { ImportedDevice } from './imported-query.ts';
 import { stateReader, withAlerts } from './state.ts';
 
 /** The little of a device that selecting, counting and sorting need. Its full view is built only for the page that is asked for. */

@@ -11,7 +11,6 @@ import {
   UNITS_OF,
   unitFactor,
   unitsFor,
-  withRoles,
 } from '../../../core/history/index.ts';
 import type { Meter } from '../../../core/history/meters.ts';
 import type { PriceRequest } from '../../../core/operations/prices.ts';
@@ -19,6 +18,7 @@ import { deviceKey, metricOf, unitInName } from '../../../core/protocol/index.ts
 import { asExported, isSumOfFlows, sumRefusal } from '../../devices/registry/index.ts';
 import { factsOf, isStoredNumber, storedMetric } from '../../history/index.ts';
 import type { Needs } from '../../wiring/index.ts';
+import { withRoles } from './supply.ts';
 
 type Given = Omit<Price, 'per'> & { per?: string | undefined };
 

@@ -1,10 +1,11 @@
 import { LatticeError } from '../../../core/errors/index.ts';
-import { namesIn, type Price, priceId, withDevices, withRoles } from '../../../core/history/index.ts';
+import { namesIn, type Price, priceId, withDevices } from '../../../core/history/index.ts';
 import { PRICES, priceSchema } from '../../../core/operations/prices.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { type Collection, type Declaration, withRevision } from '../../collections/index.ts';
 import type { LiveSettings } from '../../settings/live-settings.ts';
 import { KEYS, type SettingsRecord } from '../../settings/record.ts';
+import { withRoles } from './supply.ts';
 
 /**
  * Limit on the number of prices, since all share one KV value. They are not stored separately, because skipping one damaged record would

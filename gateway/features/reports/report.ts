@@ -15,7 +15,7 @@ import type { ReportRequest } from '../../../core/operations/reports.ts';
 import { amountAs, amountOf } from '../../../core/protocol/amounts.ts';
 import { isRawField, rolesOf, storedName } from '../../../core/protocol/index.ts';
 import { metricLabel } from '../../../core/protocol/wording/words.ts';
-import { addMonths, type Limit, monthAt, type Report, sectionOf } from '../../../core/report/index.ts';
+import { addMonths, type Limit, monthAt, type Report } from '../../../core/report/index.ts';
 import { union } from '../../../core/time/index.ts';
 import { displayUnit, markedUnit } from '../../../core/units/index.ts';
 import { factsOf, openSource, type Records, type SiteView } from '../../history/index.ts';
@@ -27,6 +27,7 @@ import { notesOf } from '../notes/feature.ts';
 import { changesOf, logsOf, namingOf } from './index.ts';
 import { rulesOf } from './limits.ts';
 import { meterSections } from './meters.ts';
+import { sectionOf } from './section.ts';
 
 const UNKNOWN = 'The alert rules are unknown for some of these readings. To check them, give your own limits.';
 const SECTIONS_MAX = 12;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { DeviceClocks, NO_RULES, RuleHistory } from '../../../core/inputs/index.ts';
+import { NO_RULES, RuleHistory } from '../../../core/inputs/index.ts';
 import {
   countWork,
   type DecodeOptions,
@@ -10,6 +10,7 @@ import {
   UNDATED,
 } from '../../../core/protocol/index.ts';
 import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
+import { DeviceClocks } from '../../devices/live-state/device-clocks.ts';
 import { FLAGS, NONE, type Shape } from '../../series/index.ts';
 import { type EditFilter, NO_EDITS } from '../edit-filter.ts';
 import { eraKey, eraOf } from '../retime/index.ts';

@@ -2,7 +2,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
-import { BROKER_SEMI_SPACE_MIB, Supervised } from '../../../core/process/index.ts';
+import { BROKER_SEMI_SPACE_MIB, Supervised } from '../../../cli/commands/up/supervised.ts';
 import { endWithParent } from '../processes.ts';
 import { SITE, SITE_KEY } from './member-spec.ts';
 

@@ -2,7 +2,7 @@ import { chownSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { dataOption } from '../../../core/command/options.ts';
+import { dataOption } from '../../../cli/arguments/common-options.ts';
 import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
 import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
 

@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { chartMeans } from '../../../core/history/index.ts';
 import {
   createReader,
   type EngineReader,
   hasPolicies,
   readBuckets,
-  readTexts,
   storeTargetSchema,
 } from '../../../core/store-client/index.ts';
 import { systemClock as clock } from '../../../core/time/index.ts';
+import { chartMeans } from '../../../dashboards/console/feed/chart-means.ts';
+import { readTexts } from '../../../dashboards/console/feed/stored-texts.ts';
 import {
   ask,
   PASSWORD,

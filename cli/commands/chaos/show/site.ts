@@ -4,8 +4,8 @@ import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import * as mesh from '../../../../core/local-mesh/index.ts';
-import { Supervised } from '../../../../core/process/index.ts';
 import type { Timeline } from '../../../views/timeline.ts';
+import { Supervised } from '../../up/supervised.ts';
 import { SteppedClocks } from '../stepped-clocks.ts';
 import { createFolder, removeFolder, type ThrowawayOptions } from '../throwaway-mesh.ts';
 

@@ -1,4 +1,4 @@
-import { ReplayWindow } from '../../../../core/net/datagram/index.ts';
+import { ReplayWindow } from '../../datagram/index.ts';
 
 /** Most recent sessions tracked per sender. */
 const SESSIONS_MAX = 8;

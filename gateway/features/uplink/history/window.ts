@@ -1,10 +1,10 @@
 import { covers, msOf } from '../../../../core/history/index.ts';
-import { deviceAtHub, pointForHub } from '../../../../core/hub/device-name.ts';
 import { byKey, fingerprintOf, keyOf, relatedNames, type Suspect } from '../../../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
 import type { Span } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 import type { Edit } from '../../../edits/index.ts';
+import { deviceAtHub, pointForHub } from '../device-name.ts';
 
 /** A clock correction: the true time range of readings whose timestamps were first `shiftMs` too late. */
 export type Retiming = [fromMs: number, toMs: number, shiftMs: number];

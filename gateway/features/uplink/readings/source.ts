@@ -1,7 +1,6 @@
 import { tryParseJson } from '../../../../core/bytes/index.ts';
 import { messageOf } from '../../../../core/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../../../core/files/index.ts';
-import { pointForHub } from '../../../../core/hub/device-name.ts';
 import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { MEASUREMENTS, type Point, type StampedReading } from '../../../../core/protocol/index.ts';
@@ -10,6 +9,7 @@ import { serial } from '../../../../core/structures/index.ts';
 import { DAY_MS, type Span } from '../../../../core/time/index.ts';
 import type { ReadingBatch } from '../../../series/index.ts';
 import type { Finding, Needs } from '../../../wiring/index.ts';
+import { pointForHub } from '../device-name.ts';
 import type { HistorySource } from '../history/source.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { Backlog, progressSchema } from './backlog.ts';

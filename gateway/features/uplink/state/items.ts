@@ -1,6 +1,5 @@
 import { hash } from 'node:crypto';
 import { withoutUrls } from '../../../../core/errors/index.ts';
-import { deviceAtHub } from '../../../../core/hub/device-name.ts';
 import { ITEMS, TIME_MS_MAX } from '../../../../core/hub/state.ts';
 import { isProbe } from '../../../../core/protocol/index.ts';
 import { inSlices } from '../../../../core/structures/index.ts';
@@ -9,6 +8,7 @@ import { isHeldState } from '../../../devices/registry/quantity.ts';
 import { factsOf } from '../../../history/index.ts';
 import type { Needs } from '../../../wiring/index.ts';
 import { type AlertService, activeAlerts, activeText } from '../../alerts/index.ts';
+import { deviceAtHub } from '../device-name.ts';
 
 const VALUE_FRESH_MS = 300_000;
 

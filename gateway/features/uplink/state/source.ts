@@ -1,6 +1,5 @@
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { CHECK_HEARTBEATS, ITEMS, STATE_LIMITS, timeIn } from '../../../../core/hub/state.ts';
-import { HubClock } from '../../../../core/hub/state-clock.ts';
 import { StateSender } from '../../../../core/hub/state-sender.ts';
 import type { SiteFigures } from '../../../../core/operations/sites.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
@@ -15,6 +14,7 @@ import { INTERVALS } from '../send-loop.ts';
 import type { Outgoing, Source, SourceContext } from '../source.ts';
 import { alertItems, deviceItems, type Encoded } from './items.ts';
 import { problemsOf } from './problems.ts';
+import { HubClock } from './state-clock.ts';
 
 const WATCH_MS = 1_000;
 /** The device list is cached this long per device, so that a large site is not rescanned for every request. */

@@ -1,4 +1,4 @@
-import { PAYLOAD_RULES, WRONG_CLOCK_LAG_MS } from '../../../../core/inputs/index.ts';
+import { PAYLOAD_RULES } from '../../../../core/inputs/index.ts';
 import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import {
   type Basis,
@@ -12,6 +12,7 @@ import {
   sampleTime,
   TIME_QUALITIES,
 } from '../../../../core/protocol/index.ts';
+import { WRONG_CLOCK_LAG_MS } from '../../../devices/live-state/device-clocks.ts';
 import { FLAGS, NONE, type ReadingBatch, type Shape } from '../../../series/index.ts';
 import type { Example } from './compile.ts';
 import type { FieldSource, Scanner, Template } from './template.ts';

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { ratesOf, spotOf } from '../../../../cli/commands/price/terms.ts';
-import { billOf, type Price, pricesOf, SpotPrices, withRoles } from '../../../../core/history/index.ts';
+import { billOf, type Price, pricesOf, SpotPrices } from '../../../../core/history/index.ts';
 import { priceSchema } from '../../../../core/operations/prices.ts';
+import { withRoles } from '../../../../gateway/features/prices/supply.ts';
 import { consumption, DAY_MS, HOUR_MS, type Options, type Reading, START_MS } from '../consumption/site.ts';
 
 const METER = { device: 'meter', metric: 'energy', unit: 'kWh', kind: 'total' };

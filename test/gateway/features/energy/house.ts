@@ -1,11 +1,12 @@
 /* A house whose meters' readings are derived from hourly flows, and the balance that the Energy page would show for it. */
 
-import { exportEvents, type Price, type Source, withRoles } from '../../../../core/history/index.ts';
+import { exportEvents, type Price, type Source } from '../../../../core/history/index.ts';
 import type { Meter } from '../../../../core/history/meters.ts';
 import { meterKeyOf } from '../../../../core/history/meters.ts';
 import type { FieldRow, Scan } from '../../../../core/history/source.ts';
 import { balanceOf } from '../../../../gateway/features/energy/balance.ts';
 import { windowsBetween } from '../../../../gateway/features/energy/windows.ts';
+import { withRoles } from '../../../../gateway/features/prices/supply.ts';
 
 export const HOUR_MS = 3_600_000;
 export const START_MS = Date.parse('2026-03-01');

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { pointForHub } from '../../../../../core/hub/device-name.ts';
 import { SECTION } from '../../../../../core/hub/sections.ts';
 import { ReadingPoint, type StampedReading } from '../../../../../core/protocol/index.ts';
 import { seededRandom } from '../../../../../core/random/index.ts';
@@ -9,6 +8,7 @@ import { systemClock } from '../../../../../core/time/index.ts';
 import { openLog } from '../../../../../core/wal/index.ts';
 import { State } from '../../../../../gateway/cluster/crdt/core/index.ts';
 import { sectionReceiver } from '../../../../../gateway/features/hub/readings/receiver.ts';
+import { pointForHub } from '../../../../../gateway/features/uplink/device-name.ts';
 import { Backlog, progressSchema } from '../../../../../gateway/features/uplink/readings/backlog.ts';
 import { ReadingsSender } from '../../../../../gateway/features/uplink/readings/sender.ts';
 import { Takeovers } from '../../../../../gateway/features/uplink/readings/takeovers.ts';
