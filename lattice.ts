@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 import { runCli } from './cli/run.ts';
-import { guardTerminal } from './core/command/terminal.ts';
+import { guardTerminal } from './core/base/command/terminal.ts';
 import { allowSlowLinks } from './core/net/index.ts';
 
 guardTerminal();

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
+import { repeat, repeatAligned, type Timer } from '../core/base/time/index.ts';
 import type { LocalFeed } from '../core/net/mqtt/index.ts';
 import { type BridgeState, HEALTH_INTERVAL_MS } from '../core/protocol/index.ts';
-import { repeat, repeatAligned, type Timer } from '../core/time/index.ts';
 import { Bridges } from './bridge/index.ts';
 import type { ClockEras } from './clock-eras/index.ts';
 import type { BrokerConfig } from './config/config.ts';

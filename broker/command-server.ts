@@ -1,11 +1,11 @@
 import { generate, type IConnectPacket, type Packet, parser } from 'mqtt-packet';
 import type { Logger } from 'pino';
-import { followAccounts } from '../core/accounts/index.ts';
 import { Authenticator, type Identity } from '../core/auth/index.ts';
-import { codeOf } from '../core/errors/index.ts';
+import { codeOf } from '../core/base/errors/index.ts';
+import type { Clock } from '../core/base/time/index.ts';
 import type { BrokerConnectorOptions } from '../core/net/mqtt/index.ts';
 import { filterMatches } from '../core/protocol/index.ts';
-import type { Clock } from '../core/time/index.ts';
+import { followAccounts } from '../core/site/accounts/index.ts';
 import type { BrokerConfig } from './config/config.ts';
 import { Counters } from './counters.ts';
 import { ClientAuthenticator, type ClientCertificate, Permissions } from './mqtt/auth/index.ts';

@@ -1,7 +1,7 @@
+import { Quotas, RecentPercentiles, RecentRefusals } from '../core/base/structures/index.ts';
+import type { Clock } from '../core/base/time/index.ts';
 import type { Finding } from '../core/protocol/status/finding.ts';
 import { findingOf } from '../core/protocol/wording/problem-text.ts';
-import { Quotas, RecentPercentiles, RecentRefusals } from '../core/structures/index.ts';
-import type { Clock } from '../core/time/index.ts';
 
 const US_PER_MS = 1_000;
 

@@ -1,8 +1,8 @@
 import { type Logger, pino } from 'pino';
-import { loadConfig } from '../core/config/index.ts';
-import { hostService, type Service } from '../core/process/index.ts';
-import { systemRandom } from '../core/random/index.ts';
-import { systemClock } from '../core/time/index.ts';
+import { loadConfig } from '../core/base/config/index.ts';
+import { hostService, type Service } from '../core/base/process/index.ts';
+import { systemRandom } from '../core/base/random/index.ts';
+import { systemClock } from '../core/base/time/index.ts';
 import { type Broker, createBroker } from './broker.ts';
 import { type BrokerConfig, brokerConfigSchema } from './config/config.ts';
 import type { BrokerDeps } from './wiring/broker-data.ts';

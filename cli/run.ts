@@ -1,8 +1,8 @@
 import { CommanderError } from 'commander';
-import { type CommandIo, withIo } from '../core/command/io.ts';
-import { pasteableText } from '../core/command/pasteable-command.ts';
-import { reportedAs } from '../core/errors/exit-codes.ts';
-import { EXIT, errorLine, exitCodeOf } from '../core/errors/index.ts';
+import { type CommandIo, withIo } from '../core/base/command/io.ts';
+import { pasteableText } from '../core/base/command/pasteable-command.ts';
+import { reportedAs } from '../core/base/errors/exit-codes.ts';
+import { EXIT, errorLine, exitCodeOf } from '../core/base/errors/index.ts';
 import { overrideExits } from './arguments/common-options.ts';
 import { createProgram } from './program.ts';
 

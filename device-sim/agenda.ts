@@ -1,4 +1,4 @@
-import { type Timer, VirtualClock } from '../core/time/index.ts';
+import { type Timer, VirtualClock } from '../core/base/time/index.ts';
 
 /**
  * One device's own time, in ms since its simulation began, with its timers and its request for an extra reading. It moves only when the

@@ -1,6 +1,6 @@
+import type { Clock } from '../core/base/time/index.ts';
 import { builtInMethods, CallServer, MemoryCallRecords } from '../core/device/calls/index.ts';
 import type { Link } from '../core/device/link/index.ts';
-import type { Clock } from '../core/time/index.ts';
 import type { DevicePlan } from './plan.ts';
 import type { SimDevice } from './sim-device.ts';
 

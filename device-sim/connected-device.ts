@@ -1,3 +1,6 @@
+import { LatticeError, messageOf } from '../core/base/errors/index.ts';
+import type { Random } from '../core/base/random/index.ts';
+import type { Clock } from '../core/base/time/index.ts';
 import type { CallServer } from '../core/device/calls/index.ts';
 import {
   type ConnectGate,
@@ -9,10 +12,7 @@ import {
   SHADOW_HEARD,
 } from '../core/device/link/index.ts';
 import type { DeviceTls } from '../core/device/tls/index.ts';
-import { LatticeError, messageOf } from '../core/errors/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
-import type { Random } from '../core/random/index.ts';
-import type { Clock } from '../core/time/index.ts';
 import { answerCalls } from './answer-calls.ts';
 import type { FleetClocks } from './clock/index.ts';
 import { deviceLogin } from './credentials.ts';

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
+import { seededRandom } from '../core/base/random/index.ts';
 import { failureOf } from '../core/device/definition/index.ts';
 import { meshTopic } from '../core/protocol/index.ts';
-import { seededRandom } from '../core/random/index.ts';
 import { aheadMs, type Stamp } from './clock/index.ts';
 import { DueQueue } from './due-queue.ts';
 import type { FaultNote } from './faults/index.ts';

@@ -1,4 +1,4 @@
-import type { Random } from '../core/random/index.ts';
+import type { Random } from '../core/base/random/index.ts';
 
 /** The period [fromMs, toMs) of a fault or event, in ms after the fleet's start. */
 export interface Episode {

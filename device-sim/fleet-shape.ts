@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../core/data-files/options.ts';
+import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../core/inputs/data-files/options.ts';
 import { isMeshName } from '../core/protocol/index.ts';
 import { clockFaultSchema } from './clock/index.ts';
 import { faultsSchema } from './faults/index.ts';

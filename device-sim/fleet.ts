@@ -1,7 +1,7 @@
+import type { LatticeError } from '../core/base/errors/index.ts';
+import { type Random, seededRandom, systemRandom } from '../core/base/random/index.ts';
+import { type Clock, delay, systemClock, waitAtMost } from '../core/base/time/index.ts';
 import { ConnectGate, type DeviceLinkEvents, type Link } from '../core/device/link/index.ts';
-import type { LatticeError } from '../core/errors/index.ts';
-import { type Random, seededRandom, systemRandom } from '../core/random/index.ts';
-import { type Clock, delay, systemClock, waitAtMost } from '../core/time/index.ts';
 import { FleetClocks } from './clock/index.ts';
 import { type ConnectedDevice, connectedDevice, type Shared } from './connected-device.ts';
 import { subscriberCredentials } from './credentials.ts';

@@ -1,6 +1,6 @@
+import { LatticeError, messageOf } from '../core/base/errors/index.ts';
 import { declareInterval } from '../core/device/definition/interval.ts';
 import { type Link, type Refusal, ShadowClient } from '../core/device/link/index.ts';
-import { LatticeError, messageOf } from '../core/errors/index.ts';
 import type { DeviceMeta, ShadowState } from '../core/protocol/index.ts';
 import type { ModelDevice } from './model/index.ts';
 import type { SimDevice } from './sim-device.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../core/errors/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
 import { MEASUREMENTS, SIMULATED_BOOT, storedValues, textField, type Values } from '../core/protocol/index.ts';
 import { DueQueue } from './due-queue.ts';
 import type { DevicePlan } from './plan.ts';

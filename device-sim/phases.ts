@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../core/time/index.ts';
+import type { Clock, Timer } from '../core/base/time/index.ts';
 import type { Network } from './network/index.ts';
 import type { Scenario } from './scenario.ts';
 import type { FleetStats } from './summary/index.ts';

@@ -1,7 +1,7 @@
-import { printWarning } from '../core/data-files/index.ts';
-import { LatticeError } from '../core/errors/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
+import type { Random } from '../core/base/random/index.ts';
+import { printWarning } from '../core/inputs/data-files/index.ts';
 import type { DeviceMeta, Values } from '../core/protocol/index.ts';
-import type { Random } from '../core/random/index.ts';
 import { VERSION } from '../core/version.ts';
 import { Agenda } from './agenda.ts';
 import type { ClockFault } from './clock/index.ts';

@@ -1,9 +1,9 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { z } from 'zod';
-import { loadConfig } from '../core/config/index.ts';
-import { printWarning } from '../core/data-files/index.ts';
-import { LatticeError } from '../core/errors/index.ts';
+import { loadConfig } from '../core/base/config/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
+import { printWarning } from '../core/inputs/data-files/index.ts';
 import { brokerUrlSchema, isMeshName, isTimeZone } from '../core/protocol/index.ts';
 import { deviceIds, fleetSchema, metricsOf, nameSchema } from './fleet-shape.ts';
 import { networkSchema } from './network/index.ts';

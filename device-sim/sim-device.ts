@@ -1,7 +1,7 @@
+import type { LatticeError } from '../core/base/errors/index.ts';
+import type { Clock, Timer } from '../core/base/time/index.ts';
 import type { Link } from '../core/device/link/index.ts';
-import type { LatticeError } from '../core/errors/index.ts';
 import type { Values } from '../core/protocol/index.ts';
-import type { Clock, Timer } from '../core/time/index.ts';
 import type { Stamp } from './clock/index.ts';
 import type { Send } from './firmware/index.ts';
 import { Outbox, type OutboxEntry } from './outbox.ts';

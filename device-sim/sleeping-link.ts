@@ -1,8 +1,8 @@
 import type { MqttClient } from 'mqtt';
+import { LatticeError, messageOf } from '../core/base/errors/index.ts';
+import { type Timer, waitAtMost } from '../core/base/time/index.ts';
 import { brokerClient, connectError, type DeviceLinkOptions, type Link } from '../core/device/link/index.ts';
-import { LatticeError, messageOf } from '../core/errors/index.ts';
 import { KEY_OFFER_TOPIC, meshTopic, type TopicKind } from '../core/protocol/index.ts';
-import { type Timer, waitAtMost } from '../core/time/index.ts';
 
 export interface SleepingLinkOptions extends DeviceLinkOptions {
   /** Called instead of `events.down` when `sleep` ends a connection. */

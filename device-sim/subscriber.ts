@@ -1,8 +1,8 @@
 import type { IClientOptions, MqttClient } from 'mqtt';
+import { type Clock, delay } from '../core/base/time/index.ts';
 import { brokerClient, connectError } from '../core/device/link/index.ts';
 import type { DeviceTls } from '../core/device/tls/index.ts';
 import { meshFilter } from '../core/protocol/index.ts';
-import { type Clock, delay } from '../core/time/index.ts';
 
 export interface SubscriberOptions {
   site: string;

@@ -1,9 +1,9 @@
 import { hostname } from 'node:os';
 import { z } from 'zod';
-import { timeServerSchema } from '../core/clock-sync/mesh-clock/index.ts';
+import { encryptionKeyFileSchema } from '../core/base/encryption/index.ts';
 import { artifactNameSchema, hashSchema } from '../core/device/artifacts/index.ts';
+import { timeServerSchema } from '../core/device/clock-sync/mesh-clock/index.ts';
 import { BACKFILL_ORDERS } from '../core/device/uplink/index.ts';
-import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, isMetricName, isNumericMetric } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';

@@ -1,4 +1,4 @@
-import { messageOf } from '../core/errors/index.ts';
+import { messageOf } from '../core/base/errors/index.ts';
 import type { ShimConfig } from './config.ts';
 import { SENSOR_MODELS } from './drivers/catalog.ts';
 import { enabledSensors } from './flash/plan/sensors.ts';

@@ -1,11 +1,11 @@
 import pino from 'pino';
-import { escapeControls } from '../core/command/terminal.ts';
-import { loadConfig } from '../core/config/index.ts';
-import { LatticeError } from '../core/errors/index.ts';
+import { escapeControls } from '../core/base/command/terminal.ts';
+import { loadConfig } from '../core/base/config/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
+import { awaitStart, hostService } from '../core/base/process/index.ts';
+import { notifyServiceManager, statusReporter } from '../core/base/process/service-manager.ts';
+import { systemClock } from '../core/base/time/index.ts';
 import { allowSlowLinks } from '../core/net/index.ts';
-import { awaitStart, hostService } from '../core/process/index.ts';
-import { notifyServiceManager, statusReporter } from '../core/process/service-manager.ts';
-import { systemClock } from '../core/time/index.ts';
 import { LogRing } from './commands/index.ts';
 import { type ShimConfig, shimConfigSchema } from './config.ts';
 import { withEnrolment } from './enrolment/index.ts';

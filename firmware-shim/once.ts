@@ -1,8 +1,8 @@
 import pino from 'pino';
-import { io } from '../core/command/io.ts';
-import { escapeControls } from '../core/command/terminal.ts';
+import { io } from '../core/base/command/io.ts';
+import { escapeControls } from '../core/base/command/terminal.ts';
+import { systemClock as clock } from '../core/base/time/index.ts';
 import { encodeReading, type Values } from '../core/protocol/index.ts';
-import { systemClock as clock } from '../core/time/index.ts';
 import type { ShimConfig } from './config.ts';
 import { nodeSensorFs } from './sensor-fs.ts';
 import { SensorNames } from './sensor-names.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
+import type { Clock } from '../core/base/time/index.ts';
 import type { DeviceLogin, Refusal } from '../core/device/link/index.ts';
 import type { ShadowState } from '../core/protocol/index.ts';
-import type { Clock } from '../core/time/index.ts';
 
 /** An optional part of the shim, which follows its life cycle and may have shadow settings of its own. */
 export interface ShimPart {

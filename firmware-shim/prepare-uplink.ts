@@ -1,7 +1,7 @@
+import { useEncryption } from '../core/base/encryption/index.ts';
+import { machineBoot } from '../core/base/files/index.ts';
 import { readDeviceTls } from '../core/device/tls/index.ts';
 import type { UplinkDeps } from '../core/device/uplink/index.ts';
-import { useEncryption } from '../core/encryption/index.ts';
-import { machineBoot } from '../core/files/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
 import { VERSION } from '../core/version.ts';
 import type { ShimConfig } from './config.ts';

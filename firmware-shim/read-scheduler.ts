@@ -1,4 +1,4 @@
-import type { Clock } from '../core/time/index.ts';
+import type { Clock } from '../core/base/time/index.ts';
 
 /** Deadlines, counted from the start of a read. `system` reads do not wait for a measurement. */
 const TIMEOUTS_MS = {

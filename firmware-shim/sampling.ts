@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
+import { codeOf, messageOf } from '../core/base/errors/index.ts';
+import { serial } from '../core/base/structures/index.ts';
+import { type Clock, repeat, type Timer } from '../core/base/time/index.ts';
 import type { Recorder } from '../core/device/uplink/index.ts';
-import { codeOf, messageOf } from '../core/errors/index.ts';
 import { INPUT_STATUS } from '../core/protocol/device-meta.ts';
 import { type Declared, declaring, type Values } from '../core/protocol/index.ts';
-import { serial } from '../core/structures/index.ts';
-import { type Clock, repeat, type Timer } from '../core/time/index.ts';
 import type { ShimConfig } from './config.ts';
 import { GpioInputs } from './gpio/index.ts';
 import { HARDWARE_STATUS, type HardwareCheck } from './hardware-check.ts';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { errnoOf, messageOf } from '../core/errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../core/files/index.ts';
+import { errnoOf, messageOf } from '../core/base/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../core/base/files/index.ts';
+import { serial } from '../core/base/structures/index.ts';
 import { PAYLOAD_LIMITS, READING_LIMITS } from '../core/protocol/index.ts';
-import { serial } from '../core/structures/index.ts';
 
 /** Starts the key of a field from a serial port or command. */
 export const INPUT_PREFIX = 'input ';

@@ -1,5 +1,5 @@
+import { type Clock, delay, waitAtMost } from '../core/base/time/index.ts';
 import { type MetricValue, metricOf } from '../core/protocol/index.ts';
-import { type Clock, delay, waitAtMost } from '../core/time/index.ts';
 import { toMetricUnit } from './drivers/catalog.ts';
 import { readDisk } from './drivers/disk.ts';
 import type { Device, DeviceScanner, Driver, Sample } from './drivers/driver.ts';

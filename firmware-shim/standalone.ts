@@ -1,7 +1,7 @@
 import './require-node.ts';
 import { parseArgs } from 'node:util';
-import { errorLine, exitCodeOf } from '../core/errors/index.ts';
-import { systemClock } from '../core/time/index.ts';
+import { errorLine, exitCodeOf } from '../core/base/errors/index.ts';
+import { systemClock } from '../core/base/time/index.ts';
 import { runShim } from './main.ts';
 
 const GC_DELAY_MS = 10_000;

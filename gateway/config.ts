@@ -6,12 +6,12 @@ import {
   previousSiteKeysSchema,
   withVersion,
 } from '../core/auth/index.ts';
-import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
-import { LatticeError } from '../core/errors/index.ts';
+import { encryptionKeyFileSchema } from '../core/base/encryption/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
+import { mainStoreSchema, outputOf } from '../core/clients/store/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
+import { tlsSchema } from '../core/net/tls/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';
-import { mainStoreSchema, outputOf } from '../core/store-client/index.ts';
-import { tlsSchema } from '../core/tls/index.ts';
 import { adminConfigSchema } from './admin/index.ts';
 import { anomaliesConfigSchema } from './analytics/anomalies/index.ts';
 import { clockConfigSchema } from './clock-sync/index.ts';

@@ -1,4 +1,4 @@
-import { residentBytes } from '../core/process/index.ts';
+import { residentBytes } from '../core/base/process/index.ts';
 import { type GatewayHealth, type GatewayStatus, isMaster } from '../core/protocol/index.ts';
 
 export function gatewayHealth(status: Omit<GatewayStatus, 'agreement'>, atMs: number): GatewayHealth {

@@ -1,8 +1,8 @@
 import pino from 'pino';
-import { loadConfig } from '../core/config/index.ts';
-import { hostService } from '../core/process/index.ts';
-import { systemRandom } from '../core/random/index.ts';
-import { systemClock } from '../core/time/index.ts';
+import { loadConfig } from '../core/base/config/index.ts';
+import { hostService } from '../core/base/process/index.ts';
+import { systemRandom } from '../core/base/random/index.ts';
+import { systemClock } from '../core/base/time/index.ts';
 import { gatewayConfigSchema } from './config.ts';
 import { startGateway } from './gateway.ts';
 import type { GatewayDeps } from './wiring/deps.ts';

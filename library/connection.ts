@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
-import { errnoOf, type LatticeError } from '../core/errors/index.ts';
-import { systemClock, waitAtMost } from '../core/time/index.ts';
+import { errnoOf, type LatticeError } from '../core/base/errors/index.ts';
+import { systemClock, waitAtMost } from '../core/base/time/index.ts';
 import type { Connection, Events } from './api.d.ts';
 
 const FIRST_ATTEMPT_MS = 5_000;

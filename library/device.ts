@@ -1,6 +1,10 @@
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../core/base/errors/index.ts';
+import { machineBoot } from '../core/base/files/index.ts';
+import { systemRandom } from '../core/base/random/index.ts';
+import { systemClock as clock, waitAtMost } from '../core/base/time/index.ts';
 import { builtInMethods, CallLog, CallServer, method } from '../core/device/calls/index.ts';
 import {
   type Settings as DefinedSettings,
@@ -15,11 +19,7 @@ import {
 } from '../core/device/definition/index.ts';
 import { ShadowClient } from '../core/device/link/index.ts';
 import { openUplink, SettingsFile, type Uplink, type UplinkLog } from '../core/device/uplink/index.ts';
-import { codeOf, type ErrorCode, LatticeError, messageOf } from '../core/errors/index.ts';
-import { machineBoot } from '../core/files/index.ts';
 import type { DeviceMeta } from '../core/protocol/index.ts';
-import { systemRandom } from '../core/random/index.ts';
-import { systemClock as clock, waitAtMost } from '../core/time/index.ts';
 import { VERSION } from '../core/version.ts';
 import type {
   Counts,

@@ -1,5 +1,5 @@
+export { LatticeError } from '../core/base/errors/index.ts';
 export { defineDevice } from '../core/device/definition/index.ts';
-export { LatticeError } from '../core/errors/index.ts';
 export { connect } from './device.ts';
 export { history } from './history.ts';
 export { subscribe } from './subscribe.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
+import { LatticeError } from '../core/base/errors/index.ts';
 import { givenDefaultsSchema } from '../core/device/definition/index.ts';
 import { type DeviceTls, readDeviceTls } from '../core/device/tls/index.ts';
-import { LatticeError } from '../core/errors/index.ts';
 import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { isTlsUrl, tlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, parseMeshTopic } from '../core/protocol/index.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../core/errors/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
 import { isMetricName, isObject, parseReading, type Values, valuesOf } from '../core/protocol/index.ts';
 import type { Reading } from './api.d.ts';
 

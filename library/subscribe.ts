@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
+import { LatticeError } from '../core/base/errors/index.ts';
+import { systemRandom } from '../core/base/random/index.ts';
+import { systemClock as clock, repeat } from '../core/base/time/index.ts';
 import { brokerClient, type ConnectionEnd, connectError, isTurnedAway, Roaming } from '../core/device/link/index.ts';
-import { LatticeError } from '../core/errors/index.ts';
 import { BROKERS_TOPIC, isStreamTopic, streamTopic } from '../core/protocol/index.ts';
-import { systemRandom } from '../core/random/index.ts';
-import { systemClock as clock, repeat } from '../core/time/index.ts';
 import type { Reading, SubscribeOptions, Subscription, Values } from './api.d.ts';
 import { ConnectionState } from './connection.ts';
 import { checkOptions, SUBSCRIBE_OPTIONS } from './options.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Endpoints } from '../core/local-mesh/index.ts';
+import type { Endpoints } from '../core/site/local-mesh/index.ts';
 import type { DeviceLogin, SiteOptions, TestSite } from './testing-api.d.ts';
 
 /** Blocks of ten ports, below the range from which systems take the ports of outgoing connections. */

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../core/bytes/index.ts';
+import { tryParseJson } from '../core/base/bytes/index.ts';
 import { editJson, type Stored } from './json.ts';
 import type { KvMigration } from './kv-migration.ts';
 

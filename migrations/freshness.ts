@@ -1,5 +1,5 @@
-import type { Pace } from '../core/liveness/index.ts';
-import { HOUR_MS, MINUTE_MS } from '../core/time/units.ts';
+import { HOUR_MS, MINUTE_MS } from '../core/base/time/units.ts';
+import type { Pace } from '../core/protocol/liveness/index.ts';
 import type { Stored } from './json.ts';
 
 type Arrivals = readonly { metrics: readonly string[]; pace: Pace; seenMs?: number }[];

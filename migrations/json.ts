@@ -1,4 +1,4 @@
-import { tryParseJson } from '../core/bytes/index.ts';
+import { tryParseJson } from '../core/base/bytes/index.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: old data has no types, and a wrong guess leaves the value unchanged.
 export type Stored = any;

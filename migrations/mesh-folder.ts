@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { cachesOfMesh } from '../core/accounts/index.ts';
 import { allSiteKeys, decodeStoredAccount } from '../core/auth/index.ts';
-import { messageOf } from '../core/errors/index.ts';
-import { existsMirrored, jsonFields, MIRROR_SUFFIX, readMirrored, removeMirrored } from '../core/files/index.ts';
+import { messageOf } from '../core/base/errors/index.ts';
+import { existsMirrored, jsonFields, MIRROR_SUFFIX, readMirrored, removeMirrored } from '../core/base/files/index.ts';
+import { cachesOfMesh } from '../core/site/accounts/index.ts';
 import {
   hasCounts,
   LAYOUT_VERSION,
@@ -14,8 +14,8 @@ import {
   saveSecrets,
   secretsPath,
   siteDirOf,
-} from '../core/local-mesh/index.ts';
-import { isTrialFolder } from '../core/trial/index.ts';
+} from '../core/site/local-mesh/index.ts';
+import { isTrialFolder } from '../core/site/trial/index.ts';
 
 /*
  * The top folder of `lattice up` and `lattice serve`. These functions run at each start, under the folder's lock and before any part opens

@@ -2,7 +2,7 @@
  * 0.5.0 to 0.7.0 stored a price that 0.4.0 would have misread as the `terms` of a placeholder price. 0.4.0 dropped `terms` when it edited the
  * list, so they also wrote a spare copy of the list.
  */
-import { tryParseJson } from '../core/bytes/index.ts';
+import { tryParseJson } from '../core/base/bytes/index.ts';
 import { editJson, type Stored } from './json.ts';
 import type { KvMigration } from './kv-migration.ts';
 

@@ -2,11 +2,11 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { asBuffer, tryParseJson } from '../core/bytes/index.ts';
-import { readProtectedFile, unknownVersion, versioned } from '../core/files/index.ts';
+import { asBuffer, tryParseJson } from '../core/base/bytes/index.ts';
+import { readProtectedFile, unknownVersion, versioned } from '../core/base/files/index.ts';
+import type { Clock } from '../core/base/time/index.ts';
+import { openLog } from '../core/base/wal/index.ts';
 import { identityOf, parseMeshTopic } from '../core/protocol/index.ts';
-import type { Clock } from '../core/time/index.ts';
-import { openLog } from '../core/wal/index.ts';
 
 const TAKEN_OVER_FILE = versioned('taken-over.json');
 

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../core/bytes/index.ts';
+import { tryParseJson } from '../core/base/bytes/index.ts';
 import type { Stored } from './json.ts';
 
 const ALL_TIME: [number, number] = [-9_360_000_000_000, 9_360_000_000_000];

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../core/bytes/index.ts';
+import { tryParseJson } from '../core/base/bytes/index.ts';
 
 const overridesSchema = z.array(z.object({ name: z.string(), value: z.unknown() }));
 

@@ -38,7 +38,7 @@ const { output } = await build({
   input: './lattice.ts',
   platform: 'node',
   external: EXTERNAL,
-  // modbus-serial's optional native add-on; core/serial opens ports without it.
+  // modbus-serial's optional native add-on; core/base/serial opens ports without it.
   resolve: { alias: { serialport: false } },
   plugins: [
     sourceUrls(),

@@ -1,5 +1,13 @@
 import { type AccountDirectory, type Authority, issuerOf } from '../core/auth/index.ts';
-import { LatticeError, messageOf } from '../core/errors/index.ts';
+import { LatticeError, messageOf } from '../core/base/errors/index.ts';
+import { serial } from '../core/base/structures/serial.ts';
+import { systemClock } from '../core/base/time/index.ts';
+import { withoutLogin } from '../core/clients/store/index.ts';
+import { hostOf, isLoopback } from '../core/net/index.ts';
+import { keyPinOf } from '../core/net/links/index.ts';
+import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/net/tls/index.ts';
+import type { NodeView } from '../core/operations/node-api.ts';
+import type { OpenToken } from '../core/operations/tokens.ts';
 import {
   assertKeyNotReplaced,
   brokerUrlsOf,
@@ -12,15 +20,7 @@ import {
   siteDirOf,
   siteEngines,
   tlsOf,
-} from '../core/local-mesh/index.ts';
-import { hostOf, isLoopback } from '../core/net/index.ts';
-import { keyPinOf } from '../core/net/links/index.ts';
-import type { NodeView } from '../core/operations/node-api.ts';
-import type { OpenToken } from '../core/operations/tokens.ts';
-import { withoutLogin } from '../core/store-client/index.ts';
-import { serial } from '../core/structures/serial.ts';
-import { systemClock } from '../core/time/index.ts';
-import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
+} from '../core/site/local-mesh/index.ts';
 import { nodeFile } from './folder.ts';
 import type { JoinRequest, JoinResponse, OfflineNode } from './messages.ts';
 import { NODE_API } from './operations.ts';

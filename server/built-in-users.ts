@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { brokerUrlsOf, type Endpoints, loadEndpoints, saveEndpoints, tlsOf } from '../core/local-mesh/index.ts';
-import { systemClock } from '../core/time/index.ts';
+import { systemClock } from '../core/base/time/index.ts';
+import { brokerUrlsOf, type Endpoints, loadEndpoints, saveEndpoints, tlsOf } from '../core/site/local-mesh/index.ts';
 import type { NodeKeys } from './keys.ts';
 import { type NodeSetup, siteLayout } from './plan.ts';
 

@@ -1,8 +1,8 @@
 import { stringify } from 'yaml';
 import type { z } from 'zod';
 import { hashPassword } from '../core/auth/index.ts';
-import { parseConfig } from '../core/config/index.ts';
-import { LatticeError, messageOf } from '../core/errors/index.ts';
+import { parseConfig } from '../core/base/config/index.ts';
+import { LatticeError, messageOf } from '../core/base/errors/index.ts';
 import { type NodeSetup, partConfigs } from './plan.ts';
 import type { Role } from './roles.ts';
 

@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { promisify } from 'node:util';
-import type { Endpoints } from '../core/local-mesh/index.ts';
 import { isLoopback } from '../core/net/index.ts';
+import type { Endpoints } from '../core/site/local-mesh/index.ts';
 
 /** DHCP clients give an address the lease's lifetime, which Linux shows as `dynamic`. Undefined for a static one, or without `ip`. */
 export async function dhcpLeaseOf(address: string): Promise<Endpoints['dhcp']> {

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { messageOf } from '../core/errors/index.ts';
+import { messageOf } from '../core/base/errors/index.ts';
 import { isLoopback } from '../core/net/index.ts';
 import { SiteResponder } from '../core/net/site-discovery/index.ts';
-import { isTrialFolder } from '../core/trial/index.ts';
+import { isTrialFolder } from '../core/site/trial/index.ts';
 import { ownRecord } from './folder.ts';
 import type { NodeSetup } from './plan.ts';
 import { portsOf } from './roster.ts';

@@ -1,10 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
-import { loadSecrets, type MeshNetwork, type SavedEngines, siteDirOf } from '../core/local-mesh/index.ts';
-import { nodeRequest } from '../core/local-mesh/node-client.ts';
+import { codeOf, LatticeError, messageOf } from '../core/base/errors/index.ts';
 import { keyPinOf, pinnedTo } from '../core/net/links/index.ts';
-import { fingerprintOf, generateKeys, issueCertificate, readSiteAuthority } from '../core/tls/index.ts';
+import { fingerprintOf, generateKeys, issueCertificate, readSiteAuthority } from '../core/net/tls/index.ts';
+import { loadSecrets, type MeshNetwork, type SavedEngines, siteDirOf } from '../core/site/local-mesh/index.ts';
+import { nodeRequest } from '../core/site/local-mesh/node-client.ts';
 import { type NodeState, nodeFile, readState, saveCredentials, saveState } from './folder.ts';
 import { caSchema, joinResponseSchema, type OfflineNode, offlineNodesSchema } from './messages.ts';
 import { apiAddress, type NodeRecord, nodeName } from './roster.ts';

@@ -1,8 +1,8 @@
 import { isIPv4 } from 'node:net';
 import { z } from 'zod';
-import { LatticeError } from '../core/errors/index.ts';
-import type { MeshNetwork } from '../core/local-mesh/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
 import { type Ipv4Address, isLoopback, isWildcard, subnetOf } from '../core/net/index.ts';
+import type { MeshNetwork } from '../core/site/local-mesh/index.ts';
 import { activeNodes, type NodeRecord, nodeName, type Roster } from './roster.ts';
 
 /** The site's `--floating-address`. Nodes exchange it with the roster, and the later choice wins. */

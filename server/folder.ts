@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import { z } from 'zod';
-import { loadConfig } from '../core/config/index.ts';
-import { LatticeError, messageOf } from '../core/errors/index.ts';
+import { loadConfig } from '../core/base/config/index.ts';
+import { LatticeError, messageOf } from '../core/base/errors/index.ts';
 import {
   checkJsonVersion,
   existsMirrored,
   makePrivateDirectory,
   readMirrored,
   writeMirrored,
-} from '../core/files/index.ts';
+} from '../core/base/files/index.ts';
 import { preferredSchema } from './address-choice.ts';
 import { floatingSchema } from './floating-setting.ts';
 import { type NodeRecord, nodeSchema } from './roster.ts';

@@ -1,7 +1,7 @@
 import { performance } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { bulkWork } from '../core/process/index.ts';
-import { type Clock, repeat, type Timer } from '../core/time/index.ts';
+import { bulkWork } from '../core/base/process/index.ts';
+import { type Clock, repeat, type Timer } from '../core/base/time/index.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
 /** The event loop utilization at or above which a check counts as busy. */

@@ -1,3 +1,5 @@
+import { serial } from '../core/base/structures/serial.ts';
+import { systemClock } from '../core/base/time/index.ts';
 import {
   type BuiltInUsers,
   keyStateOf,
@@ -6,9 +8,7 @@ import {
   meshKeysOf,
   secretsVersion,
   updateKeys,
-} from '../core/local-mesh/index.ts';
-import { serial } from '../core/structures/serial.ts';
-import { systemClock } from '../core/time/index.ts';
+} from '../core/site/local-mesh/index.ts';
 import type { NodeSetup } from './plan.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { fstatSync, writeSync } from 'node:fs';
 import pino, { type DestinationStream, type Logger, type LoggerOptions } from 'pino';
-import { io } from '../core/command/io.ts';
-import { escapeControls } from '../core/command/terminal.ts';
+import { io } from '../core/base/command/io.ts';
+import { escapeControls } from '../core/base/command/terminal.ts';
 
 const STDERR = 2;
 

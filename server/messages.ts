@@ -1,12 +1,12 @@
 import { z } from 'zod';
+import { openTokenSchema } from '../core/operations/tokens.ts';
 import {
   builtInUsersSchema,
   meshKeysSchema,
   savedEnginesSchema,
   secretsSchema,
   storeChoiceSchema,
-} from '../core/local-mesh/index.ts';
-import { openTokenSchema } from '../core/operations/tokens.ts';
+} from '../core/site/local-mesh/index.ts';
 import { floatingSchema } from './floating-setting.ts';
 import { nodeSchema } from './roster.ts';
 

@@ -1,4 +1,4 @@
-import type { TlsFiles } from '../core/files/index.ts';
+import type { TlsFiles } from '../core/base/files/index.ts';
 import { hostPort } from '../core/net/index.ts';
 import { credentialFile, type NodeState, ownRecord } from './folder.ts';
 import { activeNodes, type NodeRecord, partId, portsOf } from './roster.ts';

@@ -1,5 +1,5 @@
-import type { MeshNetwork } from '../core/local-mesh/index.ts';
 import { type InterfaceAddress, type Ipv4Address, isWildcard, reachableHosts, subnetOf } from '../core/net/index.ts';
+import type { MeshNetwork } from '../core/site/local-mesh/index.ts';
 import { chooseAddress } from './address-choice.ts';
 import { type NodeState, ownRecord } from './folder.ts';
 import { activeNodes } from './roster.ts';

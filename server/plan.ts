@@ -1,4 +1,6 @@
-import { LatticeError } from '../core/errors/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
+import { hostPort } from '../core/net/index.ts';
+import { isTimeZone } from '../core/protocol/index.ts';
 import {
   coordinatorIn,
   type MeshLayout,
@@ -12,9 +14,7 @@ import {
   siteEngines,
   tlsSettingsOf,
   withSettings,
-} from '../core/local-mesh/index.ts';
-import { hostPort } from '../core/net/index.ts';
-import { isTimeZone } from '../core/protocol/index.ts';
+} from '../core/site/local-mesh/index.ts';
 import { siteAck } from './ack-setting.ts';
 import { type NodeState, ownRecord } from './folder.ts';
 import { brokerLinks, gatewayTls } from './mutual-tls.ts';

@@ -2,7 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
-import { LatticeError } from '../core/errors/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
+import { systemClock } from '../core/base/time/index.ts';
+import { ipv4Addresses, isLoopback } from '../core/net/index.ts';
 import {
   checkPorts,
   checkSiteName,
@@ -20,10 +22,8 @@ import {
   saveCounts,
   saveNetwork,
   settleNetwork,
-} from '../core/local-mesh/index.ts';
-import { ipv4Addresses, isLoopback } from '../core/net/index.ts';
-import { systemClock } from '../core/time/index.ts';
-import { isTrialFolder } from '../core/trial/index.ts';
+} from '../core/site/local-mesh/index.ts';
+import { isTrialFolder } from '../core/site/trial/index.ts';
 import { withAck } from './ack-setting.ts';
 import { checkSettings } from './config-check.ts';
 import type { EngineOptions } from './engines/options.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../core/errors/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
 import type { NodeView } from '../core/operations/node-api.ts';
 import { STORE_COPIES } from './plan.ts';
 import { refuse } from './refuse.ts';

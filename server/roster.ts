@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { planMesh } from '../core/local-mesh/index.ts';
 import { hostPort, parseHost } from '../core/net/index.ts';
 import { keyPinSchema } from '../core/net/links/index.ts';
+import { planMesh } from '../core/site/local-mesh/index.ts';
 import { ROLES, type Role } from './roles.ts';
 
 /** The most nodes in a site, which is the most stores that can replicate as one group. */

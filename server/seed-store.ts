@@ -1,5 +1,5 @@
 import { ownLogin } from '../core/auth/index.ts';
-import { systemClock as clock } from '../core/time/index.ts';
+import { systemClock as clock } from '../core/base/time/index.ts';
 import { repair, repairPairs, storeTargetSchema } from '../gateway/outputs/index.ts';
 import { storeConfigSchema } from '../store/config.ts';
 

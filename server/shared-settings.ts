@@ -1,4 +1,4 @@
-import type { SettingsFile } from '../core/local-mesh/index.ts';
+import type { SettingsFile } from '../core/site/local-mesh/index.ts';
 import { ROLES } from './roles.ts';
 
 /** Settings that a joining node does not inherit: they are machine-specific, and a bridge must run on only one broker. */

@@ -1,7 +1,12 @@
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../core/base/errors/index.ts';
+import { serial } from '../core/base/structures/serial.ts';
+import { systemClock as clock, delay, repeat, type Timer, waitAtMost } from '../core/base/time/index.ts';
+import { interfaceAddresses, ipv4Addresses } from '../core/net/index.ts';
+import { trustConfigured } from '../core/net/tls/index.ts';
+import type { NodeView } from '../core/operations/node-api.ts';
 import {
   certificateRenewer,
   type Endpoints,
@@ -11,12 +16,7 @@ import {
   saveEndpoints,
   saveEngines,
   tlsOf,
-} from '../core/local-mesh/index.ts';
-import { interfaceAddresses, ipv4Addresses } from '../core/net/index.ts';
-import type { NodeView } from '../core/operations/node-api.ts';
-import { serial } from '../core/structures/serial.ts';
-import { systemClock as clock, delay, repeat, type Timer, waitAtMost } from '../core/time/index.ts';
-import { trustConfigured } from '../core/tls/index.ts';
+} from '../core/site/local-mesh/index.ts';
 import { VERSION } from '../core/version.ts';
 import { siteAck } from './ack-setting.ts';
 import { builtInUsersTask } from './built-in-users.ts';

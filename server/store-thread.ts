@@ -1,9 +1,9 @@
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
-import { codeOf, messageOf } from '../core/errors/index.ts';
+import { codeOf, messageOf } from '../core/base/errors/index.ts';
+import type { ChildMessage } from '../core/base/process/index.ts';
+import { systemClock } from '../core/base/time/index.ts';
 import { allowSlowLinks } from '../core/net/index.ts';
 import { type BrokerChannel, routeOverChannel } from '../core/net/mqtt/index.ts';
-import type { ChildMessage } from '../core/process/index.ts';
-import { systemClock } from '../core/time/index.ts';
 import { storeConfigSchema } from '../store/config.ts';
 import { startStore } from '../store/service.ts';
 import { createNodeLog } from './log.ts';

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { type Authority, generatePassword, type Issuer, issuerSchema, isVoid, tokenIdOf } from '../core/auth/index.ts';
-import { tryParseJson } from '../core/bytes/index.ts';
-import { LatticeError } from '../core/errors/index.ts';
+import { tryParseJson } from '../core/base/bytes/index.ts';
+import { LatticeError } from '../core/base/errors/index.ts';
+import type { Clock } from '../core/base/time/index.ts';
 import { hostOf, isLoopback } from '../core/net/index.ts';
 import type { OpenToken } from '../core/operations/tokens.ts';
-import type { Clock } from '../core/time/index.ts';
 import { readJson, writeJson } from './folder.ts';
 
 const TOKENS_MAX = 256;

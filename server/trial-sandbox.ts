@@ -14,9 +14,9 @@ import net from 'node:net';
 import { resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import threads from 'node:worker_threads';
+import { PortSocket } from '../core/clients/store/index.ts';
 import { hostPort, isLoopback } from '../core/net/index.ts';
-import { PortSocket } from '../core/store-client/index.ts';
-import { runningTrial, type Trial, trialRefusal } from '../core/trial/index.ts';
+import { runningTrial, type Trial, trialRefusal } from '../core/site/trial/index.ts';
 
 /** These only ping systemd's watchdog and read the state of the clock. */
 const PROGRAMS = ['systemd-notify', 'chronyc', 'timedatectl', 'stat'];

@@ -1,7 +1,7 @@
 import { setEnvironmentData } from 'node:worker_threads';
-import type { Endpoints } from '../core/local-mesh/index.ts';
 import { hostOf, hostPort } from '../core/net/index.ts';
-import { isTrialFolder, TRIAL_KEY, type Trial } from '../core/trial/index.ts';
+import type { Endpoints } from '../core/site/local-mesh/index.ts';
+import { isTrialFolder, TRIAL_KEY, type Trial } from '../core/site/trial/index.ts';
 
 /** If the folder holds a trial copy, confines this process to it and to the listeners in `own`. Other sites never load the sandbox. */
 export async function confineTrial(dataDir: string, own?: Endpoints): Promise<void> {

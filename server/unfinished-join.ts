@@ -13,15 +13,22 @@ import { rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { markAccountsPending } from '../core/accounts/index.ts';
 import {
   existsMirrored,
   makePrivateDirectory,
   removeMirrored,
   syncDirectory,
   writeFileAtomic,
-} from '../core/files/index.ts';
-import { hasCounts, saveEngines, saveNetwork, saveSecrets, secretsPath, siteDirOf } from '../core/local-mesh/index.ts';
+} from '../core/base/files/index.ts';
+import { markAccountsPending } from '../core/site/accounts/index.ts';
+import {
+  hasCounts,
+  saveEngines,
+  saveNetwork,
+  saveSecrets,
+  secretsPath,
+  siteDirOf,
+} from '../core/site/local-mesh/index.ts';
 import { nodeFile, readJson, saveCredentials, saveState, writeJson } from './folder.ts';
 import { joinResponseSchema } from './messages.ts';
 import { refuse } from './refuse.ts';

@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { notifyServiceManager, type ServiceManagerOptions } from '../core/process/service-manager.ts';
-import { systemClock as clock, HOUR_MS } from '../core/time/index.ts';
+import { notifyServiceManager, type ServiceManagerOptions } from '../core/base/process/service-manager.ts';
+import { systemClock as clock, HOUR_MS } from '../core/base/time/index.ts';
 import type { Parts } from './parts.ts';
 
 /**

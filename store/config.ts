@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { accountSchema, hasKeys, KEYS_REQUIRED, keySourceShape } from '../core/auth/index.ts';
-import { encryptionKeyFileSchema } from '../core/encryption/index.ts';
-import { DEVICES_MAX } from '../core/process/index.ts';
+import { encryptionKeyFileSchema } from '../core/base/encryption/index.ts';
+import { DEVICES_MAX } from '../core/base/process/index.ts';
+import { PLACED_BY, storeGroupSchema } from '../core/clients/store/index.ts';
+import { tlsSchema } from '../core/net/tls/index.ts';
 import { brokerUrlSchema } from '../core/protocol/index.ts';
-import { PLACED_BY, storeGroupSchema } from '../core/store-client/index.ts';
-import { tlsSchema } from '../core/tls/index.ts';
 
 const MIB = 1024 * 1024;
 /** The default series limit. It allows five per device: one for readings, two for rollups, one for its label and one for an alert. */

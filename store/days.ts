@@ -1,6 +1,6 @@
+import type { Clock } from '../core/base/time/index.ts';
+import { type DaySummary, Placement, partOf, type StoreDays } from '../core/clients/store/index.ts';
 import { MEASUREMENTS } from '../core/protocol/index.ts';
-import { type DaySummary, Placement, partOf, type StoreDays } from '../core/store-client/index.ts';
-import type { Clock } from '../core/time/index.ts';
 import type { StoreProcessConfig } from './config.ts';
 import type { DaysRequest, Engine } from './engine/index.ts';
 

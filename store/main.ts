@@ -1,7 +1,7 @@
 import { pino } from 'pino';
-import { loadConfig } from '../core/config/index.ts';
-import { hostService } from '../core/process/index.ts';
-import { systemClock } from '../core/time/index.ts';
+import { loadConfig } from '../core/base/config/index.ts';
+import { hostService } from '../core/base/process/index.ts';
+import { systemClock } from '../core/base/time/index.ts';
 import { storeConfigSchema } from './config.ts';
 import { startStore } from './service.ts';
 

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import { backoffMs, type Clock, delay, waitAtMost } from '../../core/base/time/index.ts';
 import type { BridgeState } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { backoffMs, type Clock, delay, waitAtMost } from '../../core/time/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
 import { BRIDGE_SESSION_PREFIX } from '../persistence/state/index.ts';
 import { BridgeConnection } from './connection.ts';

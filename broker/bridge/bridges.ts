@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { BridgeState } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
 import { Bridge } from './bridge.ts';
 import { LoopBreaker } from './loop-guard.ts';

@@ -1,6 +1,6 @@
 import { type Duplex, Transform } from 'node:stream';
 import mqtt, { type IClientOptions, type IConnackPacket, type IPublishPacket, type MqttClient } from 'mqtt';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
 import { PacketScanner } from '../mqtt/validation/index.ts';
 import type { StoredSubscription } from '../persistence/state/index.ts';

@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
 
 /** CONNACK codes of MQTT 3.1.1 (3.2.2.3) and of MQTT 5 (3.2.2.2). */

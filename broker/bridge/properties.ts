@@ -1,5 +1,5 @@
 import { generate, type IPublishPacket, parser } from 'mqtt-packet';
-import { ByteWriter } from '../../core/bytes/index.ts';
+import { ByteWriter } from '../../core/base/bytes/index.ts';
 import { checkProperties } from '../mqtt/validation/index.ts';
 import { forwardedProperties, type MessageProperties, remainingS, varintEnd } from '../properties/index.ts';
 import { PATH_PROPERTY } from './path.ts';

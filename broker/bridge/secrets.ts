@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import { decodeText } from '../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { decodeText } from '../../core/base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { BridgeConfig } from '../config/bridge.ts';
 
 /** Never log these. */

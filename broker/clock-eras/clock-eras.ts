@@ -1,4 +1,3 @@
-import { type ClockEra, type FeedResult, nextEraTag } from '../../core/protocol/index.ts';
 import {
   type Clock,
   type ClockStep,
@@ -7,7 +6,8 @@ import {
   repeat,
   type Timer,
   type TimeTrust,
-} from '../../core/time/index.ts';
+} from '../../core/base/time/index.ts';
+import { type ClockEra, type FeedResult, nextEraTag } from '../../core/protocol/index.ts';
 
 export interface ClockErasOptions {
   run: string;

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { errnoOf, messageOf } from '../../core/errors/index.ts';
-import { readMirrored, writeMirrored } from '../../core/files/index.ts';
+import { errnoOf, messageOf } from '../../core/base/errors/index.ts';
+import { readMirrored, writeMirrored } from '../../core/base/files/index.ts';
 import { clockEraSchema } from '../../core/protocol/index.ts';
 import type { ClockErasOptions } from './clock-eras.ts';
 

@@ -1,13 +1,13 @@
 import { z } from 'zod';
 import { accountSchema, previousSiteKeysSchema } from '../../core/auth/index.ts';
-import { timeServerSchema } from '../../core/clock-sync/mesh-clock/index.ts';
-import { encryptionKeyFileSchema } from '../../core/encryption/index.ts';
+import { encryptionKeyFileSchema } from '../../core/base/encryption/index.ts';
+import { DEVICES_MAX } from '../../core/base/process/index.ts';
+import { DAY_MS, HLC_AHEAD_MS_MAX } from '../../core/base/time/index.ts';
+import { timeServerSchema } from '../../core/device/clock-sync/mesh-clock/index.ts';
 import { inputsSchema } from '../../core/inputs/index.ts';
 import { keyPinSchema } from '../../core/net/links/index.ts';
-import { DEVICES_MAX } from '../../core/process/index.ts';
+import { tlsSchema } from '../../core/net/tls/index.ts';
 import { BROKER_URLS_MAX, brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
-import { DAY_MS, HLC_AHEAD_MS_MAX } from '../../core/time/index.ts';
-import { tlsSchema } from '../../core/tls/index.ts';
 import { type LinkAddress, type LinkPeer, linkAddressSchema, linkTlsSchema } from '../federation/index.ts';
 import { aclRuleSchema } from './acl.ts';
 import { bridgesSchema } from './bridge.ts';

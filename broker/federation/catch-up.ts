@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { type Clock, repeat, type Timer } from '../../core/base/time/index.ts';
 
 export interface CatchUpOptions {
   brokerId: string;

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { PreAuthConnections } from '../../core/net/connections/index.ts';
 import type { LinkState, StreamState } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import { type LinkLimits, linkLimits } from './limits.ts';
 import { Link, type LinkPeer } from './link.ts';
 import { FederationNode, type Hop } from './node.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { type Clock, MINUTE_MS, type Timer } from '../../core/time/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { type Clock, MINUTE_MS, type Timer } from '../../core/base/time/index.ts';
 import { FilterCover, type InterestFrame, OwnInterest } from './interest/index.ts';
 import type { FederationPort } from './port.ts';
 

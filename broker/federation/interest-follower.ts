@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { Clock } from '../../core/time/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { InterestFrame, InterestTable } from './interest/index.ts';
 import type { Neighbour } from './neighbour.ts';
 import type { LinkStateDatabase } from './topology/index.ts';

@@ -1,5 +1,5 @@
+import { Cache } from '../../core/base/structures/index.ts';
 import { filterMatches, isStreamTopic, streamSources } from '../../core/protocol/index.ts';
-import { Cache } from '../../core/structures/index.ts';
 
 const CACHED_TOPICS_MAX = 10_000;
 

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import { backoffMs, type Clock, type Timer } from '../../core/base/time/index.ts';
 import type { LinkState } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { backoffMs, type Clock, type Timer } from '../../core/time/index.ts';
 import { type LinkLimits, linkCounters } from './limits.ts';
 import { LinkFilters } from './link-filters.ts';
 import { Neighbour } from './neighbour.ts';

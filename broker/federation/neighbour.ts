@@ -1,5 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { encodedBytes } from '../properties/index.ts';
 import type { LinkCounters, LinkLimits } from './limits.ts';
 import type { LinkFilters } from './link-filters.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../core/base/time/index.ts';
 import type { StreamState } from '../../core/protocol/index.ts';
-import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { toOfflineFilter } from '../topic-filters/index.ts';
 import { CATCH_UP, CAUGHT_UP, CatchUp } from './catch-up.ts';
 import { Gossip } from './gossip.ts';

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import type { FederationPort } from './port.ts';
 
 export interface OwnIncarnationOptions {

@@ -1,5 +1,5 @@
+import type { DurableLog } from '../../core/base/wal/index.ts';
 import type { LinkState, StreamState } from '../../core/protocol/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
 import type { MessageProperties } from '../properties/index.ts';
 
 /** The share group member chosen for a message. */

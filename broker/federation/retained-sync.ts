@@ -1,4 +1,4 @@
-import { type Clock, delay } from '../../core/time/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { LinkLimits } from './limits.ts';
 import type { Neighbour } from './neighbour.ts';
 import type { FederationPort, RetainedEntry } from './port.ts';

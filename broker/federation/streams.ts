@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { Clock } from '../../core/time/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { Forwarder } from './forwarder.ts';
 import type { InterestTable } from './interest/index.ts';
 import type { LinkLimits } from './limits.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/time/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { zeroPerShard } from '../persistence/state/index.ts';
 import type { Batch } from './reader.ts';

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
+import { Cache } from '../../core/base/structures/index.ts';
 import { FIRST_RECEIVED } from '../../core/protocol/index.ts';
-import { Cache } from '../../core/structures/index.ts';
 import type { ReceiptContext } from '../persistence/state/index.ts';
 import { appended, BRIDGE_PATH, type MessageProperties, TRANSIT_MS_MAX } from '../properties/index.ts';
 

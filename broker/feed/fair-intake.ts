@@ -1,5 +1,5 @@
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import type { FeedRequest } from '../../core/protocol/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
 import { BUSY_REPORT_MS, type FeedBacklog, ingestCost } from './backlog.ts';
 
 export interface Publisher {

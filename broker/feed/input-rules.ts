@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import {
   ADDED_RULES_MAX,
   type AddedRule,
@@ -19,7 +20,6 @@ import {
 import { compilePattern, patternFault } from '../../core/inputs/pattern.ts';
 import { jsonBytes, rejecting, sourceOf, withoutSource } from '../../core/inputs/sources.ts';
 import { type FeedResult, fnv1a, type InputsQuery } from '../../core/protocol/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
 import { migrateRule, migrateSpans } from '../../migrations/input-rules.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { sequenceOf } from '../persistence/state/index.ts';

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
-import { count, duration } from '../../core/command/output.ts';
+import { count, duration } from '../../core/base/command/output.ts';
+import { type Clock, repeat, type Timer } from '../../core/base/time/index.ts';
 import type { InputRouter } from '../../core/inputs/index.ts';
 import { type BrokerHealth, deviceId, type IntakeState, parseMeshTopic } from '../../core/protocol/index.ts';
 import { findingOf } from '../../core/protocol/wording/problem-text.ts';
-import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import type { FairIntake } from './fair-intake.ts';
 
 export interface IntakeMonitorOptions {

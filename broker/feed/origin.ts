@@ -1,4 +1,6 @@
-import { messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import {
   type BrokerFindings,
   type FeedCursor,
@@ -11,8 +13,6 @@ import {
   tipOf,
 } from '../../core/protocol/index.ts';
 import type { ClientList, ClientsQuery } from '../../core/protocol/mqtt/clients.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
 import type { ClockEras } from '../clock-eras/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { FeedBacklog } from './backlog.ts';

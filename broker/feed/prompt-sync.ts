@@ -1,6 +1,6 @@
+import { TokenBucket } from '../../core/base/structures/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { AWAITED_PER_SECOND } from '../../core/protocol/index.ts';
-import { TokenBucket } from '../../core/structures/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 
 /** Ends the group-commit delay for a reading that a subscriber or an automation is waiting for, within a budget of syncs per second. */
 export class PromptSync {

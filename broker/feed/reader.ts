@@ -1,4 +1,4 @@
-import { asBuffer } from '../../core/bytes/index.ts';
+import { asBuffer } from '../../core/base/bytes/index.ts';
 import type { FeedResult } from '../../core/protocol/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { type FeedMark, zeroPerShard } from '../persistence/state/index.ts';

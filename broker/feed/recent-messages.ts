@@ -1,4 +1,4 @@
-import { asBuffer } from '../../core/bytes/index.ts';
+import { asBuffer } from '../../core/base/bytes/index.ts';
 import { sampleOf, UNREAD_LIMITS } from '../../core/inputs/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import { IngestedCursor } from '../persistence/state/index.ts';

@@ -1,8 +1,8 @@
 import { generate } from 'mqtt-packet';
-import { codeOf } from '../../core/errors/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import { type InputRouter, isAnnounceable } from '../../core/inputs/index.ts';
 import { deviceId, filterMatches, MESH_ROOT, plainAccount, shardOf, shardOfTopic } from '../../core/protocol/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
 import type { IngestedTopic } from '../config/ingest.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import {

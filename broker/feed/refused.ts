@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/time/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { IngestedCursor, zeroPerShard } from '../persistence/state/index.ts';
 import type { Batch } from './reader.ts';
 import { AccountNames, type Offsets, type ReadOptions, Scan } from './scan.ts';

@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import type { Identity } from '../../core/auth/index.ts';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import {
   decodeFeedRequest,
   decodeFeedResponse,
@@ -12,7 +13,6 @@ import {
   feedRequestSchema,
   streamedDevices,
 } from '../../core/protocol/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
 import { DATAGRAM_BYTES_MAX, type LinkFederation, TopicGate } from '../federation/index.ts';
 import { type FeedOrigin, type OriginRequest, REQUESTS_MAX } from './origin.ts';
 import { ResponseAssembler, splitResponse, tokenOf } from './response-parts.ts';

@@ -1,5 +1,5 @@
-import { type ByteEntry, ByteTable, isKey, keyOf } from '../../core/bytes/index.ts';
-import { DEVICES_MAX } from '../../core/process/index.ts';
+import { type ByteEntry, ByteTable, isKey, keyOf } from '../../core/base/bytes/index.ts';
+import { DEVICES_MAX } from '../../core/base/process/index.ts';
 import { type FeedAdvance, FeedMessages } from '../../core/protocol/index.ts';
 import {
   BATCH_MESSAGES_MAX,

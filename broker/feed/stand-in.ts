@@ -1,8 +1,9 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { stateFile } from '../../core/files/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { codeOf, messageOf } from '../../core/base/errors/index.ts';
+import { stateFile } from '../../core/base/files/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
 import {
   clockEraSchema,
   extendLineage,
@@ -15,7 +16,6 @@ import {
   lineageSchema,
   runBefore,
 } from '../../core/protocol/index.ts';
-import { serial } from '../../core/structures/index.ts';
 import type { BrokerState } from '../persistence/state/index.ts';
 import type { Copy, HeldCopies } from '../replication/index.ts';
 import { savedSpans, spansVersion } from './input-rules.ts';

@@ -2,9 +2,9 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { type Duplex, finished } from 'node:stream';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
-import { type ErrorCode, errnoOf, LatticeError } from '../../core/errors/index.ts';
-import { serial } from '../../core/structures/index.ts';
-import type { Timer } from '../../core/time/index.ts';
+import { type ErrorCode, errnoOf, LatticeError } from '../../core/base/errors/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
+import type { Timer } from '../../core/base/time/index.ts';
 import { type HttpClient, ThrottledLog } from '../mqtt/server/index.ts';
 import { healthResponse, INFLUX_HEADERS, parseInfluxRequest, queryResponse } from './influx-api.ts';
 import { HEAD_BYTES_MAX, parseTarget, RequestStream } from './request-stream.ts';

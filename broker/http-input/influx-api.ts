@@ -1,5 +1,5 @@
 import { parseBasicAuth } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 
 /* The part of InfluxDB's HTTP API that its writers use. No response depends on stored data. */
 

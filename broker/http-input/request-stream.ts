@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { nextTurn } from '../../core/structures/index.ts';
+import { nextTurn } from '../../core/base/structures/index.ts';
 import type { SharedRead } from '../mqtt/server/index.ts';
 
 export const HEAD_BYTES_MAX = 16 * 1_024;

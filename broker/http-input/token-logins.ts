@@ -9,7 +9,7 @@ import {
   urlToken,
   urlTokenId,
 } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 
 /** Checks a URL's token by logging in with the password that it derives from, so that revocation and throttling are MQTT's. */
 export class TokenLogins {

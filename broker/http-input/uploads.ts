@@ -1,11 +1,11 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import type { Authenticator, Identity } from '../../core/auth/index.ts';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { codeOf, LatticeError } from '../../core/errors/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { codeOf, LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { HTTP_KINDS, isHttpKind, parseInfluxTopic, type Upload } from '../../core/inputs/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { Counters } from '../counters.ts';
 import type { FairIntake, IntakeShare } from '../feed/index.ts';

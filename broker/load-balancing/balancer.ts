@@ -1,7 +1,9 @@
 import type { Logger } from 'pino';
 import type { Identity } from '../../core/auth/index.ts';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { type ErrorCode, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import { type Clock, repeat, type Timer } from '../../core/base/time/index.ts';
 import {
   BROKERS_TOPIC,
   type BrokerHealth,
@@ -11,8 +13,6 @@ import {
   meshTopic,
   type SessionsLeft,
 } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { Drain } from './drain.ts';
 import { type HealthMessage, Roster } from './roster.ts';
 

@@ -1,8 +1,8 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf } from '../../core/errors/index.ts';
-import { writeFileAtomic } from '../../core/files/index.ts';
-import { serial } from '../../core/structures/index.ts';
+import { errnoOf } from '../../core/base/errors/index.ts';
+import { writeFileAtomic } from '../../core/base/files/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
 
 /** A marker file that keeps a broker draining across restarts. */
 export class DrainMark {

@@ -1,6 +1,6 @@
 import type { Role } from '../../core/auth/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 
 export interface DrainOptions {
   clock: Clock;

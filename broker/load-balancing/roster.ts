@@ -1,4 +1,5 @@
-import { decodeJson } from '../../core/bytes/index.ts';
+import { decodeJson } from '../../core/base/bytes/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import {
   BROKERS_LISTED_MAX,
   type BrokerEntry,
@@ -9,7 +10,6 @@ import {
   healthSchema,
   parseMeshTopic,
 } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 
 export interface HealthMessage {
   topic: string;

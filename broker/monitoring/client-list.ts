@@ -1,4 +1,5 @@
 import { ADMIN_USERNAME, LOGIN_LINK_USER } from '../../core/auth/index.ts';
+import { clip } from '../../core/inputs/trace/index.ts';
 import { MESH_ROOT } from '../../core/protocol/index.ts';
 import {
   type ClientList,
@@ -6,7 +7,6 @@ import {
   firstClients,
   type ListedClient,
 } from '../../core/protocol/mqtt/clients.ts';
-import { clip } from '../../core/trace/index.ts';
 import { type AccessPolicy, permissionsOf } from '../mqtt/auth/index.ts';
 import type { Connection } from '../mqtt/server/index.ts';
 import { clientIdOf } from '../persistence/state/index.ts';

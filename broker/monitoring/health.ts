@@ -1,7 +1,7 @@
-import { residentBytes } from '../../core/process/index.ts';
+import { residentBytes } from '../../core/base/process/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { type BrokerHealth, HEALTH_INTERVAL_MS } from '../../core/protocol/index.ts';
 import { ofPart } from '../../core/protocol/status/finding.ts';
-import type { Clock } from '../../core/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { Counters } from '../counters.ts';
 import { loopBusyMeter, weightOf } from '../load-balancing/index.ts';

@@ -1,5 +1,5 @@
+import type { Clock } from '../../core/base/time/index.ts';
 import type { LinkGap } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 
 export interface LinkGapsOptions {
   brokerId: string;

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import type { Clock } from '../../core/time/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
+import type { DurableLog } from '../../core/base/wal/index.ts';
 import type { Session } from '../persistence/state/index.ts';
 
 const DROP_LOG_INTERVAL_MS = 5_000;

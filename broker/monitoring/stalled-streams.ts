@@ -1,7 +1,7 @@
-import { duration } from '../../core/command/output.ts';
+import { duration } from '../../core/base/command/output.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { BrokerHealth, StreamState } from '../../core/protocol/index.ts';
 import { findingOf } from '../../core/protocol/wording/problem-text.ts';
-import type { Clock } from '../../core/time/index.ts';
 
 /** Twice as long as a destination holds a stream back for a slow subscriber. */
 const STALL_MS = 60_000;

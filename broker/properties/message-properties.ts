@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { ByteReader, ByteWriter } from '../../core/bytes/index.ts';
+import type { ByteReader, ByteWriter } from '../../core/base/bytes/index.ts';
 import { PROPERTY, propertiesEnd, typeOf, valueEnd, varintEnd } from './wire.ts';
 
 export const messagePropertiesSchema = z.strictObject({

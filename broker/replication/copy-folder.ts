@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import {
   isRefusedData,
   loadMirrored,
@@ -10,9 +10,9 @@ import {
   syncDirectory,
   writeMirrored,
   writeProtectedFile,
-} from '../../core/files/index.ts';
-import type { Clock } from '../../core/time/index.ts';
-import { type LogOptions, openLog } from '../../core/wal/index.ts';
+} from '../../core/base/files/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
+import { type LogOptions, openLog } from '../../core/base/wal/index.ts';
 import { CHECKPOINT, readCheckpoint, replayJournal } from '../persistence/journal/index.ts';
 import { BrokerState, type StateLimits } from '../persistence/state/index.ts';
 import type { CopyDisk, CopyFiles, CopyLabel } from './types.ts';

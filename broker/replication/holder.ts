@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { isForked } from '../../core/protocol/index.ts';
 import type { PeerWatch } from './peer-watch.ts';
 import { ACK, type Beat, encode, type Network } from './protocol.ts';

@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import type { DurableLog } from '../../core/base/wal/index.ts';
 import { lineageSchema } from '../../core/protocol/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
 import type { Cluster } from '../federation/index.ts';
 
 /*

@@ -1,8 +1,8 @@
 import { PassThrough } from 'node:stream';
 import { crc32 } from 'node:zlib';
 import type { Logger } from 'pino';
-import { FrameCutter } from '../../core/bytes/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { FrameCutter } from '../../core/base/bytes/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { isForked, tipOf } from '../../core/protocol/index.ts';
 import { type Ack, checksumBefore, DATA_HEADER_BYTES, decode, FRAME, openSchema } from './protocol.ts';
 import type { CopyFiles, CopyLabel } from './types.ts';

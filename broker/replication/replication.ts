@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
+import type { Random } from '../../core/base/random/index.ts';
+import { type Clock, repeat, type Timer } from '../../core/base/time/index.ts';
 import type { BrokerHealth } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
 import { Holder } from './holder.ts';
 import { PeerWatch } from './peer-watch.ts';
 import {

@@ -1,7 +1,7 @@
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { loadMirrored, writeMirrored } from '../../core/files/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { loadMirrored, writeMirrored } from '../../core/base/files/index.ts';
+import { type Random, randomDigits } from '../../core/base/random/index.ts';
 import { appendRuns, lineageSchema, type Runs } from '../../core/protocol/index.ts';
-import { type Random, randomDigits } from '../../core/random/index.ts';
 
 /** The default when no runs (broker starts) are saved: a placeholder run with id '0' that covers the journal from position 0. */
 const UNNAMED: Runs = [['0', 0]];

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { DurableLog } from '../../core/base/wal/index.ts';
 import { isForked, type Runs } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
 import {
   type Ack,
   checksumBefore,

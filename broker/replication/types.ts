@@ -1,5 +1,5 @@
+import type { DurableLog } from '../../core/base/wal/index.ts';
 import type { Runs } from '../../core/protocol/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
 import type { BrokerState } from '../persistence/state/index.ts';
 
 /** A prefix of another broker's journal, with a checkpoint. It has the origin's positions, feed epoch and offsets. */

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { recordDamage } from '../../core/files/index.ts';
-import { type Clock, OnDemandTimer } from '../../core/time/index.ts';
+import { recordDamage } from '../../core/base/files/index.ts';
+import { type Clock, OnDemandTimer } from '../../core/base/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { Cluster, FederationPort } from '../federation/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';

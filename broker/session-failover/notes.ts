@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';
 import type { BrokerState } from '../persistence/state/index.ts';
 import { isUserKey } from '../session-migration/index.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import type { AccountDirectory } from '../../core/auth/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { FederationPort, LinkFederation } from '../federation/index.ts';
 import type { Ingress, MqttServer, OfflineSessions, Roaming } from '../mqtt/server/index.ts';

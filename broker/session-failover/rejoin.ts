@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { chunksOf } from '../../core/structures/index.ts';
-import { HLC_COUNTS, OnDemandTimer, waitAtMost } from '../../core/time/index.ts';
+import { chunksOf } from '../../core/base/structures/index.ts';
+import { HLC_COUNTS, OnDemandTimer, waitAtMost } from '../../core/base/time/index.ts';
 import type { DueWill } from '../mqtt/server/index.ts';
 import { isUserKey, type SeenClaim } from '../session-migration/index.ts';
 import type { RejoinParts } from './parts.ts';

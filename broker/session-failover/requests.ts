@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { waitAtMost } from '../../core/time/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { waitAtMost } from '../../core/base/time/index.ts';
 import type { RejoinParts } from './parts.ts';
 
 const RETRY_MS = 250;

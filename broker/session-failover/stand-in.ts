@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import { delay, HLC_COUNTS, OnDemandTimer } from '../../core/base/time/index.ts';
 import { isForked, type Lineage, lineageSchema } from '../../core/protocol/index.ts';
-import { delay, HLC_COUNTS, OnDemandTimer } from '../../core/time/index.ts';
 import {
   accountOf,
   type BatchMessage,

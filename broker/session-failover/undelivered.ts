@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { LatticeError } from '../../core/errors/index.ts';
-import { serial } from '../../core/structures/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
 import { type FederatedMessage, messagesAt } from '../federation/index.ts';
 import { BATCH_MESSAGES_MAX, type BrokerState, formerPeer } from '../persistence/state/index.ts';
 import type { Copy } from '../replication/index.ts';

@@ -1,4 +1,4 @@
-import { HLC_AHEAD_MS_MAX, HLC_COUNTS, type HlcClock } from '../../core/time/index.ts';
+import { HLC_AHEAD_MS_MAX, HLC_COUNTS, type HlcClock } from '../../core/base/time/index.ts';
 import { type Answer, type Claim, isGreater, type SentClaim } from './claim.ts';
 import type { ClaimEffect, ClaimEvent } from './claim-events.ts';
 import { type SeenClaim, SeenClaims } from './seen-claims.ts';
@@ -10,7 +10,7 @@ import { type SeenClaim, SeenClaims } from './seen-claims.ts';
  * Claims are retried until answered, and a broker that becomes reachable gets all live claims. So of two conflicting brokers at
  * least one sees the other's claim, and both apply the same order.
  *
- * Clock skew: a broker rejects timestamps too far ahead (core/time/hlc.ts), or the faster clock would always win. It responds
+ * Clock skew: a broker rejects timestamps too far ahead (core/base/time/hlc.ts), or the faster clock would always win. It responds
  * `ahead` with its own timestamp, and after RETRY_DELAY_MS the claim is resent just above that, so each pair compares on its
  * slower clock. The latest claim is remembered after its client leaves, so a broker translates slower brokers' timestamps to its
  * own clock. After a clock correction, the affected claims are reissued.

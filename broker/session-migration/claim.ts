@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
 
 /** A broker's announcement that a client has connected to it with this id. */
 export interface Claim {
   clientId: string;
-  /** From the broker's hybrid clock (core/time/hlc.ts), so above every timestamp that it has accepted. */
+  /** From the broker's hybrid clock (core/base/time/hlc.ts), so above every timestamp that it has accepted. */
   stampMs: number;
   username: string;
   /** CONNECT with clean=1: other brokers discard their sessions for the id. */

@@ -1,5 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Clock, HlcClock, Timer } from '../../core/time/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock, HlcClock, Timer } from '../../core/base/time/index.ts';
 import type { Cluster } from '../federation/index.ts';
 import { clientIdOf } from '../persistence/state/index.ts';
 import { decodeAnswers, decodeClaims, encodeLists } from './claim.ts';

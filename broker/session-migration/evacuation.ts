@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { Cluster } from '../federation/index.ts';
 
 const offerSchema = z.object({

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
 
 /**
  * Session migration is pull-based: the client's new broker requests page by page and retries until answered. The source buffers

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { type Clock, delay, waitAtMost } from '../../core/time/index.ts';
+import { codeOf, messageOf } from '../../core/base/errors/index.ts';
+import { type Clock, delay, waitAtMost } from '../../core/base/time/index.ts';
 import type { Cluster } from '../federation/index.ts';
 import type { MovedDelivery, SessionImage } from '../persistence/state/index.ts';
 import {

@@ -1,6 +1,6 @@
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { aborted, type Clock, delay, type Timer } from '../../core/time/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { aborted, type Clock, delay, type Timer } from '../../core/base/time/index.ts';
 import {
   clientIdOf,
   type MovedDelivery,

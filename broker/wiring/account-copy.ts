@@ -1,5 +1,10 @@
 import { dirname, join, resolve } from 'node:path';
 import type { Logger } from 'pino';
+import { accountTopic, allSiteKeys, decodeStoredAccount } from '../../core/auth/index.ts';
+import { shellQuote } from '../../core/base/command/shell-quote.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { type Clock, HLC_COUNTS } from '../../core/base/time/index.ts';
+import { parseMeshTopic } from '../../core/protocol/index.ts';
 import {
   ACCOUNTS_FILE,
   AccountCacheWriter,
@@ -7,12 +12,7 @@ import {
   cachesOfMesh,
   issuedSinceIn,
   readAccountCache,
-} from '../../core/accounts/index.ts';
-import { accountTopic, allSiteKeys, decodeStoredAccount } from '../../core/auth/index.ts';
-import { shellQuote } from '../../core/command/shell-quote.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { parseMeshTopic } from '../../core/protocol/index.ts';
-import { type Clock, HLC_COUNTS } from '../../core/time/index.ts';
+} from '../../core/site/accounts/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { Retained, RetainedStore } from '../persistence/state/index.ts';
 

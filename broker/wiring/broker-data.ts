@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
 import { Authenticator } from '../../core/auth/index.ts';
-import { useEncryption } from '../../core/encryption/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { type Clock, HlcClock, type TimeTrust } from '../../core/time/index.ts';
-import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/wal/index.ts';
+import { useEncryption } from '../../core/base/encryption/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import { type Clock, HlcClock, type TimeTrust } from '../../core/base/time/index.ts';
+import { checkLogFormat, type DurableLog, type LogOptions, openLog } from '../../core/base/wal/index.ts';
 import { BRIDGE_SESSION_PREFIX } from '../bridge/index.ts';
 import { type BrokerConfig, PACKET_BYTES_MAX } from '../config/config.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';

@@ -1,6 +1,6 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Clock } from '../../core/time/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
+import type { DurableLog } from '../../core/base/wal/index.ts';
 import type {
   BatchSource,
   FederatedMessage,

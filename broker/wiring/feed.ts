@@ -1,13 +1,13 @@
 import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { lastNtpSyncMs } from '../../core/base/process/index.ts';
+import { randomDigits } from '../../core/base/random/index.ts';
+import { delay } from '../../core/base/time/index.ts';
 import { discoveryFilters } from '../../core/inputs/index.ts';
 import type { LocalFeed } from '../../core/net/mqtt/index.ts';
-import { lastNtpSyncMs } from '../../core/process/index.ts';
 import { isStreamFilter } from '../../core/protocol/index.ts';
-import { randomDigits } from '../../core/random/index.ts';
-import { delay } from '../../core/time/index.ts';
 import { ClockEras, eraFile } from '../clock-eras/index.ts';
 import { WRITE_DELAYS_MS } from '../config/ingest.ts';
 import {

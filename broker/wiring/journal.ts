@@ -1,4 +1,4 @@
-import { damageProblems } from '../../core/files/index.ts';
+import { damageProblems } from '../../core/base/files/index.ts';
 import { LossLog } from '../monitoring/loss-log.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';
 

@@ -1,4 +1,4 @@
-import { listenError } from '../../core/process/index.ts';
+import { listenError } from '../../core/base/process/index.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { createFederation, type LinkFederation } from '../federation/index.ts';
 import { LinkGaps } from '../monitoring/link-gaps.ts';

@@ -1,4 +1,4 @@
-import { HLC_COUNTS } from '../../core/time/index.ts';
+import { HLC_COUNTS } from '../../core/base/time/index.ts';
 import { storedPermissions } from '../mqtt/auth/index.ts';
 import type { Ingress, OfflineSessions } from '../mqtt/server/index.ts';
 import type { BrokerStore } from '../persistence/journal/index.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { LogOptions } from '../../core/base/wal/index.ts';
 import type { BrokerHealth, Runs } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { LogOptions } from '../../core/wal/index.ts';
 import type { BrokerConfig } from '../config/config.ts';
 import type { FederationPort, LinkFederation, LinkPeer } from '../federation/index.ts';
 import { type BrokerStore, encodeChunks } from '../persistence/journal/index.ts';

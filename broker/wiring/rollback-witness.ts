@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { stateFile } from '../../core/files/index.ts';
-import { serial } from '../../core/structures/serial.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { stateFile } from '../../core/base/files/index.ts';
+import { serial } from '../../core/base/structures/serial.ts';
 import { AgeMarks, type Cluster } from '../federation/index.ts';
 import type { BrokerFederationPort } from './federation-port.ts';
 import type { BrokerContext, BrokerPart } from './part.ts';

@@ -1,5 +1,5 @@
+import { waitAtMost } from '../../core/base/time/index.ts';
 import type { SessionsLeft } from '../../core/protocol/index.ts';
-import { waitAtMost } from '../../core/time/index.ts';
 import type { Cluster } from '../federation/index.ts';
 import type { Balancer } from '../load-balancing/index.ts';
 import { identityOf } from '../mqtt/auth/index.ts';

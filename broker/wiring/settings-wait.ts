@@ -1,8 +1,8 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { accountFilters } from '../../core/accounts/index.ts';
+import { delay, waitAtMost } from '../../core/base/time/index.ts';
 import { filterMatches } from '../../core/protocol/index.ts';
-import { delay, waitAtMost } from '../../core/time/index.ts';
+import { accountFilters } from '../../core/site/accounts/index.ts';
 import type { LinkFederation } from '../federation/index.ts';
 import type { BrokerContext } from './part.ts';
 

@@ -1,6 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { syncDirectory } from '../../core/files/index.ts';
+import { syncDirectory } from '../../core/base/files/index.ts';
 import type { BrokerContext } from './part.ts';
 
 interface UnlinkedMark {

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { io } from '../../core/command/io.ts';
-import { serviceFolder } from '../../core/files/service-folder.ts';
+import { io } from '../../core/base/command/io.ts';
+import { serviceFolder } from '../../core/base/files/service-folder.ts';
 
 /* Shared command options. Imports little besides commander, so that every command starts fast. */
 

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from 'commander';
-import { parseDuration } from '../../core/time/duration.ts';
+import { parseDuration } from '../../core/base/time/duration.ts';
 
 /** As `parseDuration`, but a bare number is seconds. */
 export function durationMs(text: string): number {

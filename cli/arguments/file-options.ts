@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../../core/data-files/options.ts';
+import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../../core/inputs/data-files/options.ts';
 import type { Command } from './lattice-command.ts';
 
 const collect = (text: string, earlier: string[] = []): string[] => [...earlier, text];

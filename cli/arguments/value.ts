@@ -1,5 +1,5 @@
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { assertNesting } from '../../core/errors/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { assertNesting } from '../../core/base/errors/index.ts';
 import type { Json } from '../../core/protocol/index.ts';
 
 /** Parses a command-line value as JSON, falling back to a string. Throws USAGE. */

@@ -1,7 +1,7 @@
 import { connectAsync, type MqttClient } from 'mqtt';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { isProbe, MEASUREMENTS, meshTopic } from '../../core/protocol/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from './eventually.ts';
 
 const TIMESTAMP_ERROR_MS_MAX = 1_000;

@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
-import { LatticeError } from '../../core/errors/index.ts';
-import { callGateways, type Input, raceGateways } from '../../core/gateway-client/index.ts';
-import { gatewayWarnings } from '../../core/gateway-client/warnings.ts';
-import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { callGateways, type Input, raceGateways } from '../../core/clients/gateway/index.ts';
+import { gatewayWarnings } from '../../core/clients/gateway/warnings.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { EDITS } from '../../core/operations/edits.ts';
 import { QUICK_READ } from '../../core/operations/gateway.ts';
 import { USES } from '../../core/operations/uses.ts';
+import { type Endpoints, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 
 /** The present names of renamed devices, by their original names. Empty if no gateway responds. */
 export async function renamedDevices(endpoints: Endpoints): Promise<Map<string, string>> {

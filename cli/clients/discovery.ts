@@ -1,20 +1,20 @@
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { io } from '../../core/command/io.ts';
-import { shellQuote } from '../../core/command/shell-quote.ts';
-import { codeOf, LatticeError } from '../../core/errors/index.ts';
-import { writeFileAtomic } from '../../core/files/index.ts';
-import { readResponse, siteRequest, tryGateways } from '../../core/gateway-client/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { shellQuote } from '../../core/base/command/shell-quote.ts';
+import { codeOf, LatticeError } from '../../core/base/errors/index.ts';
+import { writeFileAtomic } from '../../core/base/files/index.ts';
+import { readResponse, siteRequest, tryGateways } from '../../core/clients/gateway/index.ts';
+import { remoteTlsUrl } from '../../core/net/index.ts';
+import { SITE } from '../../core/operations/site.ts';
 import {
   hasCertificates,
   loadEndpoints,
   remoteEndpoints,
   type SiteDescription,
   siteDescriptionSchema,
-} from '../../core/local-mesh/index.ts';
-import { remoteTlsUrl } from '../../core/net/index.ts';
-import { SITE } from '../../core/operations/site.ts';
+} from '../../core/site/local-mesh/index.ts';
 import { loginUrl } from './contexts.ts';
 
 const TIMEOUT_MS = 5_000;

@@ -1,8 +1,8 @@
-import { io } from '../../core/command/io.ts';
-import { TerminalPrompter } from '../../core/command/prompter.ts';
-import { EXIT, LatticeError } from '../../core/errors/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { TerminalPrompter } from '../../core/base/command/prompter.ts';
+import { EXIT, LatticeError } from '../../core/base/errors/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
 import { EDITS, type EditView } from '../../core/operations/edits.ts';
-import { delay, systemClock } from '../../core/time/index.ts';
 import { callSite } from './gateway-api.ts';
 
 const POLL_MS = 250;

@@ -1,12 +1,12 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { outputOf, type StoreConfig, type StoreTask } from '../../core/clients/store/index.ts';
 import {
   type Endpoints,
   loadSettings,
   type StoreEndpoint,
   siteEngines,
   storeTitle,
-} from '../../core/local-mesh/index.ts';
-import { outputOf, type StoreConfig, type StoreTask } from '../../core/store-client/index.ts';
+} from '../../core/site/local-mesh/index.ts';
 import { isContext } from './contexts.ts';
 
 export function engineAdvice(store: StoreEndpoint, task: StoreTask): string {

@@ -1,7 +1,7 @@
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { codeOf, messageOf } from '../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { NodeView } from '../../core/operations/node-api.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 
 /** During a failover, no node or two nodes may hold the floating address, but for less than this time. */
 const SETTLE_MS = 5_000;
@@ -12,7 +12,7 @@ const LIST_TIMEOUT_MS = 15_000;
 export async function floatingFault(endpoints: Endpoints, clock: Clock): Promise<string | undefined> {
   if (endpoints.floatingAddress === undefined) return undefined;
   const [{ askNodes }, { nodeListSchema }] = await Promise.all([
-    import('../../core/local-mesh/node-client.ts'),
+    import('../../core/site/local-mesh/node-client.ts'),
     import('../../core/operations/node-api.ts'),
   ]);
   try {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
-import { type Call, callGateways, type Operation } from '../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
+import { type Call, callGateways, type Operation } from '../../core/clients/gateway/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
+import { type Endpoints, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 
 type Gateway = Endpoints['gateways'][number];
 

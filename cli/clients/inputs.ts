@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
-import { callGateways } from '../../core/gateway-client/index.ts';
+import { callGateways } from '../../core/clients/gateway/index.ts';
 import { type InputRule, sourceOf } from '../../core/inputs/index.ts';
-import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { INPUTS, type InputsView } from '../../core/operations/inputs.ts';
+import { type Endpoints, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 
 /** Fetches the site's inputs, or undefined if no gateway responds. For commands that can work without them. */
 export function inputsIfKnown(site: Endpoints): Promise<InputsView | undefined> {

@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
-import { io } from '../../core/command/io.ts';
-import { codeOf, LatticeError } from '../../core/errors/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { codeOf, LatticeError } from '../../core/base/errors/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
+import { callGateways } from '../../core/clients/gateway/index.ts';
+import { hasPolicies } from '../../core/clients/store/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { JobsView } from '../../core/protocol/index.ts';
-import { hasPolicies } from '../../core/store-client/index.ts';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { type Endpoints, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import { externalStoreError } from './external-store.ts';
 
 import type { MeshOptions } from './site.ts';

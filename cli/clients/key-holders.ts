@@ -1,9 +1,9 @@
-import { callGateways } from '../../core/gateway-client/index.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
-import { askNodes } from '../../core/local-mesh/node-client.ts';
+import { systemClock as clock, delay } from '../../core/base/time/index.ts';
+import { callGateways } from '../../core/clients/gateway/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { nodeListSchema } from '../../core/operations/node-api.ts';
-import { systemClock as clock, delay } from '../../core/time/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
+import { askNodes } from '../../core/site/local-mesh/node-client.ts';
 
 const WAIT_MS = 120_000;
 const POLL_MS = 500;

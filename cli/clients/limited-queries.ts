@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import { eachStore } from './store-damage.ts';
 
 const TIMEOUT_MS = 2_000;

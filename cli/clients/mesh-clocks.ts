@@ -1,7 +1,7 @@
-import { messageOf } from '../../core/errors/index.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { type ClockStatus, masterOf } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import { gatewayTime } from './gateway-api.ts';
 
 /** A gateway's clock status, which it read between `askedMs` and `answeredMs` on our monotonic clock. */

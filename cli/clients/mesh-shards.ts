@@ -1,6 +1,6 @@
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { GatewayStatus, ShardsView } from '../../core/protocol/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import { gatewayShards, gatewayStatus } from './gateway-api.ts';
 
 export interface MeshShards {

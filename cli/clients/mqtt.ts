@@ -1,18 +1,18 @@
 import { resolve } from 'node:path';
 import { ErrorWithSubackPacket, type MqttClient } from 'mqtt';
 import { ADMIN_USERNAME, loginPassword } from '../../core/auth/index.ts';
-import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { urlForLogin } from '../../core/net/http/plaintext.ts';
+import { hostOf, isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
+import { BrokerConnector } from '../../core/net/mqtt/index.ts';
+import { trustCa } from '../../core/net/tls/index.ts';
 import {
   commandBrokerUrl,
   type Endpoints,
   hasCertificates,
   loadEndpoints,
   readSecrets,
-} from '../../core/local-mesh/index.ts';
-import { urlForLogin } from '../../core/net/http/plaintext.ts';
-import { hostOf, isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
-import { BrokerConnector } from '../../core/net/mqtt/index.ts';
-import { trustCa } from '../../core/tls/index.ts';
+} from '../../core/site/local-mesh/index.ts';
 import { isContext } from './contexts.ts';
 
 export interface ConnectionOptions {

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
-import { callGateways } from '../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { callGateways } from '../../core/clients/gateway/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
+import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import { printOtherSites } from './device-view.ts';
 
 /** Names the other sites whose devices report here, as over a bridge. Prints nothing if no gateway can list them. */

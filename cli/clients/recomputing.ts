@@ -1,11 +1,11 @@
-import { printWarning } from '../../core/data-files/index.ts';
-import { codeOf } from '../../core/errors/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
+import { callGateways } from '../../core/clients/gateway/index.ts';
+import { outputOf } from '../../core/clients/store/index.ts';
+import { printWarning } from '../../core/inputs/data-files/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import { HUB_HISTORY } from '../../core/operations/hub-history.ts';
-import { outputOf } from '../../core/store-client/index.ts';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
 
 const ATTEMPTS = 10;
 const RETRY_MS = 1_000;

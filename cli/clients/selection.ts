@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { io } from '../../core/command/io.ts';
-import { count, oneLine } from '../../core/command/output.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { count, oneLine } from '../../core/base/command/output.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { parseTerm } from '../../core/protocol/devices/selector.ts';
+import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import { callSite } from './gateway-api.ts';
 
 const NAMED_MAX = 10;

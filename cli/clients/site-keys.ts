@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import { derivedPassword, issuedPassword, siteRootKey } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Output } from '../../core/clients/gateway/index.ts';
 import { type Release, signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Output } from '../../core/gateway-client/index.ts';
-import { readSecrets } from '../../core/local-mesh/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
+import { readSecrets } from '../../core/site/local-mesh/index.ts';
 import { isContext } from './contexts.ts';
 import { callSite } from './gateway-api.ts';
 

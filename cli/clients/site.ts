@@ -1,16 +1,16 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { io } from '../../core/command/io.ts';
+import { io } from '../../core/base/command/io.ts';
+import { type ErrorCode, LatticeError } from '../../core/base/errors/index.ts';
+import { systemRandom } from '../../core/base/random/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway/index.ts';
 import { GatewaysCaller, type HttpTarget } from '../../core/coordination/http/caller.ts';
 import { HttpCoordinator } from '../../core/coordination/http/coordinator.ts';
-import { type ErrorCode, LatticeError } from '../../core/errors/index.ts';
-import { gatewayRequest } from '../../core/gateway-client/index.ts';
-import { hasCertificates, loadEndpoints } from '../../core/local-mesh/index.ts';
 import { urlForLogin } from '../../core/net/http/plaintext.ts';
 import { hostOf, isLoopback, isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
-import { systemRandom } from '../../core/random/index.ts';
-import { systemClock } from '../../core/time/index.ts';
-import { trustCa } from '../../core/tls/index.ts';
+import { trustCa } from '../../core/net/tls/index.ts';
+import { hasCertificates, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 
 /** The options that `meshOptions` adds to a command. */
 export interface MeshOptions {

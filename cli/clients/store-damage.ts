@@ -1,7 +1,7 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
-import { HttpClient, outputOf, readStoreDamage } from '../../core/store-client/index.ts';
-import { HOUR_MS, systemClock } from '../../core/time/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { HOUR_MS, systemClock } from '../../core/base/time/index.ts';
+import { HttpClient, outputOf, readStoreDamage } from '../../core/clients/store/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 
 const READ_TIMEOUT_MS = 5_000;
 /** Accepting a loss rewrites the damaged file, which may be large. */

@@ -1,13 +1,13 @@
-import { printWarning } from '../../core/data-files/index.ts';
-import { raceGateways } from '../../core/gateway-client/index.ts';
+import { bucketStart, systemClock as clock, delay } from '../../core/base/time/index.ts';
+import { raceGateways } from '../../core/clients/gateway/index.ts';
 import { applyEdits, msOf, ofRollup } from '../../core/history/index.ts';
 import { lineEditor, parseEditLog } from '../../core/imports/edited.ts';
 import type { Select } from '../../core/imports/stored-times.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { printWarning } from '../../core/inputs/data-files/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { EDITS } from '../../core/operations/edits.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../core/protocol/index.ts';
-import { bucketStart, systemClock as clock, delay } from '../../core/time/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 
 /**
  * How often to reload the site's edits (deletions and renames) while copying points. It must be shorter than the gateways' delay before

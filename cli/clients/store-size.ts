@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
-import { agreedDays, type Days, readDays } from '../../core/store-client/index.ts';
+import { agreedDays, type Days, readDays } from '../../core/clients/store/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import { eachStore } from './store-damage.ts';
 
 const TIMEOUT_MS = 5_000;

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { resolve } from 'node:path';
-import { io } from '../../core/command/io.ts';
-import { EXIT, LatticeError } from '../../core/errors/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { EXIT, LatticeError } from '../../core/base/errors/index.ts';
 import { dataOption, jsonOption } from '../arguments/common-options.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
@@ -22,7 +22,7 @@ Examples:
 }
 
 async function exportCa({ data, json }: { data: string; json: boolean }): Promise<number> {
-  const { ca } = (await import('../../core/local-mesh/index.ts')).loadEndpoints(resolve(data));
+  const { ca } = (await import('../../core/site/local-mesh/index.ts')).loadEndpoints(resolve(data));
   if (ca === undefined) {
     throw new LatticeError('USAGE', 'This site has no CA. It creates one at its next start.');
   }

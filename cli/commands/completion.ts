@@ -1,6 +1,6 @@
 import type { Command as Commander } from 'commander';
 import { Argument } from 'commander';
-import { io } from '../../core/command/io.ts';
+import { io } from '../../core/base/command/io.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
 /** A command path, optionally ending in a flag that takes a value, and the words that can follow it. */

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
-import { printResult } from '../../core/command/output.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { printResult } from '../../core/base/command/output.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { meshOptions } from '../arguments/common-options.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
@@ -17,7 +17,7 @@ Examples:
 }
 
 async function printCredentials({ data, json }: { data: string; json: boolean }): Promise<number> {
-  const mesh = await import('../../core/local-mesh/index.ts');
+  const mesh = await import('../../core/site/local-mesh/index.ts');
   const { loginText } = await import('./up/banner.ts');
   const [endpoints, secrets] = [mesh.loadEndpoints(resolve(data)), mesh.readSecrets(resolve(data))];
   if (secrets === undefined) throw new LatticeError('USAGE', `${data} has no site key. Run this command on a node.`);

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
 import { dataOption, jsonOption, whole } from '../arguments/common-options.ts';

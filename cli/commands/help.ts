@@ -1,6 +1,6 @@
 import type { Command as Commander } from 'commander';
-import { io } from '../../core/command/io.ts';
-import { pasteableText } from '../../core/command/pasteable-command.ts';
+import { io } from '../../core/base/command/io.ts';
+import { pasteableText } from '../../core/base/command/pasteable-command.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 
 /** Must fit a terminal of 80 by 24, with the next prompt. */

@@ -1,5 +1,5 @@
 import { writeFile } from 'node:fs/promises';
-import { EXIT } from '../../core/errors/index.ts';
+import { EXIT } from '../../core/base/errors/index.ts';
 import { jsonOption } from '../arguments/common-options.ts';
 import type { Command } from '../arguments/lattice-command.ts';
 

@@ -2,14 +2,19 @@ import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { createSigningKey, loadOrCreateSigningKey } from '../../core/auth/index.ts';
-import { io } from '../../core/command/io.ts';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { makePrivateDirectory, readProtectedFile, removeIfThere, writeProtectedFile } from '../../core/files/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
-import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import {
+  makePrivateDirectory,
+  readProtectedFile,
+  removeIfThere,
+  writeProtectedFile,
+} from '../../core/base/files/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
+import { callGateways } from '../../core/clients/gateway/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { COORDINATION } from '../../core/operations/coordination.ts';
-import { systemClock } from '../../core/time/index.ts';
+import { loadEndpoints, readSecrets } from '../../core/site/local-mesh/index.ts';
 import { adminAccount } from '../../gateway/admin/accounts.ts';
 import {
   type Act,

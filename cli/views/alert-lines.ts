@@ -1,4 +1,4 @@
-import { count, duration } from '../../core/command/output.ts';
+import { count, duration } from '../../core/base/command/output.ts';
 import type { HeartbeatView } from '../../core/protocol/alerts/heartbeat.ts';
 import type { AlertDeliveries, GatewayStatus } from '../../core/protocol/index.ts';
 

@@ -1,5 +1,5 @@
-import { count, duration, table } from '../../core/command/output.ts';
-import { shellQuote } from '../../core/command/shell-quote.ts';
+import { count, duration, table } from '../../core/base/command/output.ts';
+import { shellQuote } from '../../core/base/command/shell-quote.ts';
 import type { ConsensusStatus } from '../../core/protocol/index.ts';
 
 /** The most informed status: the leader's, or else the one with the newest term. */

@@ -1,4 +1,4 @@
-import { count, oneLine, table } from '../../core/command/output.ts';
+import { count, oneLine, table } from '../../core/base/command/output.ts';
 import { gapText, type MeshDelivery } from '../../core/protocol/index.ts';
 
 const TERMS = ['stored', 'queued', 'duplicates', 'rejected', 'dropped'] as const;

@@ -1,4 +1,4 @@
-import { oneLine, table } from '../../core/command/output.ts';
+import { oneLine, table } from '../../core/base/command/output.ts';
 import type { DecodeFault, ExplainedDevice, Explanation } from '../../core/inputs/index.ts';
 
 export function explanationText({ input, reason, error, devices }: Explanation): string {

@@ -1,4 +1,4 @@
-import { bytes, count, duration, table } from '../../core/command/output.ts';
+import { bytes, count, duration, table } from '../../core/base/command/output.ts';
 import type { BrokerHealth } from '../../core/protocol/index.ts';
 
 interface Waiting {

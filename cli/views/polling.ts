@@ -1,4 +1,4 @@
-import { ago, count, duration, oneLine } from '../../core/command/output.ts';
+import { ago, count, duration, oneLine } from '../../core/base/command/output.ts';
 import type { GatewayStatus, PollState } from '../../core/protocol/index.ts';
 
 export function pollingText({ node, everyMs, source }: PollState): string {

@@ -1,6 +1,6 @@
-import { io } from '../../core/command/io.ts';
-import { count } from '../../core/command/output.ts';
-import { systemClock } from '../../core/time/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { count } from '../../core/base/command/output.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 
 const EVERY_MS = 1_000;
 

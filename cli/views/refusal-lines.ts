@@ -1,4 +1,4 @@
-import { count, oneLine } from '../../core/command/output.ts';
+import { count, oneLine } from '../../core/base/command/output.ts';
 import type { BrokerHealth, GatewayStatus } from '../../core/protocol/index.ts';
 
 type Part = Pick<GatewayStatus, 'id' | 'refusals' | 'devicesEvictedTotal'> &

@@ -1,4 +1,4 @@
-import { count, table } from '../../core/command/output.ts';
+import { count, table } from '../../core/base/command/output.ts';
 import type { ShardsView } from '../../core/protocol/index.ts';
 import type { MeshShards } from '../clients/mesh-shards.ts';
 

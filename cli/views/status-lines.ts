@@ -1,4 +1,4 @@
-import { bytes, count, duration, oneLine } from '../../core/command/output.ts';
+import { bytes, count, duration, oneLine } from '../../core/base/command/output.ts';
 import type { BrokerHealth, GatewayStatus, ReadingAccount } from '../../core/protocol/index.ts';
 import { copyFault } from '../../core/protocol/verdict.ts';
 

@@ -1,6 +1,6 @@
-import { count, table } from '../../core/command/output.ts';
-import { fullRemedyOf } from '../../core/errors/codes.ts';
-import { ERROR_CODES, type ErrorCode } from '../../core/errors/index.ts';
+import { count, table } from '../../core/base/command/output.ts';
+import { fullRemedyOf } from '../../core/base/errors/codes.ts';
+import { ERROR_CODES, type ErrorCode } from '../../core/base/errors/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 
 type StoreStatus = NonNullable<GatewayStatus['stores']>[number];

@@ -1,4 +1,4 @@
-import { count, shortDuration, signed, table } from '../../core/command/output.ts';
+import { count, shortDuration, signed, table } from '../../core/base/command/output.ts';
 import { type ClockRow, clockRows, masterOf, type TimeReferenceStatus } from '../../core/protocol/index.ts';
 import type { ClockSample, MeshNow } from '../clients/mesh-clocks.ts';
 

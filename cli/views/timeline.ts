@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { eventually } from '../clients/eventually.ts';
 
 const STEP_TIMEOUT_MS = 60_000;

@@ -1,6 +1,6 @@
-import { ago, count, oneLine, table } from '../../core/command/output.ts';
+import { ago, count, oneLine, table } from '../../core/base/command/output.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import type { InputsView } from '../../core/operations/inputs.ts';
-import { systemClock } from '../../core/time/index.ts';
 
 export type Unread = Pick<InputsView, 'unread' | 'omitted'>;
 

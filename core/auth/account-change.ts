@@ -1,4 +1,4 @@
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import type { AccountRecord } from './account-record.ts';
 import { withRevocations } from './revocations.ts';
 import { scopeSchema } from './scope.ts';

@@ -44,7 +44,7 @@ export const recordSchema = z
     acl: grantsSchema.optional(),
     /** Set for a device that has an upload URL: the kind of sender. */
     httpKind: z.string().optional(),
-    /** The settings of a polled device, which may hold secrets; see core/polling. */
+    /** The settings of a polled device, which may hold secrets; see core/inputs/polling. */
     poll: anyJson.optional(),
     /**
      * When this account was declared to belong to another broker's MQTT bridge, rather than to a direct client. Absent for other accounts.

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import { isProbe } from '../protocol/index.ts';
 import type { Scope } from './scope.ts';
 

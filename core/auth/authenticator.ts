@@ -1,6 +1,6 @@
 import { hash as digest, randomBytes } from 'node:crypto';
 import type { Duplex } from 'node:stream';
-import type { Clock } from '../time/index.ts';
+import type { Clock } from '../base/time/index.ts';
 import { AccountDirectory } from './account-directory.ts';
 import { ADMIN_USERNAME } from './account-record.ts';
 import { type Account, type Identity, isProcessName } from './accounts.ts';

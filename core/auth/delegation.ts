@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { z } from 'zod';
-import { tryParseJson } from '../bytes/index.ts';
+import { tryParseJson } from '../base/bytes/index.ts';
 import type { KeySource } from './credentials.ts';
 import { derivedPassword, equalSecrets } from './passwords.ts';
 import { scopeSchema } from './scope.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 
 const FILTER_BYTES_MAX = 1_024;
 export const GRANT_FILTERS_MAX = 1_000;

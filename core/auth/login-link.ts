@@ -1,4 +1,4 @@
-import { HOUR_MS } from '../time/units.ts';
+import { HOUR_MS } from '../base/time/units.ts';
 import { derivedPassword, equalSecrets } from './passwords.ts';
 
 /* A printed login link holds the time of its issue, signed with the console's access token. A command can thus make one without a request. */

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { isIPv6 } from 'node:net';
-import type { Clock } from '../time/index.ts';
+import type { Clock } from '../base/time/index.ts';
 
 /** Failed attempts per name and network in one window. */
 const NAME_TRIES_MAX = 10;

@@ -1,5 +1,5 @@
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import { parseMosquittoHash } from './mosquitto-hash.ts';
 
 /** RFC 7914 parameters: 16 MiB and about 50 ms on a desktop; feasible on a Pi. */

@@ -11,8 +11,14 @@ import {
 import { statSync } from 'node:fs';
 import { link } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errnoOf, LatticeError, messageOf } from '../errors/index.ts';
-import { loadMirrored, readProtectedFile, removeIfThere, syncDirectory, writeProtectedFile } from '../files/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../base/errors/index.ts';
+import {
+  loadMirrored,
+  readProtectedFile,
+  removeIfThere,
+  syncDirectory,
+  writeProtectedFile,
+} from '../base/files/index.ts';
 
 /** An Ed25519 key (RFC 8032). */
 export interface SigningKey {

@@ -1,5 +1,5 @@
-import { LatticeError } from '../errors/index.ts';
-import type { Clock } from '../time/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
+import type { Clock } from '../base/time/index.ts';
 
 export interface RequestTimes {
   /** Total timeout, including time in the queue. */

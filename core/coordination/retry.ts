@@ -1,6 +1,6 @@
-import { codeOf } from '../errors/index.ts';
-import type { Random } from '../random/index.ts';
-import { backoffMs, type Clock, delay } from '../time/index.ts';
+import { codeOf } from '../base/errors/index.ts';
+import type { Random } from '../base/random/index.ts';
+import { backoffMs, type Clock, delay } from '../base/time/index.ts';
 
 /** Retry delay: doubles from firstMs to lastMs, and half of each delay is random jitter. */
 export const RETRY_BACKOFF = { firstMs: 50, lastMs: 2_000 } as const;

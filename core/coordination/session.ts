@@ -1,6 +1,6 @@
-import { codeOf, LatticeError } from '../errors/index.ts';
+import { codeOf, LatticeError } from '../base/errors/index.ts';
+import { backoffMs, delay, type Timer } from '../base/time/index.ts';
 import type { Lease } from '../protocol/kv-store.ts';
-import { backoffMs, delay, type Timer } from '../time/index.ts';
 import { RETRY_BACKOFF, type RecipeDeps, retrying } from './retry.ts';
 import type { CallOptions, Coordinator } from './types.ts';
 

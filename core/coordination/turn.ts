@@ -1,4 +1,4 @@
-import { codeOf, LatticeError } from '../errors/index.ts';
+import { codeOf, LatticeError } from '../base/errors/index.ts';
 import type { KeyValue } from '../protocol/kv-store.ts';
 import { isTransient, retrying } from './retry.ts';
 import type { Session } from './session.ts';

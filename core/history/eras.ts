@@ -1,5 +1,5 @@
+import { bucketStart } from '../base/time/index.ts';
 import { type NumberKind, ROLLUP_BUCKET_MS } from '../protocol/index.ts';
-import { bucketStart } from '../time/index.ts';
 import type { Calibration } from './consumption/index.ts';
 import { clipped, type TimeRange } from './selection.ts';
 import type { Scan, Source } from './source.ts';

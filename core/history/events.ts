@@ -1,5 +1,5 @@
 /* The response of the export operation: one JSON event per line. The console's page imports this file too. */
-import type { ErrorFacts } from '../errors/index.ts';
+import type { ErrorFacts } from '../base/errors/index.ts';
 
 export const RAW_COLUMNS = ['device', 'metric', 'value', 'unit'];
 /** The columns in an event's `rows`. The rest are in its `more`; see docs/reference/api-formats.md. */

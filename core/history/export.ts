@@ -1,5 +1,6 @@
 import type { Sees } from '../auth/index.ts';
-import { LatticeError, phrase } from '../errors/index.ts';
+import { LatticeError, phrase } from '../base/errors/index.ts';
+import { nextTurn } from '../base/structures/index.ts';
 import {
   counterKindOf,
   deviceId,
@@ -12,7 +13,6 @@ import {
   type NumberKind,
   unitInName,
 } from '../protocol/index.ts';
-import { nextTurn } from '../structures/index.ts';
 import { type Calibration, type ConsumptionQuery, consumptionOf, risesLikeTotal } from './consumption/index.ts';
 import { type StoredMeter, storedSteps } from './consumption/stored.ts';
 import { type Billed, meterBillOf, type Price } from './costs/index.ts';

@@ -2,7 +2,7 @@
  * Finds holes: times whose raw readings have expired, so that only rollups cover them, although an even older raw reading is stored. That
  * happens when an old reading arrives late or is imported.
  */
-import { bucketStart, DAY_MS, HOUR_MS } from '../time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS } from '../base/time/index.ts';
 import { ALL_TIME, clipped, type TimeRange } from './selection.ts';
 import type { Scan, Source, SurveySource } from './source.ts';
 

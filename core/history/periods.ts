@@ -1,7 +1,7 @@
-import { LatticeError, phrase } from '../errors/index.ts';
+import { LatticeError, phrase } from '../base/errors/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS, parseDuration } from '../base/time/index.ts';
+import { utcOffsetMs } from '../base/time/zones.ts';
 import { zonedToUtcMs } from '../protocol/payload/timestamps.ts';
-import { bucketStart, DAY_MS, HOUR_MS, parseDuration } from '../time/index.ts';
-import { utcOffsetMs } from '../time/zones.ts';
 import { ALL_TIME, type TimeRange } from './selection.ts';
 
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock

@@ -1,6 +1,6 @@
-import { LatticeError, type Part, phrase } from '../errors/index.ts';
+import { LatticeError, type Part, phrase } from '../base/errors/index.ts';
+import { parseDuration } from '../base/time/duration.ts';
 import { parseTimestamp } from '../protocol/index.ts';
-import { parseDuration } from '../time/duration.ts';
 
 /** What a user typed to select stored readings. */
 export interface Selection {

@@ -1,6 +1,6 @@
+import { bucketStart, DAY_MS, HOUR_MS } from '../base/time/index.ts';
+import { STEP_PARTS } from '../clients/store/index.ts';
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel, rollupField } from '../protocol/index.ts';
-import { STEP_PARTS } from '../store-client/index.ts';
-import { bucketStart, DAY_MS, HOUR_MS } from '../time/index.ts';
 import type { Summary } from './aggregate.ts';
 import { holesIn } from './holes.ts';
 import { ALL_TIME, clipped, type TimeRange } from './selection.ts';

@@ -1,4 +1,4 @@
-import { utcOffsetMs } from '../time/zones.ts';
+import { utcOffsetMs } from '../base/time/zones.ts';
 import { AGGREGATE_COLUMNS, type ExportRow, type ExportStart, MORE_COLUMNS, RAW_COLUMNS } from './events.ts';
 
 /** Encodes an export piece by piece. */

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { asBuffer, decodeJson } from '../bytes/index.ts';
+import { asBuffer, decodeJson } from '../base/bytes/index.ts';
 
 /*
  * The claim section, by which the hub detects a node that was restored from a backup or cloned. Each response has a new position, an

@@ -1,5 +1,5 @@
-import { LatticeError, messageOf } from '../errors/index.ts';
-import type { Clock } from '../time/index.ts';
+import { LatticeError, messageOf } from '../base/errors/index.ts';
+import type { Clock } from '../base/time/index.ts';
 import { type Channel, KeyPair } from './cipher.ts';
 import { Connection } from './connection.ts';
 import { packSections, unpackResults } from './envelope.ts';

@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../bytes/index.ts';
+import type { ByteReader, ByteWriter } from '../base/bytes/index.ts';
 import type { Point } from '../protocol/index.ts';
 
 /* Lossless encodings of one field's values. Each value takes at least one byte, and repetition is left to the compressor. */

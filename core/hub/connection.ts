@@ -1,7 +1,7 @@
 import type { Agent, ClientRequest } from 'node:http';
+import type { Clock } from '../base/time/index.ts';
 import { httpStream, readBody, transportOf } from '../net/http/request.ts';
 import { HUB } from '../operations/hub.ts';
-import type { Clock } from '../time/index.ts';
 import { BODY_BYTES_MAX } from './envelope.ts';
 
 /** The idle time before a TCP keepalive probe. Probes cost data, so the default, `max`, is longer than the pause between heartbeats. */

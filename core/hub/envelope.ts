@@ -1,7 +1,7 @@
 import { brotliCompressSync, brotliDecompressSync, constants, deflateRawSync, inflateRawSync } from 'node:zlib';
-import { ByteReader, ByteWriter } from '../bytes/index.ts';
-import { oneLine } from '../command/output.ts';
-import { codeOf, ERROR_CODES, type ErrorCode, LatticeError } from '../errors/index.ts';
+import { ByteReader, ByteWriter } from '../base/bytes/index.ts';
+import { oneLine } from '../base/command/output.ts';
+import { codeOf, ERROR_CODES, type ErrorCode, LatticeError } from '../base/errors/index.ts';
 import { SECTIONS_BYTES_MAX, type Section } from './sections.ts';
 
 /** The limit of a request or response, with its framing. */

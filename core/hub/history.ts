@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
+import { HOUR_MS } from '../base/time/units.ts';
 import { erasureSchema, msOf } from '../history/index.ts';
 import { isMeshName, type Point } from '../protocol/index.ts';
-import { HOUR_MS } from '../time/units.ts';
 
 /* The requests by which a site keeps the hub's copy of its history equal to its own. See docs/design/hub.md. */
 

@@ -1,5 +1,5 @@
-import { asBuffer, ByteReader, ByteWriter } from '../bytes/index.ts';
-import { LatticeError } from '../errors/index.ts';
+import { asBuffer, ByteReader, ByteWriter } from '../base/bytes/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import { MEASUREMENTS, type Point } from '../protocol/index.ts';
 import {
   COLUMN_TYPES,

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { ByteWriter } from '../bytes/index.ts';
+import { ByteWriter } from '../base/bytes/index.ts';
 import type { Point } from '../protocol/index.ts';
 import { type Batch, batchReader, encodeBatch } from './points.ts';
 

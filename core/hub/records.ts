@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
+import type { Span } from '../base/time/index.ts';
 import { priceSchema } from '../operations/prices.ts';
-import type { Span } from '../time/index.ts';
 import { stateSectionSchema } from './state.ts';
 
 /*

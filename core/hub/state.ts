@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { siteFiguresSchema } from '../operations/sites.ts';
 import { ALERT_SEVERITIES } from '../protocol/alerts/alert-selection.ts';
 import * as protocol from '../protocol/index.ts';
-import { UNIT_SYSTEMS } from '../units/index.ts';
+import { UNIT_SYSTEMS } from '../protocol/units/index.ts';
 
 /*
  * The state section is the part of a node's request that describes its site to the hub, as a map of JSON items: `alert/ID`, `device/NAME`

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import { hubMemberSchema, hubUrlSchema } from '../operations/hub.ts';
 import { deriveKey, KEY_BYTES } from './cipher.ts';
 

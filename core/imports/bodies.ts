@@ -1,4 +1,4 @@
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import { isDerived } from '../protocol/index.ts';
 import type { TimestampScaler } from './sources.ts';
 

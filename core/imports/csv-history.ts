@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import { type FileOptions, readTable, type TableRow, type TextFile } from '../data-files/index.ts';
+import { type FileOptions, readTable, type TableRow, type TextFile } from '../inputs/data-files/index.ts';
 import { deviceId } from '../protocol/index.ts';
 import type { MeterRows } from './meter-rows.ts';
 

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import { keepMarks, matchesPattern, type PointEdit, pointEditSchema } from '../history/index.ts';
-import { encodePoint } from '../line-protocol/encode.ts';
-import { parseLines, parseSeriesKey } from '../line-protocol/index.ts';
+import { encodePoint } from '../inputs/line-protocol/encode.ts';
+import { parseLines, parseSeriesKey } from '../inputs/line-protocol/index.ts';
 import type { EDITS, EditView } from '../operations/edits.ts';
 import type { Point } from '../protocol/index.ts';
 

@@ -1,5 +1,5 @@
-import { count } from '../command/output.ts';
-import { headOf, type TextFile } from '../data-files/index.ts';
+import { count } from '../base/command/output.ts';
+import { headOf, type TextFile } from '../inputs/data-files/index.ts';
 import { bodiesOf, type ImportPiece } from './bodies.ts';
 import { hasForeignLines, type InfluxMapping, type MappingOptions, SERIES_MAX } from './influx-mapping.ts';
 import type { TimestampScaler } from './sources.ts';

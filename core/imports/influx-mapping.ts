@@ -1,3 +1,5 @@
+import { escapeName, quoteString } from '../clients/store/index.ts';
+import { BOOKKEEPING } from '../history/export.ts';
 import {
   ColumnChoices,
   type FileOptions,
@@ -5,11 +7,10 @@ import {
   firstSpellings,
   mapSeries,
   quantityOf,
-} from '../data-files/index.ts';
-import { BOOKKEEPING } from '../history/export.ts';
+} from '../inputs/data-files/index.ts';
 import { liveTarget } from '../inputs/index.ts';
-import { encodeLine } from '../line-protocol/encode.ts';
-import { type ParsedLine, parseLines, parseSeriesKey } from '../line-protocol/index.ts';
+import { encodeLine } from '../inputs/line-protocol/encode.ts';
+import { type ParsedLine, parseLines, parseSeriesKey } from '../inputs/line-protocol/index.ts';
 import {
   type Converter,
   converterOf,
@@ -22,7 +23,6 @@ import {
   standardUnit,
   textField,
 } from '../protocol/index.ts';
-import { escapeName, quoteString } from '../store-client/index.ts';
 import type { ImportPiece } from './bodies.ts';
 import { withLiveTypes } from './sources.ts';
 

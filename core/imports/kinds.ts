@@ -1,7 +1,7 @@
-import type { FileReport } from '../data-files/index.ts';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import { HEADER_FIELDS } from '../history/index.ts';
-import { type ParsedLine, parseLines, parseSeriesKey } from '../line-protocol/index.ts';
+import type { FileReport } from '../inputs/data-files/index.ts';
+import { type ParsedLine, parseLines, parseSeriesKey } from '../inputs/line-protocol/index.ts';
 import { guessedKindOf, isNumberKind, NUMBER_KINDS, type NumberKind } from '../protocol/devices/number-kinds.ts';
 import { isRawField, MEASUREMENTS, metricOf, ROLLUP_BUCKET_MS } from '../protocol/index.ts';
 import type { ImportPiece } from './bodies.ts';

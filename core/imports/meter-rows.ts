@@ -1,12 +1,12 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: parses and formats timestamps, and reads no clock.
 /* Finds out whether a meter's column holds totals or amounts, and sees to it that no time is counted twice. */
 
-import type { FileReport, Table, TableRow } from '../data-files/index.ts';
-import { quantityOf } from '../data-files/quantities.ts';
-import { isMeterUnit, type MetricUnit } from '../data-files/units.ts';
+import { DAY_MS, HOUR_MS } from '../base/time/units.ts';
+import type { FileReport, Table, TableRow } from '../inputs/data-files/index.ts';
+import { quantityOf } from '../inputs/data-files/quantities.ts';
+import { isMeterUnit, type MetricUnit } from '../inputs/data-files/units.ts';
 import { guessedKindOf, type NumberKind } from '../protocol/devices/number-kinds.ts';
 import { metricOf } from '../protocol/index.ts';
-import { DAY_MS, HOUR_MS } from '../time/units.ts';
 import { type ImportKinds, METRICS_MAX } from './kinds.ts';
 import { type Bucket, compare, type Interval, runningSince, type StoredHistory } from './stored-history.ts';
 

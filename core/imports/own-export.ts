@@ -1,14 +1,14 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: parses and formats timestamps, and reads no clock.
 /* Converts Lattice's own exports to line protocol. Unlike in other files, no name is recognized and no value converted, unless the user asks. */
 
-import { shellQuote } from '../command/shell-quote.ts';
-import { ColumnChoices, type FileReport, parseNumber } from '../data-files/index.ts';
-import type { MetricUnit } from '../data-files/units.ts';
+import { shellQuote } from '../base/command/shell-quote.ts';
+import { MINUTE_MS } from '../base/time/index.ts';
+import { escapeName, quoteString } from '../clients/store/index.ts';
+import { ColumnChoices, type FileReport, parseNumber } from '../inputs/data-files/index.ts';
+import type { MetricUnit } from '../inputs/data-files/units.ts';
 import { converterOf, deviceId, fieldName, metricOf, standardUnit, textField } from '../protocol/index.ts';
 import { pathOf } from '../protocol/payload/fields.ts';
-import { escapeName, quoteString } from '../store-client/index.ts';
-import { MINUTE_MS } from '../time/index.ts';
-import { type DisplayUnit, displayUnit } from '../units/index.ts';
+import { type DisplayUnit, displayUnit } from '../protocol/units/index.ts';
 import type { ImportPiece } from './bodies.ts';
 import { type MappingOptions, RESERVED } from './influx-mapping.ts';
 import type { OwnExport } from './own-records.ts';

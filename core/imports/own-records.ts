@@ -1,8 +1,16 @@
 // biome-ignore-all lint/style/noRestrictedGlobals: parses and formats timestamps, and reads no clock.
 /* Parses the text formats of Lattice's own exports: CSV, NDJSON, and the events of the HTTP API. */
-import { type FileOptions, type FileReport, headOf, passesOf, type TextFile, unmarked } from '../data-files/index.ts';
+
 import { parseEvent } from '../history/events.ts';
 import { columnsOf, unguarded } from '../history/text-formats.ts';
+import {
+  type FileOptions,
+  type FileReport,
+  headOf,
+  passesOf,
+  type TextFile,
+  unmarked,
+} from '../inputs/data-files/index.ts';
 
 /** One row by column name, with the time in epoch ms as `ts`. `isQuoted`: the exporter marked a CSV value as text. */
 export type OwnRecord = { line: number; row: Record<string, unknown>; isQuoted?: boolean };

@@ -1,5 +1,5 @@
-import type { FileOptions, TextFile } from '../data-files/index.ts';
-import type { MetricUnit } from '../data-files/units.ts';
+import type { FileOptions, TextFile } from '../inputs/data-files/index.ts';
+import type { MetricUnit } from '../inputs/data-files/units.ts';
 import { liveTarget } from '../inputs/index.ts';
 import { deviceId } from '../protocol/index.ts';
 import { bodiesOf } from './bodies.ts';

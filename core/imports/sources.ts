@@ -7,8 +7,8 @@ import {
   type Precision,
   type TableRow,
   type TextFile,
-} from '../data-files/index.ts';
-import { encodeLine, encodeSeries } from '../line-protocol/encode.ts';
+} from '../inputs/data-files/index.ts';
+import { encodeLine, encodeSeries } from '../inputs/line-protocol/encode.ts';
 import { isProbe, MEASUREMENTS, type Point, textField } from '../protocol/index.ts';
 import { RecentTimestamps } from './recent-timestamps.ts';
 

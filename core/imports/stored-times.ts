@@ -4,9 +4,9 @@
  * site's own readings would therefore be stored twice.
  */
 
-import { encodeLine } from '../line-protocol/encode.ts';
-import { type FieldValue, type ParsedLine, parseLines } from '../line-protocol/index.ts';
-import { quoteIdentifier, type Series } from '../store-client/index.ts';
+import { quoteIdentifier, type Series } from '../clients/store/index.ts';
+import { encodeLine } from '../inputs/line-protocol/encode.ts';
+import { type FieldValue, type ParsedLine, parseLines } from '../inputs/line-protocol/index.ts';
 
 const PAGE_ROWS = 10_000;
 const NS_PER_MS = 1_000_000n;

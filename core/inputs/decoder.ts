@@ -1,4 +1,4 @@
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import type { FieldIssue, InputMessage } from '../protocol/index.ts';
 import { isObject, parsePayload } from '../protocol/index.ts';
 import type { Declarations } from './declarations.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError, type Part, phrase } from '../errors/index.ts';
+import { LatticeError, type Part, phrase } from '../base/errors/index.ts';
 import { parsePairs } from '../protocol/index.ts';
 import { filterOf, withRules } from './added-rules.ts';
 import { completeBinaryRule, withSourceFormat } from './codec/draft.ts';

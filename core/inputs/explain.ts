@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { oneLine } from '../command/output.ts';
-import { LatticeError } from '../errors/index.ts';
+import { oneLine } from '../base/command/output.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import {
   type DecodeOptions,
   type DeviceUpdate,
@@ -13,7 +13,7 @@ import {
   storedMetrics,
   unitInName,
 } from '../protocol/index.ts';
-import { guessesUnits, isGuessDoubtful } from '../units/assumed.ts';
+import { guessesUnits, isGuessDoubtful } from '../protocol/units/assumed.ts';
 import type { RuledMessage } from './added-rules.ts';
 import type { InputsConfig } from './config.ts';
 import { asObject, tryParse } from './decoder.ts';

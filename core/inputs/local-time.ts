@@ -1,5 +1,5 @@
+import { HOUR_MS } from '../base/time/units.ts';
 import { parseTimestamp, READING_LIMITS } from '../protocol/index.ts';
-import { HOUR_MS } from '../time/units.ts';
 
 const ZONELESS = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?$/;
 /** The UTC offsets of the time zones that are not whole hours. */

@@ -1,6 +1,6 @@
-import { type InfluxSeries, type SeriesTarget, VALUE_FIELD } from '../data-files/influx-series.ts';
 import { withBudget } from '../protocol/payload/budget.ts';
 import { inputsSchema } from './config.ts';
+import { type InfluxSeries, type SeriesTarget, VALUE_FIELD } from './data-files/influx-series.ts';
 import { Access, Declarations, volatileStore } from './declarations.ts';
 import { descriptorOf } from './decoders/index.ts';
 import { createInputRouter, type InputRouter } from './router.ts';

@@ -1,6 +1,6 @@
 import { convertUnit, type FieldRole, metricOf, type Observation } from '../protocol/index.ts';
-import { guessesUnits, isThousandfold } from '../units/assumed.ts';
-import { isBareBattery } from '../units/battery-scale.ts';
+import { guessesUnits, isThousandfold } from '../protocol/units/assumed.ts';
+import { isBareBattery } from '../protocol/units/battery-scale.ts';
 import type { InputRule, InputsConfig } from './config.ts';
 import type { Access } from './declarations.ts';
 import { leavesOf } from './fields.ts';

@@ -1,5 +1,5 @@
+import { Cache } from '../base/structures/index.ts';
 import { MESH_ROOT } from '../protocol/index.ts';
-import { Cache } from '../structures/index.ts';
 import type { InputRule, InputsConfig } from './config.ts';
 import type { Captures } from './decoder.ts';
 import { type Convention, DECODERS } from './decoders/index.ts';

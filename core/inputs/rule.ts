@@ -1,6 +1,5 @@
-import { asBuffer } from '../bytes/index.ts';
-import { LatticeError } from '../errors/index.ts';
-import { parseLines, parseSeriesKey } from '../line-protocol/index.ts';
+import { asBuffer } from '../base/bytes/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 import {
   assertPayloadSize,
   converterOf,
@@ -33,13 +32,14 @@ import {
   storedName,
   timeKeysOf,
 } from '../protocol/index.ts';
-import { isThousandfold } from '../units/assumed.ts';
+import { isThousandfold } from '../protocol/units/assumed.ts';
 import { unpack } from './codec/unpack.ts';
 import { BINARY_FORMATS, type InputRule } from './config.ts';
 import type { Access } from './declarations.ts';
 import { asObject, asText, type RoutedMessage } from './decoder.ts';
 import { readingsOf } from './decoders/lorawan/measurements.ts';
 import { type Field, leavesOf, type Report, reportOf } from './fields.ts';
+import { parseLines, parseSeriesKey } from './line-protocol/index.ts';
 import { fillTemplate, placeholdersOf, wildcardLevels } from './pattern.ts';
 import { unmatchedOptions } from './unmatched.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import type { Clock } from '../base/time/index.ts';
 import { filterMatches, MESH_ROOT } from '../protocol/index.ts';
-import type { Clock } from '../time/index.ts';
 import type { InputsConfig } from './config.ts';
 import { createInputRouter } from './router.ts';
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { UPLOAD_MB_MAX } from '../data-files/form.ts';
-import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../data-files/options.ts';
-import { operation } from '../gateway-client/index.ts';
+import { operation } from '../clients/gateway/index.ts';
+import { UPLOAD_MB_MAX } from '../inputs/data-files/form.ts';
+import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../inputs/data-files/options.ts';
 import { NUMBER_KINDS } from '../protocol/devices/number-kinds.ts';
 import { ACL_BYTES_MAX, customAclSchema, dryRunQuery } from './accounts.ts';
 import { ofDevice } from './devices.ts';

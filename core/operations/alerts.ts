@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
+import { operation } from '../clients/gateway/index.ts';
 import * as rules from '../protocol/alerts/alert-rules.ts';
 import { contactAddressSchema, servicesChangeSchema, servicesViewSchema } from '../protocol/alerts/contact-services.ts';
 import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/alerts/heartbeat.ts';
 import { revisionQuery } from '../protocol/records.ts';
-import { UNIT_SYSTEMS } from '../units/index.ts';
+import { UNIT_SYSTEMS } from '../protocol/units/index.ts';
 import { ruleLimits } from './limits.ts';
 import { pageQuery } from './totals.ts';
 

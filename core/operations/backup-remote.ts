@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../errors/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
 
 const HOST = /[a-z\d][\w.-]{0,252}|\[[\da-f:]{2,39}\]/.source;
 const matching = (pattern: RegExp, message: string) => z.string().max(400).regex(pattern, message);

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
+import { operation } from '../clients/gateway/index.ts';
+import { storeCountSchema, storeProbesSchema } from '../clients/store/answers.ts';
 import { anyJson, deliveryGapSchema } from '../protocol/index.ts';
-import { storeCountSchema, storeProbesSchema } from '../store-client/answers.ts';
 
 const PAGE_MAX = 1_000;
 const choice = <Id extends z.ZodType>(id: Id) =>

@@ -1,9 +1,9 @@
 /* The client's side of a batch, shared by the command line and the console's browser code. */
 
-import type { Input, Output } from '../gateway-client/index.ts';
+import { chunksOf } from '../base/structures/chunks-of.ts';
+import type { Input, Output } from '../clients/gateway/index.ts';
 import { BYTE_ORDER_MARK, csvCell } from '../history/text-formats.ts';
 import { BATCH_ROWS_MAX } from '../protocol/devices/selector.ts';
-import { chunksOf } from '../structures/chunks-of.ts';
 import type { BatchRow, DEVICE_BATCHES, DeviceFile, DeviceLogin, RowOutcome } from './device-batches.ts';
 
 const LOGIN_COLUMNS = ['device', 'kind', 'label', 'location', 'username', 'password', 'url'] as const;

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { UPLOAD_MB_MAX } from '../data-files/form.ts';
-import { operation } from '../gateway-client/index.ts';
+import { operation } from '../clients/gateway/index.ts';
+import { UPLOAD_MB_MAX } from '../inputs/data-files/form.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../inputs/index.ts';
 import { BATCH_ROWS_MAX } from '../protocol/devices/selector.ts';
 import { deviceSettingsSchema } from '../protocol/index.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import { operation } from '../clients/gateway/index.ts';
 import { logPageSchema } from '../device/calls/log-page.ts';
-import { operation } from '../gateway-client/index.ts';
 import { CONVENTIONS, explanationSchema } from '../inputs/index.ts';
 import * as protocol from '../protocol/index.ts';
 import {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
+import { DAY_MS } from '../base/time/units.ts';
+import { operation } from '../clients/gateway/index.ts';
 import { deviceLabelSchema } from '../protocol/index.ts';
-import { DAY_MS } from '../time/units.ts';
 import { meshName } from './devices.ts';
 
 const secret = z.string().min(16).max(128);

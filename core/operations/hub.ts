@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
-import { DAY_MS } from '../time/units.ts';
+import { DAY_MS } from '../base/time/units.ts';
+import { operation } from '../clients/gateway/index.ts';
 
 export const HUB_KEYS = {
   /** Exists once a hub has invited a site. */

@@ -1,10 +1,10 @@
 import type { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { SigningKey } from '../auth/index.ts';
+import { operation } from '../clients/gateway/index.ts';
 import { type ChangeTarget, type SignedChange, signedChangeSchema } from '../device/setup/index.ts';
 import { changeTargetSchema, setupReportSchema } from '../device/setup/schemas.ts';
-import { operation } from '../gateway-client/index.ts';
-import { SHIPPED_MAPS } from '../modbus/shipped-maps.ts';
+import { SHIPPED_MAPS } from '../inputs/modbus/shipped-maps.ts';
 import { anyJson } from '../protocol/index.ts';
 import { meshName, ofDevice } from './devices.ts';
 

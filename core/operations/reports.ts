@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
+import { operation } from '../clients/gateway/index.ts';
+import { reportSchema } from '../history/report/types.ts';
 import { amountOf } from '../protocol/amounts.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
-import { reportSchema } from '../report/types.ts';
-import { UNIT_SYSTEMS } from '../units/index.ts';
+import { UNIT_SYSTEMS } from '../protocol/units/index.ts';
 
 const name = z.string().min(1).max(128);
 const month = z.string().regex(/^(?:19[7-9]|2[01]\d)\d-(?:0[1-9]|1[0-2])$/, 'must be a month, such as 2026-11');

@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
+import { operation } from '../clients/gateway/index.ts';
 import { alertNameSchema } from '../protocol/alerts/alert-rules.ts';
 import { isTimeZone } from '../protocol/index.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
-import { UNIT_SYSTEMS } from '../units/index.ts';
+import { UNIT_SYSTEMS } from '../protocol/units/index.ts';
 
 /**
  * The console's own paths. A public URL's path must not begin with one: a reverse proxy may or may not strip the public URL's path from

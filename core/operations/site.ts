@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
-import { siteDescriptionSchema } from '../local-mesh/index.ts';
+import { operation } from '../clients/gateway/index.ts';
 import { consistencySchema, keyValueSchema } from '../protocol/kv-store.ts';
 import { consensusStatusSchema } from '../protocol/status/consensus-status.ts';
+import { siteDescriptionSchema } from '../site/local-mesh/index.ts';
 
 const whole = z.coerce.number().int().min(0);
 const bound = z.string().optional();

@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { operation } from '../gateway-client/index.ts';
+import { operation } from '../clients/gateway/index.ts';
 import { activeAlertSchema } from '../protocol/alerts/alert-rules.ts';
 import { metricSettingSchema, NUMBER_KINDS } from '../protocol/index.ts';
 import { FIELD_ROLES } from '../protocol/payload/types.ts';
-import { UNIT_SYSTEMS } from '../units/index.ts';
+import { UNIT_SYSTEMS } from '../protocol/units/index.ts';
 import { deviceSnapshotSchema } from './device-view.ts';
 
 /** Worst first. `unknown`: the site has connected, but its state has not arrived in full. */

@@ -1,7 +1,7 @@
 import { z } from 'zod';
+import { operation } from '../clients/gateway/index.ts';
 import * as artifacts from '../device/artifacts/manifest.ts';
 import { APP_PREFIX } from '../device/updates/tracks.ts';
-import { operation } from '../gateway-client/index.ts';
 import { whereSchema } from '../protocol/devices/device-labels.ts';
 
 const { artifactNameSchema: name, releaseSchema } = artifacts;

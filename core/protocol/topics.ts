@@ -1,5 +1,5 @@
-import { LatticeError } from '../errors/index.ts';
-import { Cache } from '../structures/index.ts';
+import { LatticeError } from '../base/errors/index.ts';
+import { Cache } from '../base/structures/index.ts';
 import { SHADOW_KINDS } from './shadow/topics.ts';
 
 /**
@@ -38,7 +38,7 @@ export const TOPIC_KINDS = [
   /** A rejected message, with code and reason: JSON. See dead-letter.ts. */
   'deadletter',
   /**
-   * A device's time request (core/clock-sync/mesh-time/follow/messages.ts), or a clock probe between gateways
+   * A device's time request (core/device/clock-sync/mesh-time/follow/messages.ts), or a clock probe between gateways
    * (gateway/clock-sync/probe/packet.ts). QoS 0.
    */
   'time',

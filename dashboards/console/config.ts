@@ -1,9 +1,9 @@
 import { z } from 'zod';
 import { accountSchema, hasKeys, KEYS_REQUIRED, keySourceShape } from '../../core/auth/index.ts';
-import { encryptionKeyFileSchema } from '../../core/encryption/index.ts';
+import { encryptionKeyFileSchema } from '../../core/base/encryption/index.ts';
+import { storeTargetSchema } from '../../core/clients/store/index.ts';
+import { tlsSchema } from '../../core/net/tls/index.ts';
 import { isMeshName } from '../../core/protocol/index.ts';
-import { storeTargetSchema } from '../../core/store-client/index.ts';
-import { tlsSchema } from '../../core/tls/index.ts';
 
 const meshName = z.string().refine(isMeshName, 'must be 1 to 64 letters, digits, dots, dashes or underscores');
 const target = storeTargetSchema.shape;

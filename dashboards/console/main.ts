@@ -1,7 +1,7 @@
 import { pino } from 'pino';
-import { loadConfig } from '../../core/config/index.ts';
-import { hostService, parentCaller } from '../../core/process/index.ts';
-import { systemClock } from '../../core/time/index.ts';
+import { loadConfig } from '../../core/base/config/index.ts';
+import { hostService, parentCaller } from '../../core/base/process/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import { consoleConfigSchema } from './config.ts';
 import { startConsole } from './console.ts';
 import { FAULTS_VARIABLE } from './model/faults.ts';

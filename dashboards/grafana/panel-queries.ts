@@ -1,7 +1,7 @@
 import type { Dashboard, Panel } from '@grafana/grafana-foundation-sdk/dashboard';
-import { oneLine } from '../../core/command/output.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { oneLine } from '../../core/base/command/output.ts';
 import { MEASUREMENTS, PROBE_DEVICE_PREFIX } from '../../core/protocol/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import { dashboardsOf, setOf } from './setup.ts';
 import { replacer } from './templates.ts';
 

@@ -18,7 +18,7 @@ import { PanelBuilder as StatPanel } from '@grafana/grafana-foundation-sdk/stat'
 import { PanelBuilder as StateTimelinePanel } from '@grafana/grafana-foundation-sdk/statetimeline';
 import { PanelBuilder as TablePanel } from '@grafana/grafana-foundation-sdk/table';
 import { PanelBuilder as TimeSeriesPanel } from '@grafana/grafana-foundation-sdk/timeseries';
-import { DAY_MS } from '../../core/time/units.ts';
+import { DAY_MS } from '../../core/base/time/units.ts';
 import { type Dialect, type PanelQuery, refIdOf, type Selection, type Target } from './dialects/dialect.ts';
 import { metricOverrides } from './units.ts';
 

@@ -1,4 +1,4 @@
-import { parseDuration } from '../../core/time/index.ts';
+import { parseDuration } from '../../core/base/time/index.ts';
 
 export interface CheckOptions {
   /** End of the time range, as wall time. */

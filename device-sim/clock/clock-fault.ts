@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { PPM } from '../../core/clock-sync/mesh-time/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
+import { PPM } from '../../core/device/clock-sync/mesh-time/index.ts';
 
 export const clockFaultSchema = z.strictObject({
   offsetMs: z.number().min(-1e12).max(1e12).default(0).describe('Initial wall clock offset; positive is ahead.'),

@@ -1,7 +1,7 @@
-import { MqttTime } from '../../core/clock-sync/mesh-clock/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
+import { MqttTime } from '../../core/device/clock-sync/mesh-clock/index.ts';
 import type { TimeQuality, TopicKind } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import { type ClockFault, FaultyClock } from './clock-fault.ts';
 
 export interface Stamp {

@@ -1,7 +1,7 @@
+import type { LatticeError } from '../../core/base/errors/index.ts';
+import { seededRandom } from '../../core/base/random/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { type DeviceDefinition, defaultsOf, defineDevice, RunningDevice } from '../../core/device/definition/index.ts';
-import type { LatticeError } from '../../core/errors/index.ts';
-import { seededRandom } from '../../core/random/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import { boardOf, DIALECTS, type Dialect, type Firmware } from '../firmware/index.ts';
 import { timeOfDay } from '../generators/time-of-day.ts';
 import { type DemoDevice, dialectOf, isPlug } from './devices.ts';

@@ -1,4 +1,4 @@
-import { HOUR_MS, MINUTE_MS } from '../../core/time/units.ts';
+import { HOUR_MS, MINUTE_MS } from '../../core/base/time/units.ts';
 import { diurnal } from '../generators/shapes.ts';
 import { historyLine } from '../history.ts';
 import { DEMO_PLUGS, type DemoDevice, type DemoPlug, type DemoReadings } from './devices.ts';

@@ -1,6 +1,6 @@
+import type { Random } from '../../core/base/random/index.ts';
+import { HOUR_MS } from '../../core/base/time/index.ts';
 import type { MetricValue } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { HOUR_MS } from '../../core/time/index.ts';
 import { bursts, type Episode, EpisodeTrack, episodes } from '../episodes.ts';
 import type { Fault } from './schema.ts';
 

@@ -1,8 +1,8 @@
+import type { LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { Payload, RunningDevice } from '../../core/device/definition/index.ts';
 import type { ForeignTopics } from '../../core/device/link/index.ts';
-import type { LatticeError } from '../../core/errors/index.ts';
 import type { Values } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 
 export type Send = (topic: string, payload: string | Uint8Array, retain?: boolean) => void;
 

@@ -1,5 +1,5 @@
+import type { Clock } from '../../core/base/time/index.ts';
 import type { MetricValue } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import type { Dialect } from './dialects.ts';
 import type { Firmware } from './firmware.ts';
 

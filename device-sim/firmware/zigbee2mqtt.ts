@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
 import type { ForeignTopics } from '../../core/device/link/index.ts';
 import type { Values } from '../../core/protocol/index.ts';
 import type { Board, Firmware } from './firmware.ts';

@@ -1,5 +1,5 @@
+import type { Random } from '../../core/base/random/index.ts';
 import type { MetricValue } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
 import { EpisodeTrack, episodes } from '../episodes.ts';
 import type { CoupledShape, MetricShape, MetricShapes } from './metrics.ts';
 import { autoregressive, autoregressiveAt } from './noise.ts';

@@ -1,5 +1,5 @@
-import type { Random } from '../../core/random/index.ts';
-import { HOUR_MS } from '../../core/time/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import { HOUR_MS } from '../../core/base/time/index.ts';
 
 const HOURS_PER_DAY = 24;
 

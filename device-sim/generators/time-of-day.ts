@@ -1,5 +1,5 @@
-import { DAY_MS } from '../../core/time/index.ts';
-import { utcOffsetMs } from '../../core/time/zones.ts';
+import { DAY_MS } from '../../core/base/time/index.ts';
+import { utcOffsetMs } from '../../core/base/time/zones.ts';
 import { hoursOf } from './shapes.ts';
 
 /** The hour of the day, from 0 to below 24, at a time in ms after the fleet's start. */

@@ -1,4 +1,7 @@
 import { z } from 'zod';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import { loadDefinition } from '../../core/device/apps/index.ts';
 import {
   DeclaredMetrics,
@@ -12,10 +15,7 @@ import {
   settingSchemasOf,
 } from '../../core/device/definition/index.ts';
 import { SettingsFile } from '../../core/device/uplink/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
 import type { DeviceMeta, Values } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { systemClock } from '../../core/time/index.ts';
 import { Agenda } from '../agenda.ts';
 import { boardOf, type Dialect, type Firmware, imitatedFirmware } from '../firmware/index.ts';
 

@@ -1,5 +1,5 @@
-import type { Random } from '../../core/random/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import type { NetworkConditions } from './conditions.ts';
 
 /** One direction of the shared uplink. */

@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { hostOf, portOf } from '../../core/net/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import type { NetworkConditions } from './conditions.ts';
 import { DelayQueue, type Line } from './delay-queue.ts';
 

@@ -1,5 +1,5 @@
+import type { ErrorCode } from '../../core/base/errors/index.ts';
 import type { DeviceTls } from '../../core/device/tls/index.ts';
-import type { ErrorCode } from '../../core/errors/index.ts';
 import type { Part } from '../fleet.ts';
 import type { ImitatedMessage } from '../model/index.ts';
 import type { Scenario } from '../scenario.ts';

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from 'node:v8';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { repeat, systemClock, type Timer } from '../../core/time/index.ts';
+import { codeOf, messageOf } from '../../core/base/errors/index.ts';
+import { repeat, systemClock, type Timer } from '../../core/base/time/index.ts';
 import { createFleet, type Fleet } from '../fleet.ts';
 import type { FromWorker, ToWorker } from './messages.ts';
 

@@ -1,8 +1,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { LatticeError } from '../../core/errors/index.ts';
-import { systemRandom } from '../../core/random/index.ts';
-import { systemClock, waitAtMost } from '../../core/time/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { systemRandom } from '../../core/base/random/index.ts';
+import { systemClock, waitAtMost } from '../../core/base/time/index.ts';
 import type { Fleet, FleetDeps, Part } from '../fleet.ts';
 import type { Scenario } from '../scenario.ts';
 import { FleetStats, type StatsSnapshot, type Summary } from '../summary/index.ts';

@@ -1,8 +1,8 @@
 import { basename } from 'node:path';
-import { FileReport } from '../../core/data-files/index.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { DAY_MS } from '../../core/base/time/index.ts';
+import { FileReport } from '../../core/inputs/data-files/index.ts';
 import { deviceId } from '../../core/protocol/index.ts';
-import { DAY_MS } from '../../core/time/index.ts';
 import type { ScenarioInput } from '../scenario.ts';
 import { openTable, type Recording, recordingsOf } from './csv.ts';
 

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { FileReport, openTextFile, readTable, type Table } from '../../core/data-files/index.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { FileReport, openTextFile, readTable, type Table } from '../../core/inputs/data-files/index.ts';
 import { type MetricValue, PAYLOAD_LIMITS } from '../../core/protocol/index.ts';
 import type { CsvReplayFleet } from '../fleet-shape.ts';
 import { Recorder, type Recording } from './recorder.ts';

@@ -1,4 +1,4 @@
-import type { Table, TableRow } from '../../core/data-files/index.ts';
+import type { Table, TableRow } from '../../core/inputs/data-files/index.ts';
 import { DECLARED_METRICS_MAX, type DeviceMeta, type MetricValue, metricOf } from '../../core/protocol/index.ts';
 
 export interface Recording {

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { io } from '../../core/command/io.ts';
+import { io } from '../../core/base/command/io.ts';
 import { dryRun } from '../dry-run.ts';
 import { endS, type Scenario } from '../scenario.ts';
 import type { RunSimOptions } from './options.ts';

@@ -1,8 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
-import { io } from '../../core/command/io.ts';
+import { io } from '../../core/base/command/io.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { hostService } from '../../core/base/process/index.ts';
 import { readDeviceTls } from '../../core/device/tls/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { hostService } from '../../core/process/index.ts';
 import { createFleet, type Fleet, type FleetDeps } from '../fleet.ts';
 import { createSharedFleet } from '../processes/shared-fleet.ts';
 import type { Scenario } from '../scenario.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { listenError } from '../../core/base/process/index.ts';
 import { metricsPage } from '../../core/net/http/index.ts';
-import { listenError } from '../../core/process/index.ts';
 import type { Fleet } from '../fleet.ts';
 import { fillMetrics } from '../summary/index.ts';
 

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 
 export const NOTHING_SENT =
   "No reading was sent: the run ended before one was due, faults suppressed them all, or a model's read() returned nothing. Run longer, or set a shorter interval.\n";

@@ -1,6 +1,6 @@
-import { io } from '../../core/command/io.ts';
-import { replaceLine } from '../../core/command/terminal.ts';
-import { repeat, systemClock } from '../../core/time/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { replaceLine } from '../../core/base/command/terminal.ts';
+import { repeat, systemClock } from '../../core/base/time/index.ts';
 import type { Fleet } from '../fleet.ts';
 import { progressLine } from '../summary/index.ts';
 import type { Problems } from './problems.ts';

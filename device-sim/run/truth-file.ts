@@ -1,5 +1,5 @@
 import { closeSync, openSync, writeSync } from 'node:fs';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { Truth } from '../truth/index.ts';
 
 /** The ground truth file, as NDJSON. Records are few, so writes are synchronous. */

@@ -1,10 +1,10 @@
 import { setMaxListeners } from 'node:events';
 import { build } from 'hdr-histogram-js';
-import { messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import { HubClient } from '../../core/hub/client.ts';
 import type { Credential } from '../../core/hub/token.ts';
-import type { Random } from '../../core/random/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
 import { withClaims } from './claims.ts';
 import { SimSite, type SiteShape } from './sim-site.ts';
 

@@ -1,10 +1,10 @@
+import type { Random } from '../../core/base/random/index.ts';
+import { DAY_MS, HOUR_MS } from '../../core/base/time/index.ts';
 import type { HubClient } from '../../core/hub/client.ts';
 import { ReadingsEncoder, type Receipt } from '../../core/hub/readings.ts';
 import { SECTION, type Section } from '../../core/hub/sections.ts';
 import { StateSender } from '../../core/hub/state-sender.ts';
 import { MEASUREMENTS, type Point, SIMULATOR } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { DAY_MS, HOUR_MS } from '../../core/time/index.ts';
 import { buildGenerator, type Generator } from '../generators/generator.ts';
 import { DEFAULT_METRICS } from '../generators/metrics.ts';
 

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { z } from 'zod';
-import { decodeText } from '../../core/bytes/index.ts';
-import { io } from '../../core/command/io.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { decodeText } from '../../core/base/bytes/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { alertSchema, parseMeshTopic } from '../../core/protocol/index.ts';
 import { type DeviceAlert, score, scoreText } from './score.ts';
 import { type FaultTruth, truthSchema } from './truth.ts';

@@ -1,9 +1,9 @@
+import type { Random } from '../../core/base/random/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
 import type { DeviceTls } from '../../core/device/tls/index.ts';
 import { afterFailure, recordFor, runningVersion, Updater, type UpdateState } from '../../core/device/updates/index.ts';
 import type { Json, ShadowState } from '../../core/protocol/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
 import type { UpdatesConfig } from './config.ts';
 import { MemoryReleases } from './memory-releases.ts';
 

@@ -4,9 +4,9 @@ import { readFile, realpath, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { unpackApp } from '../../core/device/apps/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
 
 export interface Entry {
   /** The program's module, as an absolute path. */

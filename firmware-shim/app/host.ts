@@ -1,5 +1,7 @@
 /* The entry point of the child process that runs the user's program. It reports failures, and leaves the consequences to the shim. */
 import { registerHooks } from 'node:module';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { systemClock as clock } from '../../core/base/time/index.ts';
 import { loadDefinition } from '../../core/device/apps/index.ts';
 import {
   type DefinitionRun,
@@ -13,9 +15,7 @@ import {
   settingSchemasOf,
 } from '../../core/device/definition/index.ts';
 import { SettingsFile } from '../../core/device/uplink/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
 import type { ShadowState } from '../../core/protocol/index.ts';
-import { systemClock as clock } from '../../core/time/index.ts';
 import type { ChildMessage, Request, Requests } from './messages.ts';
 
 /** An exception in `read` skips that reading. The program has failed if it is the first reading, or after this many in a row. */

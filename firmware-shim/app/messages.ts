@@ -1,6 +1,7 @@
 /* The messages between the shim and the child process that runs the user's program. Both are the same release, so they may change freely. */
+
+import type { ErrorCode } from '../../core/base/errors/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
-import type { ErrorCode } from '../../core/errors/index.ts';
 import type { DeviceMeta, ShadowState, Values } from '../../core/protocol/index.ts';
 
 /** What a started program offers, under its own names. */

@@ -1,13 +1,13 @@
 import { addAbortListener } from 'node:events';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { makePrivateDirectory } from '../../core/base/files/index.ts';
+import { waitAtMost } from '../../core/base/time/index.ts';
 import { method, type Timing } from '../../core/device/calls/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
 import { APP_TRACK, FIRMWARE_TRACK } from '../../core/device/updates/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { makePrivateDirectory } from '../../core/files/index.ts';
 import type { ShadowState, Values } from '../../core/protocol/index.ts';
-import { waitAtMost } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
 import { inputNames } from '../inputs/config.ts';
 import { Input, WAITING } from '../inputs/input.ts';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../core/files/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../core/base/files/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
 import { deviceMetaSchema } from '../../core/protocol/index.ts';
-import { serial } from '../../core/structures/index.ts';
 
 const names = z.array(z.string());
 const settings = z.record(z.string(), z.json());

@@ -8,6 +8,9 @@
  */
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { codeOf, messageOf } from '../../core/base/errors/index.ts';
+import { makePrivateDirectory } from '../../core/base/files/index.ts';
+import { delay } from '../../core/base/time/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
 import {
   APP_PREFIX,
@@ -20,10 +23,7 @@ import {
   Updater,
   type UpdateState,
 } from '../../core/device/updates/index.ts';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { makePrivateDirectory } from '../../core/files/index.ts';
 import { isObject, type Json, type ShadowState } from '../../core/protocol/index.ts';
-import { delay } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
 import { ReleaseFolder, STABLE_MS, started, updaterOptions } from '../updates/index.ts';
 import type { AppDeps } from './deps.ts';

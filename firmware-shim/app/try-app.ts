@@ -1,8 +1,8 @@
 import { hostname } from 'node:os';
-import { io } from '../../core/command/io.ts';
-import { escapeControls } from '../../core/command/terminal.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { systemClock as clock } from '../../core/time/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { escapeControls } from '../../core/base/command/terminal.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { systemClock as clock } from '../../core/base/time/index.ts';
 import { AppProcess } from './app-process.ts';
 import { localEntry } from './entry.ts';
 

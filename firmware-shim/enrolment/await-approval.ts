@@ -1,11 +1,11 @@
 import { z } from 'zod';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { systemRandom } from '../../core/base/random/index.ts';
+import { backoffMs, delay } from '../../core/base/time/index.ts';
+import { readResponse } from '../../core/clients/gateway/index.ts';
 import { certificateError, type DeviceTls, readDeviceTls, siteCasIn, tlsOptions } from '../../core/device/tls/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { readResponse } from '../../core/gateway-client/index.ts';
 import { httpRequest } from '../../core/net/http/request.ts';
 import { hostOf, isLoopback, withHost } from '../../core/net/index.ts';
-import { systemRandom } from '../../core/random/index.ts';
-import { backoffMs, delay } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
 import type { PartHost, ShimPart } from '../part.ts';
 import type { Identity } from './identity.ts';

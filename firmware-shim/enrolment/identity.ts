@@ -2,10 +2,10 @@ import { hash } from 'node:crypto';
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generatePassword } from '../../core/auth/index.ts';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { useEncryption } from '../../core/encryption/index.ts';
-import { errnoOf, LatticeError } from '../../core/errors/index.ts';
-import { KEY_NOTE, makePrivateDirectory, readProtectedFile, writeProtectedFile } from '../../core/files/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { useEncryption } from '../../core/base/encryption/index.ts';
+import { errnoOf, LatticeError } from '../../core/base/errors/index.ts';
+import { KEY_NOTE, makePrivateDirectory, readProtectedFile, writeProtectedFile } from '../../core/base/files/index.ts';
 import type { ShimConfig } from '../config.ts';
 
 /** card/install.sh reads its `serial`. */

@@ -1,8 +1,8 @@
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { decodeText } from '../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { decodeText } from '../../core/base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { Image } from './image.ts';
 import { SETTINGS_FILES } from './plan/card-settings.ts';
 import { I2C_OVERLAY_PATH } from './plan/sensors.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { type BootFiles, bootTexts } from './boot-files.ts';
 import { MANIFEST_PATH, type PlannedFile } from './plan/plan.ts';
 

@@ -1,6 +1,6 @@
 import { isIP, isIPv4 } from 'node:net';
-import type { Endpoints, Machine } from '../../core/local-mesh/index.ts';
 import { hostOf, isLoopback, isTlsUrl, isWildcard, portOf } from '../../core/net/index.ts';
+import type { Endpoints, Machine } from '../../core/site/local-mesh/index.ts';
 
 /** Why a device would not reach the mesh at this broker URL; undefined if no reason is known. Opens no connection. */
 export async function brokerWarning(

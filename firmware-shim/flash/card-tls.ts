@@ -1,6 +1,6 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { isTlsUrl, portOf, tlsUrl } from '../../core/net/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 
 export interface CardTlsInput {
   brokers: readonly string[];

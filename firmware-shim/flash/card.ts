@@ -1,7 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { z } from 'zod';
-import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { type BootFiles, readBootFiles } from './boot-files.ts';
 import type { Image } from './image.ts';
 import type { NodeIdentity } from './plan/identity.ts';

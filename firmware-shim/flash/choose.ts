@@ -2,9 +2,9 @@ import { execFile } from 'node:child_process';
 import { realpath, stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { bytes } from '../../core/command/output.ts';
-import type { Prompter } from '../../core/command/prompter.ts';
-import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { bytes } from '../../core/base/command/output.ts';
+import type { Prompter } from '../../core/base/command/prompter.ts';
+import { errnoOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { Target } from './card.ts';
 import {
   type BlockDevice,

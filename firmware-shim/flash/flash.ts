@@ -1,11 +1,11 @@
 import { homedir } from 'node:os';
 import { join, parse, resolve } from 'node:path';
-import { io } from '../../core/command/io.ts';
-import { bytes } from '../../core/command/output.ts';
-import { pasteableText } from '../../core/command/pasteable-command.ts';
-import { type Prompter, TerminalPrompter } from '../../core/command/prompter.ts';
-import { shellQuote } from '../../core/command/shell-quote.ts';
-import { codeOf, EXIT, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { bytes } from '../../core/base/command/output.ts';
+import { pasteableText } from '../../core/base/command/pasteable-command.ts';
+import { type Prompter, TerminalPrompter } from '../../core/base/command/prompter.ts';
+import { shellQuote } from '../../core/base/command/shell-quote.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { type BootFiles, bootFilesOf } from './boot-files.ts';
 import { isFolder, readBootFolder, writeBootFolder } from './boot-folder.ts';
 import { bootFilesOnCard, verifyCard, writeCard, writeIdentity } from './card.ts';

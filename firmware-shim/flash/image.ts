@@ -8,8 +8,8 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import yauzl from 'yauzl';
-import { decoderOf } from '../../core/bytes/index.ts';
-import { errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { decoderOf } from '../../core/base/bytes/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 
 export interface Image {
   name: string;

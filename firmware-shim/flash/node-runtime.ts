@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGzip } from 'node:zlib';
-import { io } from '../../core/command/io.ts';
-import { fetchFaultOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { fetchFaultOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { NODE_SHA256, NODE_VERSION } from '../node-release.ts';
 import { progressLine } from './progress.ts';
 

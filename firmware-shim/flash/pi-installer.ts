@@ -4,7 +4,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
-import { shellQuote } from '../../core/command/shell-quote.ts';
+import { shellQuote } from '../../core/base/command/shell-quote.ts';
 import { sealChange } from '../../core/device/setup/index.ts';
 import type { PiInstaller } from '../../core/operations/pi.ts';
 import { VERSION } from '../../core/version.ts';

@@ -1,7 +1,7 @@
-import type { CommandIo } from '../../core/command/io.ts';
-import { bytes, duration } from '../../core/command/output.ts';
-import { writeRaw } from '../../core/command/terminal.ts';
-import { systemClock } from '../../core/time/index.ts';
+import type { CommandIo } from '../../core/base/command/io.ts';
+import { bytes, duration } from '../../core/base/command/output.ts';
+import { writeRaw } from '../../core/base/command/terminal.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 
 const PARTS_WITHOUT_TERMINAL = 10;
 

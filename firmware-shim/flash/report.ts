@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
-import { io } from '../../core/command/io.ts';
-import { bytes, oneLine } from '../../core/command/output.ts';
+import { io } from '../../core/base/command/io.ts';
+import { bytes, oneLine } from '../../core/base/command/output.ts';
 import { labelSheet } from './labels.ts';
 import type { CardSettings } from './plan/card-settings.ts';
 import { KEYS_PATH } from './plan/first-boot.ts';

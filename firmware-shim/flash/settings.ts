@@ -3,11 +3,14 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { assertUnreserved, issuedPassword } from '../../core/auth/index.ts';
-import { decodeText, withoutFinalBlankLines } from '../../core/bytes/index.ts';
-import type { Prompter } from '../../core/command/prompter.ts';
+import { decodeText, withoutFinalBlankLines } from '../../core/base/bytes/index.ts';
+import type { Prompter } from '../../core/base/command/prompter.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import { siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { readDeviceTls } from '../../core/device/tls/index.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { hostOf, isLoopback, reachableHosts } from '../../core/net/index.ts';
+import { brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
 import {
   demoCreatedMs,
   deviceBrokerUrls,
@@ -16,10 +19,7 @@ import {
   readSecrets,
   readSiteName,
   thisMachine,
-} from '../../core/local-mesh/index.ts';
-import { hostOf, isLoopback, reachableHosts } from '../../core/net/index.ts';
-import { brokerUrlSchema, isMeshName } from '../../core/protocol/index.ts';
-import { systemClock } from '../../core/time/index.ts';
+} from '../../core/site/local-mesh/index.ts';
 import { brokerWarning } from './broker-warning.ts';
 import { cardTls } from './card-tls.ts';
 import { type Enrolment, isNodeName, type NodeIdentity } from './plan/identity.ts';

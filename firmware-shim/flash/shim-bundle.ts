@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { bundledPackages, noticesOf } from '../../core/licenses.ts';
 import { prebuilt } from '../../core/prebuilt.ts';
 
@@ -15,11 +15,11 @@ export async function bundleShim(): Promise<string> {
 /** Bundles the source. The file is copied to devices on its own, so it ends with the licenses of its libraries. */
 export async function buildShim(): Promise<{ code: string; moduleIds: string[] }> {
   const { rolldown } = await import('rolldown');
-  // Omits modbus-serial's optional native add-on; core/serial opens ports without it. A deployed program needs no amaro.
+  // Omits modbus-serial's optional native add-on; core/base/serial opens ports without it. A deployed program needs no amaro.
   const resolve = { alias: { serialport: false as const, amaro: false as const } };
   // Drops the modules of core/ that an index.ts only re-exports: the HTTP poller's import of node:http alone costs megabytes.
   // core/net has a module that is imported for its side effect.
-  const treeshake = { moduleSideEffects: (id: string) => !/\/core\/(?!net\/).*\.ts$/.test(id) };
+  const treeshake = { moduleSideEffects: (id: string) => !/\/core\/(?!net\/(?!tls\/)).*\.ts$/.test(id) };
   const bundle = await rolldown({ input: ENTRY, platform: 'node', resolve, treeshake, logLevel: 'silent' });
   try {
     const { output } = await bundle.generate({ format: 'esm', minify: true, codeSplitting: false });

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { GpioLine } from './line.ts';
 import { setArguments, type ToolsVersion, toolsVersion } from './tools.ts';
 

@@ -1,8 +1,8 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { LatticeError } from '../../core/errors/index.ts';
-import { type Clock, delay, type Timer } from '../../core/time/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { type Clock, delay, type Timer } from '../../core/base/time/index.ts';
 import { LineSplitter, TOO_LONG } from '../socket/line-splitter.ts';
 import type { GpioInputLine } from './line.ts';
 import { getArguments, monitorArguments, toolsVersion, valueOfEdge } from './tools.ts';

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import type { StateFile } from '../../core/base/files/index.ts';
+import { type Serial, serial } from '../../core/base/structures/index.ts';
+import { type Clock, delay, waitAtMost } from '../../core/base/time/index.ts';
 import { Switch, type Timing } from '../../core/device/calls/index.ts';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import type { StateFile } from '../../core/files/index.ts';
-import { type Serial, serial } from '../../core/structures/index.ts';
-import { type Clock, delay, waitAtMost } from '../../core/time/index.ts';
 import { HeldLines } from './held-lines.ts';
 import type { GpioLine } from './line.ts';
 

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
+import type { Clock } from '../../core/base/time/index.ts';
 import { INPUT_STATUS } from '../../core/protocol/device-meta.ts';
 import { type Declared, declarationOf, type NormalReading, type Values, valuesOf } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import { INPUT_PREFIX, type SensorNames } from '../sensor-names.ts';
 
 export interface InputDeps {

@@ -1,8 +1,8 @@
-import { parseConfig } from '../../core/config/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
-import { loadMap } from '../../core/modbus/index.ts';
-import { declaredOf, type Poll, type ScheduledJob, Scheduler } from '../../core/polling/index.ts';
-import { type ModbusSettings, modbus } from '../../core/polling/modbus/index.ts';
+import { parseConfig } from '../../core/base/config/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import { loadMap } from '../../core/inputs/modbus/index.ts';
+import { declaredOf, type Poll, type ScheduledJob, Scheduler } from '../../core/inputs/polling/index.ts';
+import { type ModbusSettings, modbus } from '../../core/inputs/polling/modbus/index.ts';
 import { withIssues } from '../../core/protocol/index.ts';
 import type { Output } from '../gpio/index.ts';
 import { keepsFailing } from '../sensors.ts';

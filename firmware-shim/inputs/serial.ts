@@ -1,8 +1,8 @@
 import type { Duplex } from 'node:stream';
-import { messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import { openSerial } from '../../core/base/serial/index.ts';
+import { delay, repeat } from '../../core/base/time/index.ts';
 import { columnsOfHeader, excerptOf, type NormalReading, READING_LIMITS } from '../../core/protocol/index.ts';
-import { openSerial } from '../../core/serial/index.ts';
-import { delay, repeat } from '../../core/time/index.ts';
 import { LineSplitter, TOO_LONG } from '../socket/line-splitter.ts';
 import { readingsOf } from '../socket/parse-input.ts';
 import type { SerialConfig } from './config.ts';

@@ -1,9 +1,9 @@
 import { constants, existsSync } from 'node:fs';
 import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf, LatticeError } from '../../core/errors/index.ts';
-import { writeFileAtomic } from '../../core/files/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { errnoOf, LatticeError } from '../../core/base/errors/index.ts';
+import { writeFileAtomic } from '../../core/base/files/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import { configLines, enabledSensors, I2C_OVERLAY_PATH, PI_UART, withSensors } from '../flash/plan/sensors.ts';
 
 /*

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { SetupItem } from '../../core/device/setup/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
 import { type ShimConfig, shimConfigSchema } from '../config.ts';
 import type { Change, Section } from '../flash/plan/change.ts';
 import { addSensors, driverOf, overlaysOf, placeOf } from '../flash/plan/sensors.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/time/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { ShimConfig } from '../config.ts';
 import { HeldLines } from '../gpio/index.ts';
 import type { OpenPart } from '../part.ts';

@@ -1,6 +1,10 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
+import { unseal, useEncryption } from '../../core/base/encryption/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
 import {
   type ChangeOutcome,
@@ -10,11 +14,7 @@ import {
   type SignedChange,
 } from '../../core/device/setup/index.ts';
 import { GATE_LIMITS, HealthGate } from '../../core/device/updates/index.ts';
-import { unseal, useEncryption } from '../../core/encryption/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
 import type { Json, ShadowState } from '../../core/protocol/index.ts';
-import { serial } from '../../core/structures/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
 import type { ShimConfig } from '../config.ts';
 import type { Change } from '../flash/plan/change.ts';
 import type { PartHost, ShimPart } from '../part.ts';

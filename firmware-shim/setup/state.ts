@@ -1,10 +1,16 @@
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { type KeyPair, newKeyPair } from '../../core/base/encryption/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import {
+  existsMirrored,
+  isRefusedData,
+  loadMirrored,
+  readMirrored,
+  writeMirrored,
+} from '../../core/base/files/index.ts';
 import { CHANGES_MAX, type ChangeOutcome } from '../../core/device/setup/index.ts';
-import { type KeyPair, newKeyPair } from '../../core/encryption/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
-import { existsMirrored, isRefusedData, loadMirrored, readMirrored, writeMirrored } from '../../core/files/index.ts';
 import type { ShimConfig } from '../config.ts';
 import type { Booted } from './boot-config.ts';
 import { currentOverrides, type Override, withOverrides } from './overrides.ts';

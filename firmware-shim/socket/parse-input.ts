@@ -1,5 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import { newLine, parseLineAt } from '../../core/line-protocol/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { newLine, parseLineAt } from '../../core/inputs/line-protocol/index.ts';
 import {
   assertPayloadSize,
   checkStamp,

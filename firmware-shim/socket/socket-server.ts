@@ -4,7 +4,7 @@ import { chmod, lstat, mkdir, mkdtemp, open, rm, symlink, unlink } from 'node:fs
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
-import { codeOf, errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, errnoOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { READING_LIMITS } from '../../core/protocol/index.ts';
 import { LineSplitter, TOO_LONG } from './line-splitter.ts';
 

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import { codeOf, LatticeError } from '../../core/base/errors/index.ts';
+import { lockDirectory, machineBoot } from '../../core/base/files/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import { afterFailure, recordFor, rolledBack, stepUpdate, type UpdateState } from '../../core/device/updates/index.ts';
-import { codeOf, LatticeError } from '../../core/errors/index.ts';
-import { lockDirectory, machineBoot } from '../../core/files/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
 import type { Launched, ReleaseFolder } from './release-folder.ts';
 import { endOrphan, POLL_MS, ReleaseProcess } from './release-process.ts';
 

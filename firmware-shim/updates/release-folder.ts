@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
 import { CHUNK_BYTES, chunkHash } from '../../core/device/artifacts/index.ts';
 import {
   NEW_DEVICE,
@@ -9,7 +10,6 @@ import {
   type SlotWriter,
   type UpdateState,
 } from '../../core/device/updates/index.ts';
-import { messageOf } from '../../core/errors/index.ts';
 import { nodeSlotFs, type SlotFs } from './slot-fs.ts';
 
 /*

@@ -1,8 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { messageOf } from '../../core/errors/index.ts';
-import { machineBoot, startOf } from '../../core/files/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import { machineBoot, startOf } from '../../core/base/files/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { Launched } from './release-folder.ts';
 
 export const POLL_MS = 500;

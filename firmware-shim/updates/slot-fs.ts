@@ -1,6 +1,6 @@
 import { open, readFile, rename, symlink, truncate } from 'node:fs/promises';
-import { errnoOf } from '../../core/errors/index.ts';
-import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../core/files/index.ts';
+import { errnoOf } from '../../core/base/errors/index.ts';
+import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../core/base/files/index.ts';
 
 /** The release folder's file system. Power may fail between or during any calls. */
 export interface SlotFs {

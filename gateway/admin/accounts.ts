@@ -1,5 +1,4 @@
 import type { MqttClient } from 'mqtt';
-import { type AccountSelection, readKeyUse, readSelected, writeAccounts } from '../../core/accounts/index.ts';
 import {
   AccountDirectory,
   type AccountRecord,
@@ -7,11 +6,12 @@ import {
   type ConfiguredAccount,
   loginPassword,
 } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Output } from '../../core/gateway-client/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Output } from '../../core/clients/gateway/index.ts';
 import { BrokerConnector, type BrokerConnectorOptions } from '../../core/net/mqtt/index.ts';
+import type { TlsConfig } from '../../core/net/tls/index.ts';
 import type { ADMIN } from '../../core/operations/admin.ts';
-import type { TlsConfig } from '../../core/tls/index.ts';
+import { type AccountSelection, readKeyUse, readSelected, writeAccounts } from '../../core/site/accounts/index.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
 

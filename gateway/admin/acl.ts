@@ -1,6 +1,6 @@
-import type { AccountEditor, Audit } from '../../core/accounts/index.ts';
 import { type Grants, NO_GRANTS, validGrants } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { AccountEditor, Audit } from '../../core/site/accounts/index.ts';
 
 const AUDITED_CHARS_MAX = 200;
 

@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MqttClient } from 'mqtt';
-import { applyAccountMessage, readRetainedOnce, writeAccounts } from '../../core/accounts/index.ts';
 import { AccountDirectory, accountTopic, changedRecord } from '../../core/auth/index.ts';
-import { codeOf } from '../../core/errors/index.ts';
-import { callGateways, type Input } from '../../core/gateway-client/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
+import { callGateways, type Input } from '../../core/clients/gateway/index.ts';
+import { ADMIN } from '../../core/operations/admin.ts';
+import { applyAccountMessage, readRetainedOnce, writeAccounts } from '../../core/site/accounts/index.ts';
 import {
   BUILT_IN_USERS,
   type BuiltInUsers,
   type Endpoints,
   type updateBuiltInUser,
-} from '../../core/local-mesh/index.ts';
-import { ADMIN } from '../../core/operations/admin.ts';
+} from '../../core/site/local-mesh/index.ts';
 import { withoutIgnoredGrants } from '../../migrations/accounts.ts';
 
 const RETRY_DELAYS_MS = [0, 500, 2_000];

@@ -1,6 +1,6 @@
-import { HEAD_LINES, separatorsOf } from '../../core/data-files/csv/layout.ts';
-import { type CsvRecord, csvHeadOf, readRecords, sampleRecords } from '../../core/data-files/csv/records.ts';
-import type { TextFile } from '../../core/data-files/text-file.ts';
+import { HEAD_LINES, separatorsOf } from '../../core/inputs/data-files/csv/layout.ts';
+import { type CsvRecord, csvHeadOf, readRecords, sampleRecords } from '../../core/inputs/data-files/csv/records.ts';
+import type { TextFile } from '../../core/inputs/data-files/text-file.ts';
 
 /**
  * Opens a table without times, whose header is known by the heading of its key column. `rankOf` is 0 for the likeliest such heading, and

@@ -1,15 +1,15 @@
+import type { StoreConfig } from '../../core/clients/store/index.ts';
 import { type InputsConfig, withoutSource } from '../../core/inputs/index.ts';
+import { hostPort } from '../../core/net/index.ts';
+import { readCas, type TlsConfig } from '../../core/net/tls/index.ts';
+import { brokerUrlFor } from '../../core/net/tls-urls.ts';
 import {
   consoleOrigin,
   loadEndpoints,
   type SiteDescription,
   siteDescriptionSchema,
   storeEndpointOf,
-} from '../../core/local-mesh/index.ts';
-import { hostPort } from '../../core/net/index.ts';
-import { brokerUrlFor } from '../../core/net/tls-urls.ts';
-import type { StoreConfig } from '../../core/store-client/index.ts';
-import { readCas, type TlsConfig } from '../../core/tls/index.ts';
+} from '../../core/site/local-mesh/index.ts';
 import type { AdminConfig } from './config.ts';
 
 /** The part of a gateway's configuration that any reader may learn, apart from the store's credentials. */

@@ -1,10 +1,10 @@
 import { X509Certificate } from 'node:crypto';
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Output } from '../../core/gateway-client/index.ts';
-import { siteDirOf } from '../../core/local-mesh/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { DAY_MS } from '../../core/base/time/units.ts';
+import type { Output } from '../../core/clients/gateway/index.ts';
+import { fingerprintOf, issueCertificate, readSiteAuthority } from '../../core/net/tls/index.ts';
 import type { ADMIN } from '../../core/operations/admin.ts';
-import { DAY_MS } from '../../core/time/units.ts';
-import { fingerprintOf, issueCertificate, readSiteAuthority } from '../../core/tls/index.ts';
+import { siteDirOf } from '../../core/site/local-mesh/index.ts';
 
 export interface DeviceCertificate {
   cert: string;

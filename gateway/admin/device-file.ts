@@ -1,7 +1,7 @@
 import { parentsOf } from '../../core/auth/index.ts';
-import { headOf, parseNumber, type TextFile } from '../../core/data-files/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { unguarded } from '../../core/history/text-formats.ts';
+import { headOf, parseNumber, type TextFile } from '../../core/inputs/data-files/index.ts';
 import { type BatchRow, type DeviceFile, deviceRowSchema } from '../../core/operations/device-batches.ts';
 import {
   attributeKeySchema,

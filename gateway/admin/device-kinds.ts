@@ -1,5 +1,5 @@
 import { type AccountRecord, type Grants, mergeGrants } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import {
   CONVENTIONS,
   type Convention,

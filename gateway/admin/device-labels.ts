@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import {
   ATTRIBUTES_MAX,
   type DeviceFacts,

@@ -1,7 +1,7 @@
 import type { Convention } from '../../core/inputs/index.ts';
-import { brokerAddresses, type SiteDescription } from '../../core/local-mesh/index.ts';
 import { publishCommand } from '../../core/operations/accounts.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
+import { brokerAddresses, type SiteDescription } from '../../core/site/local-mesh/index.ts';
 import { kindSetup } from './device-kinds.ts';
 
 export type DeviceEndpoints = Pick<

@@ -1,8 +1,8 @@
 import type { MqttClient } from 'mqtt';
-import { AccountEditor, type AccountSelection, readSelected, writeAccounts } from '../../core/accounts/index.ts';
 import { AccountDirectory, type AccountRecord } from '../../core/auth/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { callDevice } from '../../core/device/calls/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { AccountEditor, type AccountSelection, readSelected, writeAccounts } from '../../core/site/accounts/index.ts';
 import { type AccountSite, withBrokers } from './accounts.ts';
 
 /** The accounts as the given brokers have them. The clients must be logged in with `adminAccount`. */

@@ -1,7 +1,7 @@
 import { urlToken } from '../../core/auth/index.ts';
 import { HTTP_KINDS, type HttpKind, type HttpKindName } from '../../core/inputs/index.ts';
-import { deviceBrokerUrls } from '../../core/local-mesh/index.ts';
 import { hostOf } from '../../core/net/index.ts';
+import { deviceBrokerUrls } from '../../core/site/local-mesh/index.ts';
 import type { DeviceEndpoints } from './device-settings.ts';
 
 /** A device's upload URL at each node, and the settings to enter. The token replaces its MQTT password, which is not revealed. */

@@ -1,4 +1,4 @@
-import type { TextFile } from '../../core/data-files/index.ts';
+import type { TextFile } from '../../core/inputs/data-files/index.ts';
 import { isObject } from '../../core/protocol/index.ts';
 
 /*

@@ -1,6 +1,6 @@
 import { isInGrace, keyIdOf, type SiteKeyRing, siteRootKey } from '../../core/auth/index.ts';
-import { keyStateOf } from '../../core/local-mesh/index.ts';
 import type { KeySummary } from '../../core/operations/admin.ts';
+import { keyStateOf } from '../../core/site/local-mesh/index.ts';
 
 export function summarizeKeys(keys: SiteKeyRing, nowMs: number): KeySummary {
   return {

@@ -1,6 +1,6 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { waitAtMost } from '../../core/base/time/index.ts';
 import type { Attributes, DeviceFacts, DeviceLabel } from '../../core/protocol/index.ts';
-import { waitAtMost } from '../../core/time/index.ts';
 import { type FollowDeps, type Followed, type FollowHandlers, follow } from '../cluster/coordination/index.ts';
 import { recordIn } from '../collections/index.ts';
 import { HEAD_KEY, LABELS, LABELS_PREFIX, LABELS_ROOT, labelIn } from './device-labels.ts';

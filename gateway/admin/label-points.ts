@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { oneLine } from '../../core/command/output.ts';
-import { messageOf } from '../../core/errors/index.ts';
+import { oneLine } from '../../core/base/command/output.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import { type Clock, delay, HOUR_MS } from '../../core/base/time/index.ts';
 import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
-import { type Clock, delay, HOUR_MS } from '../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../cluster/coordination/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';

@@ -1,10 +1,11 @@
 /* Removes or locks out many devices. The gateway does this, and so does a command while the gateways are down. */
-import { type AccountEditor, publishRemovals, revokeDevices, untilIssue } from '../../core/accounts/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { chunksOf } from '../../core/base/structures/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
 import { type DeviceAccess, meshTopic } from '../../core/protocol/index.ts';
-import { chunksOf } from '../../core/structures/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { type AccountEditor, publishRemovals, revokeDevices, untilIssue } from '../../core/site/accounts/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
 
 /** Up to this many devices are changed one by one, each with an audit log entry. More are changed in batches, with one entry per batch. */

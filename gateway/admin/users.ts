@@ -1,9 +1,10 @@
 /* The changes to a user's account. The gateway makes them, and a command makes some while the gateways are down. */
-import { type AccountEditor, assertName } from '../../core/accounts/index.ts';
+
 import type { AccountChange } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { loadEndpoints, saveBuiltInUser, updateBuiltInUser } from '../../core/local-mesh/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { ListedUser } from '../../core/operations/users.ts';
+import { type AccountEditor, assertName } from '../../core/site/accounts/index.ts';
+import { loadEndpoints, saveBuiltInUser, updateBuiltInUser } from '../../core/site/local-mesh/index.ts';
 import { type BuiltInChange, shareBuiltInUser } from './built-in-users.ts';
 
 /** Throws USAGE, ACCOUNT_NOT_FOUND. */

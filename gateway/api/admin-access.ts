@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 import type { Authenticator } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { isLocalRequest } from '../../core/net/http/index.ts';
 import { describeSite } from '../admin/index.ts';
 import type { GatewayConfig } from '../config.ts';

@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import { assertDeniesHold, derivedPassword, issuedPassword, siteRootKey } from '../../core/auth/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import * as mesh from '../../core/local-mesh/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { SITE } from '../../core/operations/site.ts';
+import * as mesh from '../../core/site/local-mesh/index.ts';
 import * as admin from '../admin/index.ts';
 import { auditedTransaction, enrolAuthor } from '../cluster/audit-log/index.ts';
 import type { ScheduledBackups } from '../jobs/backups/index.ts';

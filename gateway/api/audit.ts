@@ -1,7 +1,7 @@
 import type { FastifyRequest } from 'fastify';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { ENTRY_HEADER } from '../../core/operations/delivery.ts';
-import type { Clock } from '../../core/time/index.ts';
 import {
   type Act,
   type AuditAuthor,

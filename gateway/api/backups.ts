@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { addressOf } from '../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../core/operations/backups.ts';
 import type { ScheduledBackups } from '../jobs/backups/index.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import type { ClockStatus, JobsView, ShardsView, TimeTarget } from '../../core/protocol/index.ts';
 import type { Route } from './router.ts';

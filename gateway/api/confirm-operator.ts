@@ -1,5 +1,5 @@
 import type { FastifyRequest } from 'fastify';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { AdminApi } from './admin-access.ts';
 import { adminAccess } from './admin-access.ts';
 import { auditedRequest } from './audit.ts';

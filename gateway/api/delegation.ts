@@ -7,7 +7,7 @@ import {
   type SiteKeyRing,
   verifyDelegation,
 } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { describeError } from './errors.ts';
 
 declare module 'fastify' {

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
-import { codeOf, type ErrorCode, LatticeError, schemaFacts } from '../../core/errors/index.ts';
+import { codeOf, type ErrorCode, LatticeError, schemaFacts } from '../../core/base/errors/index.ts';
 import { FLEET, SHADOWS } from '../../core/operations/desired-state.ts';
 import { parseShadowRequest } from '../../core/protocol/index.ts';
 import type { Sites } from '../devices/multi-site/index.ts';

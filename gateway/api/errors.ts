@@ -1,6 +1,6 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
-import { fullRemedyOf } from '../../core/errors/codes.ts';
+import { fullRemedyOf } from '../../core/base/errors/codes.ts';
 import {
   codeOf,
   ERROR_CODES,
@@ -10,7 +10,7 @@ import {
   LatticeError,
   messageOf,
   schemaFacts,
-} from '../../core/errors/index.ts';
+} from '../../core/base/errors/index.ts';
 
 /** The HTTP status for each error code. Any other error is a fault of the gateway, and gets 500. */
 const STATUSES: Partial<Record<ErrorCode, number>> = {

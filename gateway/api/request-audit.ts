@@ -2,10 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import type { FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import { type StateFile, stateFile } from '../../core/files/index.ts';
-import { serial } from '../../core/structures/index.ts';
-import { untilDone, waitAtMost } from '../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { type StateFile, stateFile } from '../../core/base/files/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
+import { untilDone, waitAtMost } from '../../core/base/time/index.ts';
 import { type Act, actSchema, auditedTransaction, checkedAct } from '../cluster/audit-log/index.ts';
 import { type AuditParts, actorOf, auditedRequest, auditLogOf, callersEntry, failureOf } from './audit.ts';
 

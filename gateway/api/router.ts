@@ -2,8 +2,8 @@ import type { Readable } from 'node:stream';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import type { Sees } from '../../core/auth/index.ts';
-import { ERROR_CODES, type ErrorCode, LatticeError } from '../../core/errors/index.ts';
-import type { Operation, Output, PathParams } from '../../core/gateway-client/index.ts';
+import { ERROR_CODES, type ErrorCode, LatticeError } from '../../core/base/errors/index.ts';
+import type { Operation, Output, PathParams } from '../../core/clients/gateway/index.ts';
 import { checked, type ErrorHandler, sendError } from './errors.ts';
 import { type WriteBack, writtenBack } from './write-back.ts';
 

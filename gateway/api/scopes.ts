@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import { admitsScope, type ScopeFacts, seesSite, visibility } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { locationKey } from '../../core/protocol/index.ts';
 import { describeError } from './errors.ts';
 

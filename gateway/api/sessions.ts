@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
+import { codeOf, ERROR_CODES, messageOf } from '../../core/base/errors/index.ts';
 
 /** The response header with the version of the replicated state from which the response was built. */
 export const VERSION_HEADER = 'lattice-version';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { isSame, mergePatch, type ShadowDocument, type ShadowRequest } from '../../core/protocol/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 

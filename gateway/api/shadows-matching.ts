@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { CHANGE_DEVICES_MAX, SHADOWS } from '../../core/operations/desired-state.ts';
 import { parseShadowRequest } from '../../core/protocol/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';

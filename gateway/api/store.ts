@@ -1,15 +1,15 @@
 import { statSync } from 'node:fs';
 import type { FastifyInstance } from 'fastify';
-import { DELIVERY } from '../../core/operations/delivery.ts';
-import { MEASUREMENTS } from '../../core/protocol/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import {
   createReader,
   type EngineReader,
   hasPolicies,
   type StoreConfig,
   type StoreCount,
-} from '../../core/store-client/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+} from '../../core/clients/store/index.ts';
+import { DELIVERY } from '../../core/operations/delivery.ts';
+import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { router } from './router.ts';
 
 /** How far around now to search for readings of synthetic test devices: longer than a test's timeout plus the expected clock skew. */

@@ -1,6 +1,5 @@
-import { messageOf } from '../../core/errors/index.ts';
-import { msOf } from '../../core/history/index.ts';
-import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import { DAY_MS, HOUR_MS, type Span } from '../../core/base/time/index.ts';
 import {
   createReader,
   type EngineReader,
@@ -10,8 +9,9 @@ import {
   type SettledLosses,
   type StoreConfig,
   type StoreDeps,
-} from '../../core/store-client/index.ts';
-import { DAY_MS, HOUR_MS, type Span } from '../../core/time/index.ts';
+} from '../../core/clients/store/index.ts';
+import { msOf } from '../../core/history/index.ts';
+import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
 import { sourceOf } from '../edits/index.ts';
 import { EmbeddedStoreClient, pointsOf } from '../outputs/index.ts';
 

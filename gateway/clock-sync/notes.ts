@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import type { ErrorCode } from '../../core/errors/index.ts';
-import { type Clock, repeat, type Timer } from '../../core/time/index.ts';
+import type { ErrorCode } from '../../core/base/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../core/base/time/index.ts';
 import type { ClockNote } from './core/index.ts';
 import type { GatewayProbes } from './probe/index.ts';
 

@@ -1,5 +1,5 @@
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import { parseAddress } from '../../core/net/host-port.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
 import type { Consensus } from '../cluster/bootstrap/index.ts';
 import type { ProbePeer } from './probe/index.ts';
 

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { Coordinator, Operation } from '../cluster/coordination/index.ts';
 import { type Declaration, type RestoreCause, recordIn, storedValue } from './declaration.ts';
 

@@ -1,5 +1,5 @@
+import type { StoreConfig, StoreDeps } from '../../core/clients/store/index.ts';
 import { ALL_TIME, matchesPattern } from '../../core/history/index.ts';
-import type { StoreConfig, StoreDeps } from '../../core/store-client/index.ts';
 import { createStore, type TimeSeriesStore } from '../outputs/index.ts';
 import type { Edit } from './log.ts';
 import type { Work } from './move-history.ts';

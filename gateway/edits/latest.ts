@@ -1,6 +1,6 @@
+import { quoteIdentifier } from '../../core/clients/store/index.ts';
 import { selectsField, selectsValue } from '../../core/history/index.ts';
 import { type MetricValue, textField, type Values } from '../../core/protocol/index.ts';
-import { quoteIdentifier } from '../../core/store-client/index.ts';
 import type { Deletion } from './log.ts';
 import { ofDevice, type Reader, sourceOf } from './queries.ts';
 

@@ -1,9 +1,9 @@
 import type { z } from 'zod';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { serial } from '../../core/base/structures/serial.ts';
 import { ALL_TIME, matchesPattern } from '../../core/history/index.ts';
 import type { deletionSchema, moveSchema } from '../../core/operations/edits.ts';
 import type { Retiming } from '../../core/operations/readings-back.ts';
-import { serial } from '../../core/structures/serial.ts';
 import type { Place, SharedState, StateValue } from '../cluster/crdt/index.ts';
 import type { EraTimes } from '../pipeline/edit-filter.ts';
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { ALL_TIME, msOf } from '../../core/history/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_LEVELS, ROLLUP_PARTS, rollupField } from '../../core/protocol/index.ts';
 import {

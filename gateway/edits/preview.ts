@@ -1,3 +1,5 @@
+import { bucketStart, HOUR_MS, type Span } from '../../core/base/time/index.ts';
+import { quoteIdentifier, quoteLiteral, regexOfAny } from '../../core/clients/store/index.ts';
 import {
   ALL_TIME,
   hasCondition,
@@ -8,8 +10,6 @@ import {
 } from '../../core/history/index.ts';
 import type { DeleteMatch } from '../../core/operations/edits.ts';
 import { isRawField, rollupField, textField, unicodeForms } from '../../core/protocol/index.ts';
-import { quoteIdentifier, quoteLiteral, regexOfAny } from '../../core/store-client/index.ts';
-import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import type { Deletion } from './log.ts';
 import { devicesIn, endMsOf, fieldsIn, levelsIn, type Reader, sourceOf } from './queries.ts';
 

@@ -1,6 +1,6 @@
+import { quoteIdentifier, quoteLiteral } from '../../core/clients/store/index.ts';
 import type { Erasure } from '../../core/history/index.ts';
 import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
-import { quoteIdentifier, quoteLiteral } from '../../core/store-client/index.ts';
 import { type RepairSide, readPolicies } from '../outputs/index.ts';
 
 export type Reader = Pick<RepairSide, 'query' | 'database'>;

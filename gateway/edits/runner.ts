@@ -1,5 +1,5 @@
-import { messageOf } from '../../core/errors/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { Edit, EditLog, Move } from './log.ts';
 import type { Work } from './move-history.ts';
 import { type EditedStore, limitOf } from './stores.ts';

@@ -1,9 +1,9 @@
-import { shellQuote } from '../../core/command/shell-quote.ts';
-import { LatticeError, phrase } from '../../core/errors/index.ts';
+import { shellQuote } from '../../core/base/command/shell-quote.ts';
+import { LatticeError, phrase } from '../../core/base/errors/index.ts';
+import { outputOf, type StoreConfig, withoutLogin } from '../../core/clients/store/index.ts';
 import { hasCondition, matchesPattern, nearNames, timeRangeOf } from '../../core/history/index.ts';
 import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
 import { convertBetween, metricOf, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
-import { outputOf, type StoreConfig, withoutLogin } from '../../core/store-client/index.ts';
 import { hearsPassersBy } from '../devices/registry/passers-by.ts';
 import type { Deletion, EditLog, Move, Replacement } from './log.ts';
 import type { DeviceNames } from './names.ts';

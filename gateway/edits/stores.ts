@@ -1,8 +1,8 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { bucketStart } from '../../core/base/time/index.ts';
+import { outputOf, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/clients/store/index.ts';
 import { ALL_TIME, deletedFields, isWholeReading, markOf, matchesPattern } from '../../core/history/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
-import { outputOf, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
-import { bucketStart } from '../../core/time/index.ts';
 import { EmbeddedStoreClient, isBeyondRetention, pointsOf } from '../outputs/index.ts';
 import { EditedCopy } from './edited-copy.ts';
 import type { Deletion, Edit } from './log.ts';

@@ -1,9 +1,9 @@
+import type { Span } from '../../core/base/time/index.ts';
 import type { TimeRange } from '../../core/history/index.ts';
+import type { LogEntry } from '../../core/history/report/index.ts';
 import type { Past } from '../../core/hub/records.ts';
 import type { Note } from '../../core/operations/notes.ts';
-import type { LogEntry } from '../../core/report/index.ts';
-import type { Span } from '../../core/time/index.ts';
-import type { DisplayUnit } from '../../core/units/index.ts';
+import type { DisplayUnit } from '../../core/protocol/units/index.ts';
 
 export interface Subject extends TimeRange {
   site: string;

@@ -1,7 +1,7 @@
+import type { Clock } from '../../core/base/time/index.ts';
+import type { StoreConfig } from '../../core/clients/store/index.ts';
 import type { ExportSite } from '../../core/history/index.ts';
 import { type DeviceLabel, type MetricSetting, statedKindOf, unitInName } from '../../core/protocol/index.ts';
-import type { StoreConfig } from '../../core/store-client/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { Records } from './records.ts';
 

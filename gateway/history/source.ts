@@ -1,6 +1,4 @@
-import { codeOf } from '../../core/errors/index.ts';
-import { influxQlSource, metricsQlSource, type Source } from '../../core/history/index.ts';
-import { storedName, unicodeForms } from '../../core/protocol/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
 import {
   createReader,
   type EngineReader,
@@ -8,7 +6,9 @@ import {
   MetricsQlReader,
   type ReadScan,
   type Series,
-} from '../../core/store-client/index.ts';
+} from '../../core/clients/store/index.ts';
+import { influxQlSource, metricsQlSource, type Source } from '../../core/history/index.ts';
+import { storedName, unicodeForms } from '../../core/protocol/index.ts';
 import type { SiteView } from './site-view.ts';
 
 const QUERY_TIMEOUT_MS = 120_000;

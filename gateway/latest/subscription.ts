@@ -1,4 +1,4 @@
-import { DEVICES_MAX } from '../../core/process/index.ts';
+import { DEVICES_MAX } from '../../core/base/process/index.ts';
 import { FLAGS, type ReadingBatch, takenMsOf } from '../series/index.ts';
 import type { Reading, Subscriber, Value } from './subscriber.ts';
 import { Waiting, type WaitingOptions } from './waiting.ts';

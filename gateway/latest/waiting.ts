@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { messageOf } from '../../core/errors/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { IsDeleted } from '../edits/index.ts';
 import type { Subscriber, Value, Values } from './subscriber.ts';

@@ -1,4 +1,4 @@
-import type { Value } from '../../core/expression/index.ts';
+import type { Value } from '../../core/protocol/expression/index.ts';
 import { isRescaled, rawFieldOf } from '../../core/protocol/index.ts';
 import { Column, FLAGS, liveValue, NONE, type ReadingBatch, Reshape, Shape, type Stage } from '../series/index.ts';
 import type { Period } from './calibration.ts';

@@ -1,5 +1,5 @@
+import { type Clock, OnDemandTimer } from '../../core/base/time/index.ts';
 import { meshTopic, shardOf } from '../../core/protocol/index.ts';
-import { type Clock, OnDemandTimer } from '../../core/time/index.ts';
 import type { FormulaState } from './formula-stage.ts';
 import { type Formula, resultOf } from './formulas.ts';
 

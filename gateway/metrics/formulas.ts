@@ -1,4 +1,4 @@
-import { type Expression, evaluate, parseExpression, type Value } from '../../core/expression/index.ts';
+import { type Expression, evaluate, parseExpression, type Value } from '../../core/protocol/expression/index.ts';
 import { isRescaled, type MetricSetting } from '../../core/protocol/index.ts';
 import type { Period } from './calibration.ts';
 import { calibrated } from './calibration.ts';

@@ -1,4 +1,4 @@
-import type { Value } from '../../core/expression/index.ts';
+import type { Value } from '../../core/protocol/expression/index.ts';
 import type { DeviceRow } from '../series/index.ts';
 
 /** A metric's latest value (null if unavailable), its timestamp and receive time, and the time since its previous value (0 if none). */

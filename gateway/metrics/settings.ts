@@ -1,5 +1,6 @@
-import { parseExpression, renameDevice } from '../../core/expression/index.ts';
+import { type Clock, DAY_MS, delay } from '../../core/base/time/index.ts';
 import type { Calibration } from '../../core/history/index.ts';
+import { parseExpression, renameDevice } from '../../core/protocol/expression/index.ts';
 import {
   METRIC_OPTIONS,
   type MetricChange,
@@ -7,7 +8,6 @@ import {
   type MetricSetting,
   metricSettingSchema,
 } from '../../core/protocol/index.ts';
-import { type Clock, DAY_MS, delay } from '../../core/time/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import { calibrated, type Period } from './calibration.ts';
 import type { Input } from './samples.ts';

@@ -1,4 +1,10 @@
-import { type Driver, hasPolicies, outputOf, type StoreConfig, type StoreDeps } from '../../core/store-client/index.ts';
+import {
+  type Driver,
+  hasPolicies,
+  outputOf,
+  type StoreConfig,
+  type StoreDeps,
+} from '../../core/clients/store/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/store.ts';
 import { GroupClient, memberClients } from './group-client.ts';
 import { InfluxBucket } from './influx/bucket.ts';

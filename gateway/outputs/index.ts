@@ -4,7 +4,7 @@ export {
   quoteIdentifier,
   type StoreConfig,
   storeTargetSchema,
-} from '../../core/store-client/index.ts';
+} from '../../core/clients/store/index.ts';
 export {
   asFencedStore,
   asGroup,

@@ -1,6 +1,6 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { policyDurationMs, quoteIdentifier } from '../../core/clients/store/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import { policyDurationMs, quoteIdentifier } from '../../core/store-client/index.ts';
 import type { QuerySeries, TimeSeriesStore } from './types.ts';
 
 const NAMED_MAX = 3;

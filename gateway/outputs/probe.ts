@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
+import type { Clock } from '../../core/base/time/index.ts';
+import { quoteIdentifier } from '../../core/clients/store/index.ts';
 import type { Point } from '../../core/protocol/index.ts';
-import { quoteIdentifier } from '../../core/store-client/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import type { Rewrites, TimeSeriesStore } from './types.ts';
 
 const MEASUREMENT = 'lattice_probe';

@@ -1,5 +1,5 @@
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 
 const POLL_MS = 50;

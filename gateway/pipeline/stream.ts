@@ -1,5 +1,5 @@
+import { type Clock, delay, waitAtMost } from '../../core/base/time/index.ts';
 import { fnv1a, type StreamVia, streamTopic, TIME_QUALITIES } from '../../core/protocol/index.ts';
-import { type Clock, delay, waitAtMost } from '../../core/time/index.ts';
 import { Column, DeviceRow, FLAGS, NONE, type ReadingBatch, type Shape } from '../series/index.ts';
 
 /** Limit on the payloads that wait for the broker. Further readings are stored, but left out of the stream and counted. */

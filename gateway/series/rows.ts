@@ -1,5 +1,5 @@
+import { Cache } from '../../core/base/structures/index.ts';
 import { deviceKey, isProbe, type MetricValue, shardOf } from '../../core/protocol/index.ts';
-import { Cache } from '../../core/structures/index.ts';
 
 /** A row of the series table. Its cells hold the pipeline stages' state, and are deleted with it. */
 export interface Row {

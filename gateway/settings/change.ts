@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { overrideText } from '../../core/operations/settings.text.ts';
 import { SETTINGS, type SettingName, type SettingsChange, type SettingsView } from '../../core/operations/settings.ts';
 import { assertRevision, Collection, type CollectionDeps, type Declaration, revisionOf } from '../collections/index.ts';

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
+import { type Clock, waitAtMost } from '../../core/base/time/index.ts';
 import { type SettingsView, type SiteSettings, savedSettingsSchema } from '../../core/operations/settings.ts';
-import { type Clock, waitAtMost } from '../../core/time/index.ts';
 import {
   type Coordinator,
   follow,

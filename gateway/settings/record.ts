@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
 import type { Meter, Price } from '../../core/history/index.ts';
 import { meterSchema } from '../../core/operations/energy.ts';
 import { priceSchema } from '../../core/operations/prices.ts';

@@ -1,6 +1,6 @@
+import { DAY_MS } from '../../core/base/time/units.ts';
 import type { Expiring } from '../../core/operations/settings.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import { DAY_MS } from '../../core/time/units.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';
 
 const HISTORY_DAYS = { min: 3, max: 90 };

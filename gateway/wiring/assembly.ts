@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import { followAccounts } from '../../core/accounts/index.ts';
 import { Authenticator } from '../../core/auth/index.ts';
+import { waitAtMost } from '../../core/base/time/index.ts';
 import { createInputs } from '../../core/inputs/index.ts';
-import { livenessOf } from '../../core/liveness/index.ts';
-import { waitAtMost } from '../../core/time/index.ts';
+import { livenessOf } from '../../core/protocol/liveness/index.ts';
+import { followAccounts } from '../../core/site/accounts/index.ts';
 import { editDevices, LabelMirror } from '../admin/index.ts';
 import { adminAccess, RequestAudit } from '../api/index.ts';
 import type { ConsensusConfig } from '../cluster/bootstrap/index.ts';

@@ -1,8 +1,7 @@
 import type { Logger } from 'pino';
-import { type AuditNotice, auditNoticeSchema, auditNoticeTopic } from '../../core/accounts/index.ts';
 import { loginPassword } from '../../core/auth/index.ts';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { codeOf } from '../../core/errors/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
 import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import {
   ALERT_TOPIC_PREFIX,
@@ -13,6 +12,7 @@ import {
   parseMeshTopic,
   parseShardTopic,
 } from '../../core/protocol/index.ts';
+import { type AuditNotice, auditNoticeSchema, auditNoticeTopic } from '../../core/site/accounts/index.ts';
 import type { ClockService } from '../clock-sync/index.ts';
 import { GatewayTopics } from '../clock-sync/time-topics.ts';
 import { brokersOf, type GatewayConfig, otherSitesOf } from '../config.ts';

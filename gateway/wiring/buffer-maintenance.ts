@@ -1,10 +1,10 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
-import { probeDisk } from '../../core/files/index.ts';
-import { repeat, type Timer } from '../../core/time/index.ts';
-import { type DurableLog, diskError } from '../../core/wal/index.ts';
+import { codeOf, ERROR_CODES, messageOf } from '../../core/base/errors/index.ts';
+import { probeDisk } from '../../core/base/files/index.ts';
+import { repeat, type Timer } from '../../core/base/time/index.ts';
+import { type DurableLog, diskError } from '../../core/base/wal/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { Scrubber, segmentBytesOf } from '../pipeline/buffer/index.ts';
 import { BufferLimits, type BufferLimitsOptions } from '../pipeline/overflow/buffer-limits.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { repeat, type Timer } from '../../core/time/index.ts';
+import { repeat, type Timer } from '../../core/base/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { RecordBuffer } from '../pipeline/buffer/index.ts';
 import { BufferHold, type GatewayProgress, PROGRESS_FILE, ProgressSaver } from '../pipeline/checkpoint/index.ts';

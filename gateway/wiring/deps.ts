@@ -1,11 +1,11 @@
 import type { Logger } from 'pino';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { NodeAdmin } from '../../core/operations/nodes.ts';
 import type { PiInstaller } from '../../core/operations/pi.ts';
 import type { Restorer } from '../../core/operations/recovery.ts';
 import type { Finding } from '../../core/protocol/status/finding.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 
 /** The site's addresses, as the gateway's node knows them. */
 export interface SiteNetwork {

@@ -11,7 +11,7 @@ import {
   SIMULATOR,
   valuesOf,
 } from '../../core/protocol/index.ts';
-import { guessesUnits } from '../../core/units/assumed.ts';
+import { guessesUnits } from '../../core/protocol/units/assumed.ts';
 import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { FleetState } from '../devices/live-state/index.ts';

@@ -1,9 +1,9 @@
 import type { AccountDirectory, Sees } from '../../core/auth/index.ts';
-import { LatticeError, otherSiteAdvice } from '../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../core/base/errors/index.ts';
 import { matchesPattern, nearNames } from '../../core/history/index.ts';
-import type { SilenceLimit } from '../../core/liveness/index.ts';
 import { factsOfListed } from '../../core/protocol/devices/listing.ts';
 import { type DeviceFacts, isProbe, matchesWhere } from '../../core/protocol/index.ts';
+import type { SilenceLimit } from '../../core/protocol/liveness/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceLimits, Presence } from '../devices/live-state/index.ts';
 import type { DeviceEntry, DeviceRegistry, LiveDevice } from '../devices/registry/index.ts';

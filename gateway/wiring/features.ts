@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { EditEvent } from '../edits/index.ts';
 import type { ReadingBatch } from '../series/index.ts';
 import type { Provided, Running } from './feature.ts';

@@ -1,5 +1,5 @@
 import { networkInterfaces } from 'node:os';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import type { Needs } from './services.ts';
 
 /**

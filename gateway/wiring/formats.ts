@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { checkStateFiles } from '../../core/files/index.ts';
-import { checkLogFormat } from '../../core/wal/index.ts';
+import { checkStateFiles } from '../../core/base/files/index.ts';
+import { checkLogFormat } from '../../core/base/wal/index.ts';
 import { unknownStandbyFormat } from '../../migrations/standby-log.ts';
 import { checkRaftFormat } from '../cluster/consensus/index.ts';
 import { unknownCommandFormat, unknownSnapshotFormat } from '../cluster/coordination/state/index.ts';

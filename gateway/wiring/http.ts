@@ -1,9 +1,9 @@
 import type { FastifyInstance } from 'fastify';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { listenError } from '../../core/base/process/index.ts';
 import { fillHlcMetrics } from '../../core/net/http/index.ts';
 import { tlsUrl } from '../../core/net/index.ts';
-import { listenError } from '../../core/process/index.ts';
-import { secureApp } from '../../core/tls/index.ts';
+import { secureApp } from '../../core/net/tls/index.ts';
 import { type ApiOptions, adminRoutes, createApi, storeRoutes } from '../api/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import type { Shadows } from '../devices/shadows/index.ts';

@@ -1,7 +1,7 @@
 import type { AccountDirectory } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { waitAtMost } from '../../core/base/time/index.ts';
 import { isProbe } from '../../core/protocol/index.ts';
-import { waitAtMost } from '../../core/time/index.ts';
 import { storedDevices } from '../history/index.ts';
 import type { Needs } from './services.ts';
 

@@ -1,4 +1,5 @@
-import { asBuffer } from '../../core/bytes/index.ts';
+import { asBuffer } from '../../core/base/bytes/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import {
   createInputs,
   type DeclarationStore,
@@ -10,7 +11,6 @@ import {
   unreadTest,
 } from '../../core/inputs/index.ts';
 import type { InputDecoder } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 
 export interface InputParts {
   decode: InputDecoder;

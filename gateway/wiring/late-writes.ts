@@ -1,4 +1,4 @@
-import { bucketStart, DAY_MS, HOUR_MS } from '../../core/time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS } from '../../core/base/time/index.ts';
 import type { Needs } from './services.ts';
 
 /*

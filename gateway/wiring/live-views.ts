@@ -1,4 +1,4 @@
-import { messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
 import { SHARD_COUNT, shardOf } from '../../core/protocol/index.ts';
 import { VERSION } from '../../core/version.ts';
 import { DecodedPublisher, DeviceRegistry, Discovery } from '../devices/registry/index.ts';

@@ -1,4 +1,4 @@
-import { type Clock, PLAUSIBLE_SINCE_MS, StepLog, type TimeDoubt } from '../../core/time/index.ts';
+import { type Clock, PLAUSIBLE_SINCE_MS, StepLog, type TimeDoubt } from '../../core/base/time/index.ts';
 import type { ClockService } from '../clock-sync/index.ts';
 
 /**

@@ -1,5 +1,5 @@
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { serial } from '../../core/structures/index.ts';
+import { codeOf, messageOf } from '../../core/base/errors/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
 import { follow } from '../cluster/coordination/index.ts';
 import { type Finding, joinedStatus, type Running } from './feature.ts';
 import type { Needs } from './services.ts';

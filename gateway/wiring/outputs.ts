@@ -1,6 +1,6 @@
-import { codeOf, ERROR_CODES, messageOf } from '../../core/errors/index.ts';
+import { codeOf, ERROR_CODES, messageOf } from '../../core/base/errors/index.ts';
+import { repeat, type Timer } from '../../core/base/time/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
-import { repeat, type Timer } from '../../core/time/index.ts';
 import { Placement, type TimeSeriesStore } from '../outputs/index.ts';
 import { settleReading } from '../pipeline/accounting/index.ts';
 import type { RecordBuffer, Slice } from '../pipeline/buffer/index.ts';

@@ -1,6 +1,6 @@
+import type { Clock } from '../../core/base/time/index.ts';
+import type { DurableLog } from '../../core/base/wal/index.ts';
 import type { InputDecoder } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import type { SharedStore } from '../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../outputs/index.ts';

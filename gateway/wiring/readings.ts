@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { codeOf, diskStateOf, messageOf } from '../../core/errors/index.ts';
+import { codeOf, diskStateOf, messageOf } from '../../core/base/errors/index.ts';
 import { createInputRouter, forAddedRules } from '../../core/inputs/index.ts';
+import { DeviceMatcher } from '../../core/inputs/trace/index.ts';
 import type { BrokerHealth } from '../../core/protocol/index.ts';
-import { DeviceMatcher } from '../../core/trace/index.ts';
 import { RecordBuffer, syncOptionsOf } from '../pipeline/buffer/index.ts';
 import type { Recovered } from '../pipeline/checkpoint/index.ts';
 import { DeadLetters } from '../pipeline/dead-letters/index.ts';

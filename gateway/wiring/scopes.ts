@@ -1,6 +1,6 @@
 import type { ScopeFacts } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { referencesOf } from '../../core/expression/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { referencesOf } from '../../core/protocol/expression/index.ts';
 import type { LabelMirror } from '../admin/index.ts';
 import type { DeviceNames } from '../edits/index.ts';
 import type { MetricSettings } from '../metrics/index.ts';

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
 import type { Authenticator, Authority } from '../../core/auth/index.ts';
-import type { Liveness, SilenceLimit } from '../../core/liveness/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { DecodeOptions, GatewayStatus } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import type { Liveness, SilenceLimit } from '../../core/protocol/liveness/index.ts';
 import type { AdminApi, RequestAudit } from '../api/index.ts';
 import type { Collections } from '../collections/index.ts';
 import type { GatewayConfig } from '../config.ts';

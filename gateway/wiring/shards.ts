@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
-import { versioned } from '../../core/files/index.ts';
+import { codeOf, messageOf } from '../../core/base/errors/index.ts';
+import { versioned } from '../../core/base/files/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import type { ShardMap, ShardsStatus } from '../../core/protocol/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
 import { migrateStandbyLog } from '../../migrations/standby-log.ts';
 import type { SharedState } from '../cluster/crdt/index.ts';
 import type { GatewayConfig } from '../config.ts';

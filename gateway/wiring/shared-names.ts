@@ -1,3 +1,4 @@
+import { delay } from '../../core/base/time/index.ts';
 import {
   type DecodeOptions,
   deviceId,
@@ -10,7 +11,6 @@ import {
   REMOTE_BRIDGE,
   sourceOfAccount,
 } from '../../core/protocol/index.ts';
-import { delay } from '../../core/time/index.ts';
 import type { Needs, Services } from './services.ts';
 
 /** The declaration that records whether a bridge's devices are stored without its prefix. It is made once, so that no name changes. */

@@ -1,8 +1,8 @@
-import { codeOf, errnoOf, messageOf } from '../../core/errors/index.ts';
-import { damageProblems } from '../../core/files/index.ts';
+import { codeOf, errnoOf, messageOf } from '../../core/base/errors/index.ts';
+import { damageProblems } from '../../core/base/files/index.ts';
+import type { DurableLog } from '../../core/base/wal/index.ts';
 import { type GatewayStatus, sumAccounts } from '../../core/protocol/index.ts';
 import { ofPart } from '../../core/protocol/status/finding.ts';
-import type { DurableLog } from '../../core/wal/index.ts';
 import { withMembership } from '../cluster/membership/index.ts';
 import { type Finding, joinedStatus } from './feature.ts';
 import type { Needs } from './services.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { DecodeOptions, DeviceMeta } from '../../core/protocol/index.ts';
 import type { Gatherer } from '../analytics/statistics/index.ts';
 import type { FleetState } from '../devices/live-state/index.ts';

@@ -1,12 +1,19 @@
 import type { Sees } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Reference } from '../../core/expression/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { type Amount, amountOf } from '../../core/protocol/amounts.ts';
 import { type Selector, selects } from '../../core/protocol/devices/selector.ts';
+import type { Reference } from '../../core/protocol/expression/index.ts';
 import { locationKey } from '../../core/protocol/locations.ts';
 import { metricOf } from '../../core/protocol/metrics.ts';
-import { amountIn, displayUnit } from '../../core/units/index.ts';
-import { conversionFor, type Limit, limitsIn, mapLimits, type Role, storedAmount } from '../../core/units/limits.ts';
+import { amountIn, displayUnit } from '../../core/protocol/units/index.ts';
+import {
+  conversionFor,
+  type Limit,
+  limitsIn,
+  mapLimits,
+  type Role,
+  storedAmount,
+} from '../../core/protocol/units/limits.ts';
 import { limitUnitOf, own } from '../devices/registry/quantity.ts';
 import type { Services } from './services.ts';
 

@@ -1,7 +1,7 @@
-import { codeOf, ERROR_CODES, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, ERROR_CODES, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { InputRouter, InputRule } from '../../core/inputs/index.ts';
 import { type DeviceOutcome, deviceKey, type StampedReading, sourceOfTopic } from '../../core/protocol/index.ts';
-import type { Clock } from '../../core/time/index.ts';
 import type { GatewayConfig } from '../config.ts';
 import { isBeyondRetention } from '../outputs/index.ts';
 import { isCounted, type Readable } from '../pipeline/buffer/index.ts';

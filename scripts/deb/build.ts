@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { unitText, WATCHDOG_LINES } from '../../cli/commands/service/unit.ts';
-import { messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
 import packageJson from '../../package.json' with { type: 'json' };
 import { addNode, HOME, run } from './node.ts';
 

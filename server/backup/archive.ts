@@ -4,16 +4,16 @@ import { pipeline } from 'node:stream';
 import { setFlagsFromString } from 'node:v8';
 import { createGunzip, createGzip, gunzipSync, gzipSync } from 'node:zlib';
 import { z } from 'zod';
-import { splitLines, tryParseJson } from '../../core/bytes/index.ts';
-import { codeOf, errnoOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { splitLines, tryParseJson } from '../../core/base/bytes/index.ts';
+import { codeOf, errnoOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import {
   decryptStream,
   type EncryptionKey,
   encryptStream,
   isRefusedData,
   writeFileAtomic,
-} from '../../core/files/index.ts';
-import type { SpaceGuard } from '../../core/local-mesh/index.ts';
+} from '../../core/base/files/index.ts';
+import type { SpaceGuard } from '../../core/site/local-mesh/index.ts';
 import { snapshotRecordSchema } from '../../gateway/admin/index.ts';
 import { migratedEntries } from '../../migrations/kv.ts';
 import { readMedium } from './medium.ts';

@@ -1,14 +1,14 @@
-import { io } from '../../core/command/io.ts';
-import { replaceLine } from '../../core/command/terminal.ts';
-import { printWarning } from '../../core/data-files/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { findAtGateways } from '../../core/gateway-client/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { replaceLine } from '../../core/base/command/terminal.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { systemClock as clock, delay } from '../../core/base/time/index.ts';
+import { findAtGateways } from '../../core/clients/gateway/index.ts';
 import { TOKENS } from '../../core/hub/history.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { printWarning } from '../../core/inputs/data-files/index.ts';
 import { EDITS, type EditView } from '../../core/operations/edits.ts';
 import { HUB } from '../../core/operations/hub.ts';
-import { systemClock as clock, delay } from '../../core/time/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { atAnyGateway, awaitReadings, externalStoreOf } from './site-records.ts';
 
 const WAIT_MS = { poll: 250, max: 600_000 };

@@ -1,5 +1,5 @@
 import { constants, open, stat } from 'node:fs/promises';
-import { errnoOf } from '../../core/errors/index.ts';
+import { errnoOf } from '../../core/base/errors/index.ts';
 
 const [BLOCK_BYTES, READ_BYTES_MAX] = [4_096, 1024 * 1024];
 

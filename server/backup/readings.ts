@@ -1,16 +1,16 @@
-import { lineBatches } from '../../core/bytes/index.ts';
-import { io } from '../../core/command/io.ts';
-import { count } from '../../core/command/output.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
+import { lineBatches } from '../../core/base/bytes/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { count } from '../../core/base/command/output.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
+import { callGateways } from '../../core/clients/gateway/index.ts';
+import { quoteIdentifier } from '../../core/clients/store/index.ts';
+import type { StoreRemote } from '../../core/clients/store/remote.ts';
 import { bodiesOf } from '../../core/imports/bodies.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import { type GatewayStatus, meshDelivery } from '../../core/protocol/index.ts';
-import { quoteIdentifier } from '../../core/store-client/index.ts';
-import type { StoreRemote } from '../../core/store-client/remote.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import type { BackupRecord } from './archive.ts';
 
 type Views = readonly Pick<GatewayStatus, 'delivery'>[];

@@ -1,11 +1,11 @@
-import { splitLines } from '../../core/bytes/index.ts';
-import { codeOf } from '../../core/errors/index.ts';
-import { openAtGateways } from '../../core/gateway-client/index.ts';
-import { type Endpoints, storeTitle } from '../../core/local-mesh/index.ts';
+import { splitLines } from '../../core/base/bytes/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
+import { openAtGateways } from '../../core/clients/gateway/index.ts';
+import { outputOf } from '../../core/clients/store/index.ts';
+import type { StoreRemote } from '../../core/clients/store/remote.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
-import { outputOf } from '../../core/store-client/index.ts';
-import type { StoreRemote } from '../../core/store-client/remote.ts';
-import { systemClock } from '../../core/time/index.ts';
+import { type Endpoints, storeTitle } from '../../core/site/local-mesh/index.ts';
 import { snapshotRecordSchema } from '../../gateway/admin/index.ts';
 import type { BackupRecord } from './archive.ts';
 import { awaitQueuedReadings, exportStore, statusesOf } from './readings.ts';

@@ -1,6 +1,6 @@
-import { io } from '../../core/command/io.ts';
-import { count } from '../../core/command/output.ts';
-import { replaceLine } from '../../core/command/terminal.ts';
+import { io } from '../../core/base/command/io.ts';
+import { count } from '../../core/base/command/output.ts';
+import { replaceLine } from '../../core/base/command/terminal.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { policyOf, RESTORE_POLICIES } from '../../gateway/features/restore.ts';
 import { SETTING_KEYS } from '../../gateway/settings/index.ts';

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { etcdPrefixOf, type SavedEngines } from '../../core/local-mesh/index.ts';
-import { systemRandom } from '../../core/random/index.ts';
-import { systemClock as clock } from '../../core/time/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { systemRandom } from '../../core/base/random/index.ts';
+import { systemClock as clock } from '../../core/base/time/index.ts';
+import { etcdPrefixOf, type SavedEngines } from '../../core/site/local-mesh/index.ts';
 import { loginIn, parseEngineUrl } from './urls.ts';
 
 type EtcdChoice = NonNullable<SavedEngines['etcd']>;

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LatticeError } from '../../core/errors/index.ts';
-import { writeFileAtomic } from '../../core/files/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { writeFileAtomic } from '../../core/base/files/index.ts';
 import type { EngineOptions } from './options.ts';
 
 const FILE = 'separated';

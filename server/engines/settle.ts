@@ -2,8 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { LatticeError } from '../../core/errors/index.ts';
-import { removeMirrored } from '../../core/files/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { removeMirrored } from '../../core/base/files/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
+import { hasPolicies, outputOf } from '../../core/clients/store/index.ts';
 import {
   COORDINATOR_DRIVERS,
   type CoordinatorDriver,
@@ -17,9 +19,7 @@ import {
   siteEngines,
   storeEndpointOf,
   storeTitle,
-} from '../../core/local-mesh/index.ts';
-import { hasPolicies, outputOf } from '../../core/store-client/index.ts';
-import { systemClock } from '../../core/time/index.ts';
+} from '../../core/site/local-mesh/index.ts';
 import { chooseEtcd } from './etcd-choice.ts';
 import type { EngineOptions } from './options.ts';
 import { checkSeparated } from './separated.ts';

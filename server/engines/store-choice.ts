@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { systemClock as clock } from '../../core/base/time/index.ts';
 import {
   createReader,
   driverAt,
@@ -8,8 +9,7 @@ import {
   type StoreConfig,
   storeTargetSchema,
   unreachableAt,
-} from '../../core/store-client/index.ts';
-import { systemClock as clock } from '../../core/time/index.ts';
+} from '../../core/clients/store/index.ts';
 import { type EngineOptions, STORE_DRIVERS } from './options.ts';
 import { type Login, loginIn, parseEngineUrl } from './urls.ts';
 

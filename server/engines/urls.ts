@@ -1,5 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import { withoutLogin } from '../../core/store-client/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { withoutLogin } from '../../core/clients/store/index.ts';
 
 export interface Login {
   username?: string;

@@ -1,9 +1,9 @@
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { type SavedEngines, zooKeeperPathOf } from '../../core/local-mesh/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import { hostPort, parseHost } from '../../core/net/index.ts';
-import { systemClock } from '../../core/time/index.ts';
+import { type SavedEngines, zooKeeperPathOf } from '../../core/site/local-mesh/index.ts';
 import { loginIn } from './urls.ts';
 
 type ZooKeeperChoice = NonNullable<SavedEngines['zookeeper']>;

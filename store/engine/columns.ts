@@ -1,4 +1,4 @@
-import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
+import type { FieldType, FieldValue } from '../../core/inputs/line-protocol/index.ts';
 
 /**
  * One field's values as doubles, whatever its type, so that aggregates need no object per point. NaN marks a missing value, since

@@ -1,8 +1,8 @@
 import { existsSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { LatticeError } from '../../core/errors/index.ts';
-import { assertRoom, freeBytesOf, isSameDisk, keepBytesFor } from '../../core/files/index.ts';
-import { serial } from '../../core/structures/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { assertRoom, freeBytesOf, isSameDisk, keepBytesFor } from '../../core/base/files/index.ts';
+import { serial } from '../../core/base/structures/index.ts';
 import type { PolicyRecord } from './catalogue/index.ts';
 import { readFieldIndex, shortenChunkFile } from './chunks/index.ts';
 import { bytesOf, dueRewrites, type Retention, type Rewrite } from './compaction.ts';

@@ -1,6 +1,6 @@
 import { readdirSync, renameSync, rmSync } from 'node:fs';
-import { keyFor, lockDirectory, makePrivateDirectory, syncDirectory } from '../../core/files/index.ts';
-import { diskError } from '../../core/wal/index.ts';
+import { keyFor, lockDirectory, makePrivateDirectory, syncDirectory } from '../../core/base/files/index.ts';
+import { diskError } from '../../core/base/wal/index.ts';
 import { checkCatalogueFormat, encryptCatalogue } from './catalogue/index.ts';
 import { ChunkFile, ChunkFileWriter, checkChunkFormat, isPlainChunkFile } from './chunks/index.ts';
 import { daysPath } from './days/index.ts';

@@ -1,12 +1,12 @@
 import { existsSync, statSync } from 'node:fs';
-import { release } from '../../core/bytes/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { release } from '../../core/base/bytes/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
+import type { SegmentedLog } from '../../core/base/wal/index.ts';
+import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/clients/store/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
-import { compareBytes } from '../../core/line-protocol/index.ts';
+import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/store-client/index.ts';
-import type { Clock } from '../../core/time/index.ts';
-import type { SegmentedLog } from '../../core/wal/index.ts';
 import type { DatabaseRecord } from './catalogue/index.ts';
 import type { Compactor } from './compactor.ts';
 import { type Damage, seekOldLosses } from './damage/index.ts';

@@ -1,3 +1,5 @@
+import { bucketStart, HOUR_MS, type Span } from '../../core/base/time/index.ts';
+import { escapeName } from '../../core/clients/store/index.ts';
 import {
   ANY_EDIT,
   deletedFields,
@@ -17,8 +19,6 @@ import {
   rollupField,
   textField,
 } from '../../core/protocol/index.ts';
-import { escapeName } from '../../core/store-client/index.ts';
-import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import { valueAt } from './columns.ts';
 import { linesOf } from './export.ts';
 import type { Change } from './journal/record.ts';

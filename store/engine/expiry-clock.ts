@@ -1,4 +1,4 @@
-import type { Clock } from '../../core/time/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { PolicyRecord } from './catalogue/index.ts';
 import { horizonMs } from './horizon.ts';
 

@@ -1,5 +1,5 @@
+import { bucketStart, type Span } from '../../core/base/time/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../core/protocol/index.ts';
-import { bucketStart, type Span } from '../../core/time/index.ts';
 import type { DatabaseRecord, MeasurementRecord, PolicyRecord } from './catalogue/index.ts';
 import { ALL_TIME } from './rollup-backlog.ts';
 

@@ -1,7 +1,7 @@
+import { bucketStart, HOUR_MS, type Span } from '../../core/base/time/index.ts';
 import type { MoveStep, MoveStepRequest } from '../../core/history/index.ts';
-import { formatSeriesKey } from '../../core/line-protocol/index.ts';
+import { formatSeriesKey } from '../../core/inputs/line-protocol/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import { bucketStart, HOUR_MS, type Span } from '../../core/time/index.ts';
 import type { Catalogue, DatabaseRecord, MeasurementRecord, SeriesRecord } from './catalogue/index.ts';
 import { type Run, valueAt } from './columns.ts';
 import { isOfDevice } from './erasure.ts';

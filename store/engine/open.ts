@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync } from 'node:fs';
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Clock } from '../../core/time/index.ts';
-import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../core/wal/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
+import { checkLogFormat, type LogFs, openLog, type SegmentedLog } from '../../core/base/wal/index.ts';
 import { changeCatalogue, isCatalogueLost, readOrResetCatalogue, upgradeCatalogue } from './catalogue/index.ts';
 import { removeChunkFile } from './chunks/index.ts';
 import { Compactor } from './compactor.ts';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { appendFile, stat, truncate } from 'node:fs/promises';
-import { FREE_BYTES_MIN, freeBytesOf, keepBytesFor } from '../../core/files/index.ts';
-import { serial } from '../../core/structures/serial.ts';
+import { FREE_BYTES_MIN, freeBytesOf, keepBytesFor } from '../../core/base/files/index.ts';
+import { serial } from '../../core/base/structures/serial.ts';
 
 const MIB = 1024 * 1024;
 /** The free disk space that one operation, such as a deletion, needs for its log records and small files. */

@@ -1,6 +1,15 @@
+import {
+  bucketStart,
+  HOUR_MS,
+  inBuckets,
+  MINUTE_MS,
+  minus,
+  type Span,
+  union,
+  without,
+} from '../../core/base/time/index.ts';
+import type { SettledLosses } from '../../core/clients/store/index.ts';
 import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../core/protocol/index.ts';
-import type { SettledLosses } from '../../core/store-client/index.ts';
-import { bucketStart, HOUR_MS, inBuckets, MINUTE_MS, minus, type Span, union, without } from '../../core/time/index.ts';
 import { migrateBacklog } from '../../migrations/store.ts';
 import type { SiteTime } from './site-time.ts';
 

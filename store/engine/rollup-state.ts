@@ -1,4 +1,4 @@
-import { bucketStart, inBuckets, minus, type Span, union } from '../../core/time/index.ts';
+import { bucketStart, inBuckets, minus, type Span, union } from '../../core/base/time/index.ts';
 
 /** The most verified time spans kept. Beyond this, the shortest is dropped and queries read its raw readings. */
 const VERIFIED_MAX = 1_024;

@@ -1,5 +1,5 @@
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { CatalogueChange } from './catalogue/index.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
 import { collectDroppedTables } from './head/index.ts';

@@ -1,4 +1,4 @@
-import { HOUR_MS } from '../../core/time/units.ts';
+import { HOUR_MS } from '../../core/base/time/units.ts';
 
 /*
  * The time by which a site's database expires points. It comes from the site's leader, and follows a jump only once the jump has

@@ -1,5 +1,5 @@
+import type { Span } from '../../core/base/time/index.ts';
 import { type FencingToken, MEASUREMENTS, ROLLUP_LEVELS } from '../../core/protocol/index.ts';
-import type { Span } from '../../core/time/index.ts';
 import {
   Catalogue,
   type DatabaseRecord,

@@ -1,6 +1,4 @@
-import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
-import type { FieldType, FieldValue } from '../../core/line-protocol/index.ts';
-import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
+import type { Span } from '../../core/base/time/index.ts';
 import type {
   RollupOutcome,
   RollupRequest,
@@ -8,8 +6,10 @@ import type {
   StoreDays,
   WatchRequest,
   WatchResponse,
-} from '../../core/store-client/index.ts';
-import type { Span } from '../../core/time/index.ts';
+} from '../../core/clients/store/index.ts';
+import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
+import type { FieldType, FieldValue } from '../../core/inputs/line-protocol/index.ts';
+import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';
 import type { BodyRows } from './body-rows.ts';
 import type { Run } from './columns.ts';
 import type { Hole, SnapshotSource } from './snapshot-types.ts';

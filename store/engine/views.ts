@@ -1,6 +1,6 @@
-import { compareBytes } from '../../core/line-protocol/index.ts';
+import { bucketStart, type Span, union } from '../../core/base/time/index.ts';
+import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
-import { bucketStart, type Span, union } from '../../core/time/index.ts';
 import {
   type DatabaseRecord,
   type MeasurementRecord,

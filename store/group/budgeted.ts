@@ -1,5 +1,5 @@
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import type { RunningQueries } from '../influxql/index.ts';
 
 /** Runs a member's share of a query. `hold` reserves memory until the work ends, and throws QUERY_LIMIT. */

@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { writeFileAtomic } from '../../core/files/index.ts';
-import type { Placement } from '../../core/store-client/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { writeFileAtomic } from '../../core/base/files/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
+import type { Placement } from '../../core/clients/store/index.ts';
 import type { Schema } from './member.ts';
 import type { PartSources } from './shared-measurement.ts';
 

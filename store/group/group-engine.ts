@@ -1,8 +1,8 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { minus } from '../../core/base/time/index.ts';
+import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/clients/store/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
-import { compareBytes } from '../../core/line-protocol/index.ts';
-import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/store-client/index.ts';
-import { minus } from '../../core/time/index.ts';
+import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import {
   type Database,
   DEFAULT_POLICY,

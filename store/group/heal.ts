@@ -1,5 +1,5 @@
-import { parseSeriesKey, type SeriesKey } from '../../core/line-protocol/index.ts';
-import { type Placement, partOf } from '../../core/store-client/index.ts';
+import { type Placement, partOf } from '../../core/clients/store/index.ts';
+import { parseSeriesKey, type SeriesKey } from '../../core/inputs/line-protocol/index.ts';
 import {
   type Engine,
   type Field,

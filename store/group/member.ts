@@ -1,4 +1,4 @@
-import type { Span } from '../../core/time/index.ts';
+import type { Span } from '../../core/base/time/index.ts';
 import type { Column, FieldType, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { EndPoint, VectorWindow } from '../influxql/index.ts';
 

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import {
   type Column,
   ColumnBuilder,

@@ -1,6 +1,6 @@
-import { decodeJson } from '../../core/bytes/index.ts';
-import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
-import { FENCE_HEADER, formatFence } from '../../core/protocol/index.ts';
+import { decodeJson } from '../../core/base/bytes/index.ts';
+import { codeOf, ERROR_CODES, type ErrorCode, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import {
   HttpClient,
   type HttpRequest,
@@ -10,8 +10,8 @@ import {
   type ScanRequest,
   type StoreConfig,
   type StoreDeps,
-} from '../../core/store-client/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
+} from '../../core/clients/store/index.ts';
+import { FENCE_HEADER, formatFence } from '../../core/protocol/index.ts';
 import type { WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { EndPoint } from '../influxql/index.ts';
 import type {

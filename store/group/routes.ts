@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
+import { DAMAGE_HEADER } from '../../core/clients/store/index.ts';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
-import { DAMAGE_HEADER } from '../../core/store-client/index.ts';
 import type { Warn } from './member.ts';
 import type { SharedStore } from './open.ts';
 import { behindSchema, changeSchema, columnsSchema, endsSchema, foldsSchema, placeSchema, toJson } from './requests.ts';

@@ -1,6 +1,6 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Span } from '../../core/base/time/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import type { Span } from '../../core/time/index.ts';
 import { type Field, pageOf, type Run, type ScanRange, type ScanRow, type Series } from '../engine/index.ts';
 import type { EndPoint, FoldRange, Grid, RemoteMeasurement, VectorCall, VectorWindow } from '../influxql/index.ts';
 import type { GroupFields } from './fields.ts';

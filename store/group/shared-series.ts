@@ -1,5 +1,5 @@
-import { compareBytes, parseSeriesKey } from '../../core/line-protocol/index.ts';
-import { partOf } from '../../core/store-client/index.ts';
+import { partOf } from '../../core/clients/store/index.ts';
+import { compareBytes, parseSeriesKey } from '../../core/inputs/line-protocol/index.ts';
 import type { Series } from '../engine/index.ts';
 import type { SeriesList } from './member.ts';
 

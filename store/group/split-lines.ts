@@ -1,5 +1,5 @@
-import { newLine, parseLineAt, parseSeriesKey } from '../../core/line-protocol/index.ts';
-import { partOf } from '../../core/store-client/index.ts';
+import { partOf } from '../../core/clients/store/index.ts';
+import { newLine, parseLineAt, parseSeriesKey } from '../../core/inputs/line-protocol/index.ts';
 
 const NEWLINE = 0x0a;
 /** The most series keys whose partition is cached; senders repeat their keys. */

@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, LogController } from 'fastify';
-import { tryParseJson } from '../../core/bytes/index.ts';
-import { codeOf } from '../../core/errors/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
+import { nextTurn } from '../../core/base/structures/index.ts';
+import { encodeFrame, SCAN_PATH, scanRequestSchema } from '../../core/clients/store/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
-import { encodeFrame, SCAN_PATH, scanRequestSchema } from '../../core/store-client/index.ts';
-import { nextTurn } from '../../core/structures/index.ts';
-import { runningTrial } from '../../core/trial/index.ts';
+import { runningTrial } from '../../core/site/trial/index.ts';
 import { groupRoutes } from '../group/index.ts';
 import { scan } from '../scan/index.ts';
 import { authenticate } from './auth.ts';

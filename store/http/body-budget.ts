@@ -1,5 +1,5 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import type { Quota } from '../../core/structures/index.ts';
+import type { Quota } from '../../core/base/structures/index.ts';
 import type { WriteAnswer } from './errors.ts';
 import { sendError } from './errors.ts';
 

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { ERASE_PATH, eraseRequestSchema, MOVE_PATH, moveStepRequestSchema } from '../../core/history/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';

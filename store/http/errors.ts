@@ -1,5 +1,5 @@
 import type { FastifyReply } from 'fastify';
-import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 
 /** Status 204 if everything was stored, otherwise an error. */
 export interface WriteAnswer {

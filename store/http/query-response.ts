@@ -1,8 +1,8 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { constants, crc32, deflateRawSync, gzipSync } from 'node:zlib';
 import type { FastifyReply } from 'fastify';
-import { LatticeError } from '../../core/errors/index.ts';
-import type { Clock } from '../../core/time/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Clock } from '../../core/base/time/index.ts';
 import { type RunningQueries, type RunningQuery, timedOut } from '../influxql/index.ts';
 
 /** A response shorter than this is sent whole, so that its status and headers can depend on the outcome. */

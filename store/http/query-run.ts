@@ -1,6 +1,6 @@
 import type { FastifyReply } from 'fastify';
 import { type Scope, scopeViewOf } from '../../core/auth/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import {
   executeStatement,
   INTERRUPTED,

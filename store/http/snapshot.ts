@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
+import type { StoreDays } from '../../core/clients/store/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import type { StoreDays } from '../../core/store-client/index.ts';
 import { type Listing, type Measurement, toTimeNs } from '../engine/index.ts';
 import type { GroupSources } from '../group/store-group.ts';
 import type { StoreAppDeps } from './deps.ts';

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteShorthandOptionsWithHandler } from 'fastify';
 import type { Identity } from '../../core/auth/index.ts';
-import { codeOf } from '../../core/errors/index.ts';
-import { INVALID_UTF8 } from '../../core/line-protocol/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
+import { INVALID_UTF8 } from '../../core/inputs/line-protocol/index.ts';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
 import type { Engine, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import { authenticate, mayDo } from './auth.ts';

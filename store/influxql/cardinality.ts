@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js';
-import { LatticeError } from '../../core/errors/index.ts';
-import { compareBytes } from '../../core/line-protocol/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import type { Series } from '../engine/index.ts';
 import type { CardinalityStatement, Dimension, KeyMatch, MeasurementSource } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { Field, Measurement, ScanRange, ScanRow, Series } from '../engine/index.ts';
 import type { EndPoint } from './remote.ts';
 import type { FoldRange, Grid, VectorCall, VectorWindow } from './vector/index.ts';

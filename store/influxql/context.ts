@@ -1,5 +1,5 @@
 import type { Account } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { Database, Engine, Measurement, RetentionPolicy } from '../engine/index.ts';
 import type { StatementResult } from './result.ts';
 import type { RunningQueries, RunningQuery } from './running-queries.ts';

@@ -1,5 +1,5 @@
 import type { RE2JS } from 're2js';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { Page } from './ast.ts';
 import { Lexer, type Token } from './lexer.ts';
 

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { DEFAULT_POLICY } from '../engine/index.ts';
 import { showGrants, showQueries, showUsers } from './administration.ts';

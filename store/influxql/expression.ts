@@ -1,5 +1,5 @@
 import type { RE2JS } from 're2js';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { CallExpr, Expr, RefExpr } from './ast.ts';
 import { computeMath, isMath, mathKind } from './math.ts';
 import { type Kind, operationFor, type Value } from './operators.ts';

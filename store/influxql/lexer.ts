@@ -1,5 +1,5 @@
 import { RE2JS } from 're2js';
-import { LatticeError, messageOf } from '../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { durationAt } from './duration.ts';
 import { REGEX_SIZE_MAX, regexSize } from './limits.ts';
 

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { CardinalityStatement, KeyMatch, MeasurementSource, Statement } from './ast.ts';
 import { type Cursor, unsupported } from './cursor.ts';
 import { parseGroupBy, parseSources, parseWhere } from './parse-select.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { RollupLevel } from '../../core/protocol/index.ts';
 import type { Field, Measurement, ScanRow, Series } from '../engine/index.ts';
 import { computedOf } from './computed.ts';

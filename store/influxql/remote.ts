@@ -1,4 +1,4 @@
-import type { Span } from '../../core/time/index.ts';
+import type { Span } from '../../core/base/time/index.ts';
 import type { Field, FieldValue, Measurement, Series } from '../engine/index.ts';
 import type { FoldRange, Grid, VectorCall, VectorWindow } from './vector/index.ts';
 

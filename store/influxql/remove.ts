@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { isView, MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { Expr, MeasurementSource } from './ast.ts';
 import { databaseOf, type QueryContext } from './context.ts';

@@ -1,6 +1,6 @@
-import { codeOf, LatticeError, messageOf } from '../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { RollupLevel } from '../../core/protocol/index.ts';
-import { type Clock, delay } from '../../core/time/index.ts';
 
 export interface RunningQuery {
   readonly id: number;

@@ -1,5 +1,5 @@
 import type { ScopeView } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { isView, MEASUREMENTS, ROLLUP_PARTS, rawFieldOf, rollupField } from '../../core/protocol/index.ts';
 import type { Measurement, Series } from '../engine/index.ts';
 import type { Expr, Statement } from './ast.ts';

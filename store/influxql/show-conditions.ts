@@ -1,4 +1,4 @@
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import type { Series } from '../engine/index.ts';
 import type { BinaryExpr, Expr, KeyMatch } from './ast.ts';
 import { unsupported } from './cursor.ts';

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../core/line-protocol/index.ts';
+import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import type { Measurement } from '../engine/index.ts';
 import type { Expr } from './ast.ts';
 import type { QueryContext } from './context.ts';

@@ -1,5 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import { compareBytes } from '../../core/line-protocol/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
 import type { Expr, MeasurementSource, Page, Statement } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';

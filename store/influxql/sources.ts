@@ -1,5 +1,5 @@
 import { RE2JS } from 're2js';
-import { compareBytes } from '../../core/line-protocol/index.ts';
+import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import { isView, VIEWS } from '../../core/protocol/index.ts';
 import type { Measurement, RetentionPolicy, Series } from '../engine/index.ts';
 import { cachedFold } from '../engine/index.ts';

@@ -1,4 +1,4 @@
-import { utcOffsetMs } from '../../core/time/zones.ts';
+import { utcOffsetMs } from '../../core/base/time/zones.ts';
 
 const NS_PER_MS = 1_000_000n;
 

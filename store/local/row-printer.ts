@@ -1,4 +1,4 @@
-import { escapeName, quoteString, ROW_HEAD, type RowField, type RowWrite } from '../../core/store-client/index.ts';
+import { escapeName, quoteString, ROW_HEAD, type RowField, type RowWrite } from '../../core/clients/store/index.ts';
 import type { BodyRows, RowLayout, RowShape } from '../engine/index.ts';
 
 const NEWLINE = 0x0a;

@@ -1,14 +1,14 @@
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import type { Identity } from '../../core/auth/index.ts';
-import { release } from '../../core/bytes/index.ts';
+import { release } from '../../core/base/bytes/index.ts';
 import {
   type LocalRequest,
   type LocalResponse,
   PortSocket,
   type RowWrite,
   WriteDeferral,
-} from '../../core/store-client/index.ts';
+} from '../../core/clients/store/index.ts';
 import type { BodyRows } from '../engine/index.ts';
 import {
   credentialsOf,

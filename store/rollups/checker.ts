@@ -1,6 +1,6 @@
 import type { FastifyBaseLogger } from 'fastify';
-import { messageOf } from '../../core/errors/index.ts';
-import { type Clock, delay, newest, repeat, type Timer } from '../../core/time/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
+import { type Clock, delay, newest, repeat, type Timer } from '../../core/base/time/index.ts';
 import type { Engine, Measurement, Rollup } from '../engine/index.ts';
 import { compareRollups } from './compare.ts';
 

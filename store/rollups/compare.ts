@@ -1,4 +1,4 @@
-import { minus, type Span } from '../../core/time/index.ts';
+import { minus, type Span } from '../../core/base/time/index.ts';
 import {
   addRun,
   type Buckets,

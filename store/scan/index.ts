@@ -2,8 +2,9 @@
  * Reads one page of a device's numeric values directly from the engine's columns, bypassing InfluxQL. The read is synchronous, so no write
  * can interleave with it; pages are kept small so as not to block the event loop for long.
  */
+
+import { type ScanPage, type ScanRequest, STEP_PARTS } from '../../core/clients/store/index.ts';
 import { MEASUREMENTS, rollupField } from '../../core/protocol/index.ts';
-import { type ScanPage, type ScanRequest, STEP_PARTS } from '../../core/store-client/index.ts';
 import type { Engine, Measurement, Series } from '../engine/index.ts';
 import { partsOf, seriesWithTag } from '../influxql/index.ts';
 import { PageBuilder } from './page-builder.ts';

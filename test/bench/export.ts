@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
 import { residentBytes } from './broker/proc.ts';
 import { rounded } from './figures.ts';
 import { startLattice } from './ingest/lattice.ts';

@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import { seededRandom } from '../../core/random/index.ts';
+import { seededRandom } from '../../core/base/random/index.ts';
 import { isInstalled } from '../support/peers.ts';
 import { ETCD_DEFAULT, ETCD_FAST, etcdVersion, LATTICE } from './failover/contenders.ts';
 import type { Contender } from './failover/places.ts';

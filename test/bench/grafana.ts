@@ -1,8 +1,8 @@
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
+import { DAY_MS, HOUR_MS } from '../../core/base/time/units.ts';
 import { ROLLUP_LEVELS } from '../../core/protocol/index.ts';
-import { DAY_MS, HOUR_MS } from '../../core/time/units.ts';
 import { DASHBOARDS, INFLUXDB_DASHBOARDS } from '../../dashboards/grafana/dashboards.ts';
 import { releasedDashboards } from '../compatibility/releases.ts';
 import { BUSINESS, type Database } from './aged/history.ts';

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { cpus, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { SITE } from '../../core/local-mesh/index.ts';
+import { SITE } from '../../core/site/local-mesh/index.ts';
 import { isInstalled } from '../support/peers.ts';
 import { cpuMs } from './broker/proc.ts';
 import type { Figure } from './figures.ts';

@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
-import { systemClock } from '../../core/time/index.ts';
-import { openLog } from '../../core/wal/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
+import { openLog } from '../../core/base/wal/index.ts';
 import { median, rounded } from './figures.ts';
 import { FLAG, readOptions, runIn, TEXT, wholeNumber } from './program.ts';
 import { figureOf, tellFigures } from './tell.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { rounded } from './figures.ts';
 import { endWithParent } from './processes.ts';

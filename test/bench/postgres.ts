@@ -3,7 +3,7 @@ import { chmodSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pg from 'pg';
-import { systemClock as clock, delay } from '../../core/time/index.ts';
+import { systemClock as clock, delay } from '../../core/base/time/index.ts';
 import { isInstalled } from '../support/peers.ts';
 import { POSTGRES, TestPostgres } from '../support/postgres.ts';
 import { cpuMs } from './broker/proc.ts';

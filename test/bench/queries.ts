@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { get, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
 import { residentBytes } from './broker/proc.ts';
 import { rounded } from './figures.ts';
 import { startLattice } from './ingest/lattice.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually } from '../../cli/clients/eventually.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { FloatingSite } from '../support/floating-site.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { canCreateNamespaces } from '../support/namespaces.ts';

@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { DAY_MS, MINUTE_MS } from '../../core/time/index.ts';
+import { DAY_MS, MINUTE_MS } from '../../core/base/time/index.ts';
 import { median, rounded } from './figures.ts';
 import { checkCases, FLAG, readOptions, runIn, TEXT, TEXTS, wholeNumber } from './program.ts';
 import { type Cost, costOf, onNewSite } from './sim/cost.ts';

@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
 import { KvClient } from './failover/client.ts';
 import { Cluster } from './failover/cluster.ts';
 import { latticeWith } from './failover/contenders.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { EXIT_INTERRUPTED, runDrill } from '../../cli/commands/chaos/drill.ts';
 import { planFaults } from '../../cli/commands/chaos/plan.ts';
 import { statusText } from '../../cli/offline/status/status.ts';
-import { messageOf } from '../../core/errors/index.ts';
+import { messageOf } from '../../core/base/errors/index.ts';
 import { FLAG, readOptions, refuse, TEXT, wholeNumber } from './program.ts';
 import { tellFigures } from './tell.ts';
 

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { delay, systemClock } from '../../core/time/index.ts';
-import { openLog } from '../../core/wal/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
+import { openLog } from '../../core/base/wal/index.ts';
 import {
   type Block,
   bufferConfigSchema,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LatticeError } from '../../core/errors/index.ts';
-import { seededRandom } from '../../core/random/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { seededRandom } from '../../core/base/random/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { connect, credentials, startBroker } from './support/harness.ts';
 import { MemoryLog } from './support/memory-log.ts';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { hashPassword } from '../../core/auth/index.ts';
-import { LatticeError } from '../../core/errors/index.ts';
-import { systemClock } from '../../core/time/index.ts';
-import { openLog } from '../../core/wal/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
+import { openLog } from '../../core/base/wal/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePorts } from '../support/free-port.ts';
 import { connect, credentials, startBroker } from './support/harness.ts';

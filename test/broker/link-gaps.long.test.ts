@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LinkGaps } from '../../broker/monitoring/link-gaps.ts';
+import { VirtualClock } from '../../core/base/time/index.ts';
 import { type LinkGap, linkGapSchema } from '../../core/protocol/index.ts';
-import { VirtualClock } from '../../core/time/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { connect, startBroker } from './support/harness.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../core/random/index.ts';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { seededRandom } from '../../core/base/random/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { connect, startChain, type TestBroker } from './support/harness.ts';
 

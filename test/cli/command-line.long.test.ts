@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { saveCounts } from '../../core/local-mesh/index.ts';
+import { saveCounts } from '../../core/site/local-mesh/index.ts';
 import { ENTRY, lattice } from '../support/mesh.ts';
 
 describe('the command line', () => {

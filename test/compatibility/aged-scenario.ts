@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../core/time/units.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../core/base/time/units.ts';
 import type { TestSite } from '../support/in-process/index.ts';
 import type { TestMesh } from '../support/mesh.ts';
 import { WebhookReceiver } from '../support/webhook.ts';

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { systemClock } from '../../core/time/index.ts';
-import { openLog } from '../../core/wal/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
+import { openLog } from '../../core/base/wal/index.ts';
 
 /** Changes a file or a log as a later version might have written it, with valid checksums. */
 export type Edit = (path: string) => void | Promise<void>;

@@ -1,5 +1,5 @@
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { tryParseJson } from '../../core/bytes/index.ts';
+import { tryParseJson } from '../../core/base/bytes/index.ts';
 import type { TestMesh } from '../support/mesh.ts';
 import { connectTo, tryCommand } from './scenario.ts';
 import { publishAs, type RecordedSite } from './serve-scenario.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { HOUR_MS, MINUTE_MS } from '../../core/time/units.ts';
+import { HOUR_MS, MINUTE_MS } from '../../core/base/time/units.ts';
 import { eventually } from '../support/eventually.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { TestClock, TestNode } from '../support/in-process/index.ts';

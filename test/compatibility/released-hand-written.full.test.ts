@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { meshAccount, meshDelivery } from '../../core/protocol/index.ts';
-import { scratchFolder } from '../core/wal/support.ts';
+import { scratchFolder } from '../core/base/wal/support.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, latticeProcess } from '../support/mesh.ts';
 import { DEVICES, EARLY_DEVICE, handWrittenSite, SITES } from './hand-written-scenario.ts';

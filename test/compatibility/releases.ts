@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
 import { savedKeysDir } from '../../cli/offline/restore/saved-keys.ts';
-import { errnoOf } from '../../core/errors/index.ts';
+import { errnoOf } from '../../core/base/errors/index.ts';
 
 /** The commit of each release, oldest first. */
 export const RELEASES: Record<string, string> = {

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect, type IClientOptions, type MqttClient } from 'mqtt';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { ENTRY, lattice, run, type TestMesh } from '../support/mesh.ts';
 
 /* What the recorder writes and the tests expect. Recorded fixtures depend on these values: add, but do not change. */

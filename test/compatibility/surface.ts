@@ -41,7 +41,7 @@ export async function surfaceOf(checkout: string): Promise<Surface> {
   const help = [PROBE, join(checkout, 'lattice.ts'), '--help'];
   const { routes, metrics } = await httpSurfaceOf(entryOf(checkout));
   const internal = internalRoutes(checkout);
-  const { ERROR_CODES, exitCodeOf, LatticeError } = await load('core/errors/index.ts');
+  const { ERROR_CODES, exitCodeOf, LatticeError } = await load('core/base/errors/index.ts');
   const { METRICS } = await load('core/protocol/metrics.ts');
   // A gateway serves these only after its first store repair.
   const repairs = new Registry();

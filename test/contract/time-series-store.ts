@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { codeOf } from '../../core/errors/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
 import type { Point } from '../../core/protocol/index.ts';
 import type { StoreConfig, TimeSeriesStore } from '../../gateway/outputs/index.ts';
 import { writtenStoreTests } from './written-store.ts';

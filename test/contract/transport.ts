@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { codeOf, LatticeError } from '../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../core/base/errors/index.ts';
 import type { GatewayIdentity, PeerDown, Transport } from '../../gateway/cluster/transport/index.ts';
 import { eventually } from '../support/eventually.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../core/random/index.ts';
+import { seededRandom } from '../../core/base/random/index.ts';
 import { buildGenerator } from '../../device-sim/generators/generator.ts';
 import { DEFAULT_METRICS, metricsSchema } from '../../device-sim/generators/metrics.ts';
 import { autoregressive, autoregressiveAt } from '../../device-sim/generators/noise.ts';

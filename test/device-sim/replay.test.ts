@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../core/base/random/index.ts';
+import { VirtualClock } from '../../core/base/time/index.ts';
 import type { DeviceLinkEvents, Link } from '../../core/device/link/index.ts';
 import { parseReading } from '../../core/protocol/index.ts';
-import { seededRandom } from '../../core/random/index.ts';
-import { VirtualClock } from '../../core/time/index.ts';
 import { createFleet, parseScenario } from '../../device-sim/index.ts';
 import { loadMotes, replay } from '../../device-sim/replay/motes.ts';
 

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { codeOf, messageOf } from '../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../core/base/errors/index.ts';
 import { deviceIds } from '../../device-sim/fleet-shape.ts';
 import { loadScenario, parseScenario } from '../../device-sim/index.ts';
 

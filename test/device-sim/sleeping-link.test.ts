@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import type { LatticeError } from '../../core/errors/index.ts';
-import { VirtualClock } from '../../core/time/index.ts';
+import type { LatticeError } from '../../core/base/errors/index.ts';
+import { VirtualClock } from '../../core/base/time/index.ts';
 import { createFleet, dryRun, parseScenario } from '../../device-sim/index.ts';
 import { progressLine } from '../../device-sim/summary/text.ts';
 import { cleanup, connect, OPERATOR, SITE_KEY, startBroker } from '../broker/support/harness.ts';

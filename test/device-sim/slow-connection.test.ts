@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { LatticeError } from '../../core/errors/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
 import { createFleet } from '../../device-sim/fleet.ts';
 import { parseScenario } from '../../device-sim/scenario.ts';
 

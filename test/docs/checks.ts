@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path/posix';
 import { parse } from 'yaml';
-import { merged } from '../../core/local-mesh/settings.ts';
-import { registerMapSchema } from '../../core/modbus/index.ts';
+import { registerMapSchema } from '../../core/inputs/modbus/index.ts';
+import { merged } from '../../core/site/local-mesh/settings.ts';
 import type { CommandNode } from './command-tree.ts';
 import { CONFIG_SCHEMAS } from './reference/configuration.ts';
 import { anchorOf } from './reference/page.ts';

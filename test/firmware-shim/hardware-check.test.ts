@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { systemClock as clock } from '../../core/time/index.ts';
+import { systemClock as clock } from '../../core/base/time/index.ts';
 import { shimConfigSchema } from '../../firmware-shim/config.ts';
 import { configText, overlaysOf } from '../../firmware-shim/flash/plan/sensors.ts';
 import { openHardwareCheck } from '../../firmware-shim/hardware-check.ts';

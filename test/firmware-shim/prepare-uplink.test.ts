@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { machineBoot } from '../../core/files/index.ts';
+import { machineBoot } from '../../core/base/files/index.ts';
 import { shimConfigSchema } from '../../firmware-shim/config.ts';
 import { prepareUplink } from '../../firmware-shim/prepare-uplink.ts';
 

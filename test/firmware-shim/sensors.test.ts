@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock, VirtualClock } from '../../core/time/index.ts';
+import { systemClock, VirtualClock } from '../../core/base/time/index.ts';
 import { byNumber, nodeSensorFs } from '../../firmware-shim/sensor-fs.ts';
 import { SensorNames } from '../../firmware-shim/sensor-names.ts';
 import { Sensors } from '../../firmware-shim/sensors.ts';

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import type { ChildMessage } from '../../core/process/index.ts';
+import type { ChildMessage } from '../../core/base/process/index.ts';
 import { ENTRY } from '../support/mesh.ts';
 
 /** A real shim in a child process, started as a mesh's supervisor does. */

@@ -6,7 +6,7 @@ import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { deviceMetaSchema, gapSchema, parseReading } from '../../core/protocol/index.ts';
 import { type Shim, shimConfigSchema, startShim } from '../../firmware-shim/index.ts';
-import { endOfFrames } from '../core/wal/support.ts';
+import { endOfFrames } from '../core/base/wal/support.ts';
 import { eventually } from '../support/eventually.ts';
 import { describeWithPeers } from '../support/peers.ts';
 import { PlainBroker } from '../support/plain-broker.ts';

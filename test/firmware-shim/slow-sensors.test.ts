@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import pino from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
+import { seededRandom } from '../../core/base/random/index.ts';
+import { delay, VirtualClock } from '../../core/base/time/index.ts';
 import type { Values } from '../../core/protocol/index.ts';
-import { seededRandom } from '../../core/random/index.ts';
-import { delay, VirtualClock } from '../../core/time/index.ts';
 import { shimConfigSchema } from '../../firmware-shim/config.ts';
 import { Sampling } from '../../firmware-shim/sampling.ts';
 import type { SensorFs } from '../../firmware-shim/sensor-fs.ts';

@@ -5,14 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
-import { delay } from '../../core/time/index.ts';
+import { delay } from '../../core/base/time/index.ts';
 import { shimConfigSchema, startShim } from '../../firmware-shim/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { PlainBroker } from '../support/plain-broker.ts';
 import { SteppedClock } from '../support/stepped-clock.ts';
 import { FakeSysfs } from './fake-sysfs.ts';
 
-/** The process exits after four seconds, losing anything still in memory; see core/process/host.ts. */
+/** The process exits after four seconds, losing anything still in memory; see core/base/process/host.ts. */
 const STOP_MS_MAX = 4_000;
 
 it('flushes buffered readings to disk in time on stop, despite a slow thermometer', async () => {

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { systemClock } from '../../core/time/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import { nodeSensorFs } from '../../firmware-shim/sensor-fs.ts';
 import { Sensors } from '../../firmware-shim/sensors.ts';
 import { FakeSysfs } from './fake-sysfs.ts';

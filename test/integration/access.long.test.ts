@@ -4,7 +4,7 @@ import { connectAsync, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader, releasePassword } from '../../core/auth/index.ts';
 import { encodeWanted } from '../../core/device/updates/index.ts';
-import { commandBrokerUrl } from '../../core/local-mesh/index.ts';
+import { commandBrokerUrl } from '../../core/site/local-mesh/index.ts';
 import { consoleUrlOf, logIn } from '../dashboards/support/session.ts';
 import { GATEWAY_OPERATIONS } from '../docs/reference/gateway-routes.ts';
 import { auditEntries, direct, type User } from '../gateway/features/tokens/support.ts';

@@ -1,8 +1,8 @@
 import { connectAsync, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { gatewayRequest } from '../../core/gateway-client/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { gatewayRequest } from '../../core/clients/gateway/index.ts';
 import { type AlertsView, type GatewayStatus, meshTopic, shardOf } from '../../core/protocol/index.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice, TestMesh } from '../support/mesh.ts';
 import { whileDown } from '../support/mesh-faults.ts';

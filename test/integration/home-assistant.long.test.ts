@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { readRetained } from '../../core/accounts/index.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
+import { readRetained } from '../../core/site/accounts/index.ts';
 import { connect, type TestClient } from '../broker/support/harness.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { json, kill, storedLevels } from '../server/served-node.ts';
 import { filesWith } from '../support/encryption.ts';
 import { eventually } from '../support/eventually.ts';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFailed } from 'vitest';
-import { seededRandom } from '../../core/random/index.ts';
+import { seededRandom } from '../../core/base/random/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { SEED } from '../support/seed.ts';
 import { IS_FULL } from '../support/tier.ts';

@@ -3,7 +3,7 @@ import { connectAsync } from 'mqtt';
 import { afterAll, expect, it } from 'vitest';
 import { fullStatus } from '../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { CASES, type Case, checkCase, type Outcome, payloadAt } from '../core/inputs/cases.ts';
 import { kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';

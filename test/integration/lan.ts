@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect } from 'vitest';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import { ENTRY } from '../support/mesh.ts';
 import { canCreateNamespaces, Namespace, type NamespaceProcess } from '../support/namespaces.ts';
 import { patiently } from '../support/patiently.ts';

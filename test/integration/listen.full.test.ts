@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { loadEndpoints, readSecrets } from '../../core/local-mesh/index.ts';
+import { loadEndpoints, readSecrets } from '../../core/site/local-mesh/index.ts';
 import { Namespace } from '../support/namespaces.ts';
 import { describeOnLan, LAN, Lan, soon, TEST_TIMEOUT_MS } from './lan.ts';
 

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Endpoints, loadEndpoints } from '../../core/local-mesh/index.ts';
+import { type Endpoints, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import { ENTRY } from '../support/mesh.ts';
 import { Namespace, type NamespaceProcess } from '../support/namespaces.ts';
 import { shortLivedNode } from '../support/startup-snapshot.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { Mosquitto } from '../broker/bridge/mosquitto.ts';
 import { connect } from '../broker/support/harness.ts';
 import { eventually } from '../support/eventually.ts';

@@ -1,11 +1,11 @@
 import { pino } from 'pino';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { linkKey } from '../../broker/federation/wire/index.ts';
-import type { TlsFiles } from '../../core/files/index.ts';
-import { loadEndpoints, loadSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
-import { nodeRequest } from '../../core/local-mesh/node-client.ts';
+import type { TlsFiles } from '../../core/base/files/index.ts';
 import { pinnedTo, readTlsFiles } from '../../core/net/links/index.ts';
-import { readSiteAuthority } from '../../core/tls/index.ts';
+import { readSiteAuthority } from '../../core/net/tls/index.ts';
+import { loadEndpoints, loadSecrets, siteDirOf } from '../../core/site/local-mesh/index.ts';
+import { nodeRequest } from '../../core/site/local-mesh/node-client.ts';
 import { credentialFile, type NodeState, readState } from '../../server/folder.ts';
 import { syncSchema } from '../../server/messages.ts';
 import { Peers } from '../../server/peers.ts';

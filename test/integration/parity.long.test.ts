@@ -10,7 +10,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { loadEndpoints, saveEndpoints } from '../../core/local-mesh/index.ts';
+import { loadEndpoints, saveEndpoints } from '../../core/site/local-mesh/index.ts';
 import { type ConsoleSession, logIn } from '../dashboards/support/session.ts';
 import { GATEWAY_OPERATIONS } from '../docs/reference/gateway-routes.ts';
 import { auditEntries, direct } from '../gateway/features/tokens/support.ts';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { gatewayShards, gatewayStatus } from '../../cli/clients/gateway-api.ts';
-import { loadEndpoints } from '../../core/local-mesh/index.ts';
 import type { ShardsView } from '../../core/protocol/index.ts';
+import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import { cutOff } from '../support/cut-off.ts';
 import { eventually } from '../support/eventually.ts';
 import { countOf, expectClosedAccount, runFleet } from '../support/fleet-account.ts';

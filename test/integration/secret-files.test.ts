@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { readSecrets } from '../../broker/bridge/secrets.ts';
-import { io, withIo } from '../../core/command/io.ts';
-import { readPassword } from '../../core/command/prompter.ts';
-import { readKeyFile } from '../../core/files/folder-key.ts';
+import { io, withIo } from '../../core/base/command/io.ts';
+import { readPassword } from '../../core/base/command/prompter.ts';
+import { readKeyFile } from '../../core/base/files/folder-key.ts';
 import { checkDigest } from '../../firmware-shim/flash/image.ts';
 import { identitiesOf } from '../../firmware-shim/flash/settings.ts';
 

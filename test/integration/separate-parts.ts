@@ -20,7 +20,7 @@ import {
   tlsSettingsOf,
   withSettings,
   writeConfig,
-} from '../../core/local-mesh/index.ts';
+} from '../../core/site/local-mesh/index.ts';
 import { Parts } from '../../server/parts.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePortBase } from '../support/free-port.ts';

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { readSecrets } from '../../core/local-mesh/index.ts';
+import { readSecrets } from '../../core/site/local-mesh/index.ts';
 import { RELEASES } from '../compatibility/releases.ts';
 import { patiently } from '../support/patiently.ts';
 import { releasedShim } from '../support/released-shim.ts';

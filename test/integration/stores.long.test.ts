@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { runFleet } from '../support/fleet-account.ts';
 import { freeze } from '../support/freeze.ts';

@@ -1,8 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { loadMap, pointsOf } from '../../core/modbus/index.ts';
-import { stateEncoder } from '../../core/polling/message.ts';
+import { loadMap, pointsOf } from '../../core/inputs/modbus/index.ts';
+import { stateEncoder } from '../../core/inputs/polling/message.ts';
 import { connect } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestSite } from '../support/in-process/index.ts';

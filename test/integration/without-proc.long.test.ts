@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, ROOT, run, TestMesh } from '../support/mesh.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { connect } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { startSite } from '../support/in-process/index.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { systemClock } from '../../core/time/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import type { Device, DeviceOptions, Settings } from '../../library/api.d.ts';
 import { connect, subscribe } from '../../library/index.ts';
 import { eventually } from '../support/eventually.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { LatticeError, phrase } from '../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../core/base/errors/index.ts';
 import { EXPORT } from '../../core/operations/export.ts';
 import { history } from '../../library/history.ts';
 import { servePages } from '../support/page-server.ts';

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { applyAccountMessage, type CachedMessages, readAccountCache } from '../../core/accounts/index.ts';
 import {
   type AccountChange,
   AccountDirectory,
@@ -12,10 +11,11 @@ import {
   mergeRecords,
   NO_GRANTS,
 } from '../../core/auth/index.ts';
-import { readSecrets, readSiteName } from '../../core/local-mesh/index.ts';
+import { applyAccountMessage, type CachedMessages, readAccountCache } from '../../core/site/accounts/index.ts';
+import { readSecrets, readSiteName } from '../../core/site/local-mesh/index.ts';
 import { migrateAccount } from '../../migrations/accounts.ts';
 import { extractData, releases } from '../compatibility/releases.ts';
-import { scratchFolder } from '../core/wal/support.ts';
+import { scratchFolder } from '../core/base/wal/support.ts';
 
 const GROWER_SCOPE = { locations: ['Greenhouse'], devices: ['weather-*'] };
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { UNKNOWN_PACE } from '../../core/liveness/index.ts';
-import { MINUTE_MS } from '../../core/time/units.ts';
+import { MINUTE_MS } from '../../core/base/time/units.ts';
+import { UNKNOWN_PACE } from '../../core/protocol/liveness/index.ts';
 import { DeviceLimits } from '../../gateway/devices/live-state/index.ts';
 import { migrateFreshness } from '../../migrations/freshness.ts';
 

@@ -2,12 +2,12 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { allSiteKeys } from '../../core/auth/index.ts';
-import { checkJsonVersion } from '../../core/files/index.ts';
-import { readCounts, readSecrets, repairMeshFiles } from '../../core/local-mesh/index.ts';
-import { isTrialFolder } from '../../core/trial/index.ts';
+import { checkJsonVersion } from '../../core/base/files/index.ts';
+import { readCounts, readSecrets, repairMeshFiles } from '../../core/site/local-mesh/index.ts';
+import { isTrialFolder } from '../../core/site/trial/index.ts';
 import { migrateMeshFolder } from '../../migrations/mesh-folder.ts';
 import { type Archive, extractData } from '../compatibility/releases.ts';
-import { scratchFolder } from '../core/wal/support.ts';
+import { scratchFolder } from '../core/base/wal/support.ts';
 import { cutsOf } from '../support/power-cuts.ts';
 
 async function start(dataDir: string): Promise<void> {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { parseConfig } from '../../core/config/index.ts';
+import { parseConfig } from '../../core/base/config/index.ts';
 import { gatewayConfigSchema } from '../../gateway/config.ts';
 
 it('names a removed setting with its remedy, beside other unknown ones', () => {

@@ -1,10 +1,10 @@
 import { readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { systemClock as clock } from '../../core/time/index.ts';
-import { openLog } from '../../core/wal/index.ts';
+import { systemClock as clock } from '../../core/base/time/index.ts';
+import { openLog } from '../../core/base/wal/index.ts';
 import { migrateStandbyLog } from '../../migrations/standby-log.ts';
-import { scratchFolder } from '../core/wal/support.ts';
+import { scratchFolder } from '../core/base/wal/support.ts';
 
 const TOPIC = 'mesh/v1/home/d1/state';
 const [OWNED, MIRRORED] = [1, 2];

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { json } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestNode } from '../support/in-process/index.ts';

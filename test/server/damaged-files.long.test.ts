@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type CachedMessages, readAccountCache, readRetained } from '../../core/accounts/index.ts';
 import { accountTopic } from '../../core/auth/index.ts';
+import { type CachedMessages, readAccountCache, readRetained } from '../../core/site/accounts/index.ts';
 import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice } from '../support/mesh.ts';

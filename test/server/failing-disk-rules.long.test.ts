@@ -1,7 +1,7 @@
 import { createConnection } from 'node:net';
 import { MqttClient } from 'mqtt';
 import { expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { soon } from '../integration/heater/greenhouse.ts';
 import { startSite, type TestNode } from '../support/in-process/index.ts';
 import { firstOf } from '../support/tier.ts';

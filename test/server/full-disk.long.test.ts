@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { nodeRequest } from '../../core/local-mesh/node-client.ts';
+import { nodeRequest } from '../../core/site/local-mesh/node-client.ts';
 import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { ENTRY, lattice } from '../support/mesh.ts';

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../core/time/index.ts';
+import { VirtualClock } from '../../core/base/time/index.ts';
 import { growHeapWhenBusy } from '../../server/heap-growth.ts';
 
 it('allows growth from the fifth busy second in a row to the first quiet one', async () => {

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { startSite } from '../support/in-process/index.ts';
 import { sweep } from '../support/tier.ts';

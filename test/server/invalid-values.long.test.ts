@@ -1,6 +1,6 @@
 import protobuf from 'protobufjs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { TestSite } from '../support/in-process/index.ts';
 import { WebhookReceiver } from '../support/webhook.ts';

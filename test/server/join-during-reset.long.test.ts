@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { rotatedKeys, updateKeys } from '../../core/local-mesh/index.ts';
+import { rotatedKeys, updateKeys } from '../../core/site/local-mesh/index.ts';
 import { readState } from '../../server/folder.ts';
 import { TokenStore } from '../../server/tokens.ts';
 import { startSite } from '../support/in-process/index.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { MeshNetwork } from '../../core/local-mesh/index.ts';
+import type { MeshNetwork } from '../../core/site/local-mesh/index.ts';
 import type { NodeState } from '../../server/folder.ts';
 import { ownAddress } from '../../server/own-address.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';
 import { startSite, type TestNode } from '../support/in-process/index.ts';
 import { lattice } from '../support/mesh.ts';

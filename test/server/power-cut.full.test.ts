@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { connectOnce } from '../../cli/clients/counting-devices.ts';
-import { syncDirectory } from '../../core/files/index.ts';
+import { syncDirectory } from '../../core/base/files/index.ts';
 import { connectTo } from '../compatibility/scenario.ts';
 import { CountingDevices } from '../support/counting-devices.ts';
 import { eventually } from '../support/eventually.ts';

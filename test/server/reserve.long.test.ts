@@ -4,9 +4,9 @@ import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freeBytesOf } from '../../core/files/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
-import { StoreRemote } from '../../core/store-client/remote.ts';
+import { freeBytesOf } from '../../core/base/files/index.ts';
+import { StoreRemote } from '../../core/clients/store/remote.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';
 import { lattice } from '../support/mesh.ts';

@@ -1,7 +1,7 @@
 import mqtt, { type IClientOptions, type MqttClient, type OnMessageCallback } from 'mqtt';
 import { expect } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { lattice, type TestMesh } from '../support/mesh.ts';
 
 export interface Login {

@@ -3,10 +3,10 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { expect, it } from 'vitest';
-import { readSecrets, saveSecrets, siteDirOf } from '../../core/local-mesh/index.ts';
 import { keyPinOf, peerKeyPin } from '../../core/net/links/index.ts';
-import { generateKeys, renewServerCertificate } from '../../core/tls/index.ts';
-import { scratchFolder } from '../core/wal/support.ts';
+import { generateKeys, renewServerCertificate } from '../../core/net/tls/index.ts';
+import { readSecrets, saveSecrets, siteDirOf } from '../../core/site/local-mesh/index.ts';
+import { scratchFolder } from '../core/base/wal/support.ts';
 import { eventually } from '../support/eventually.ts';
 import { startSite, type TestNode } from '../support/in-process/index.ts';
 

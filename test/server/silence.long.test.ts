@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { callGateways } from '../../core/gateway-client/index.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../core/base/time/units.ts';
+import { callGateways } from '../../core/clients/gateway/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import type { DeviceSnapshot } from '../../core/operations/device-view.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import type { SiteDetail } from '../../core/operations/sites.ts';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../core/time/units.ts';
 import type { DeviceList, DeviceRow } from '../../dashboards/console/model/types.ts';
 import { consoleUrlOf } from '../dashboards/support/session.ts';
 import { eventually } from '../support/eventually.ts';

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { TRIAL_FILE } from '../../core/trial/index.ts';
+import { TRIAL_FILE } from '../../core/site/trial/index.ts';
 import { run } from '../support/mesh.ts';
 import { WebhookReceiver } from '../support/webhook.ts';
 

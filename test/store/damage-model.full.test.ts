@@ -7,9 +7,9 @@ import { cpSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync, utime
 import { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { copyEditor } from '../../cli/clients/store-edits.ts';
+import { type Random, seededRandom } from '../../core/base/random/index.ts';
+import { type Clock, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/base/time/index.ts';
 import type { Point } from '../../core/protocol/index.ts';
-import { type Random, seededRandom } from '../../core/random/index.ts';
-import { type Clock, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/time/index.ts';
 import { repair } from '../../gateway/outputs/index.ts';
 import { remoteStore } from '../../server/backup/bring-back/point-store.ts';
 import { type BringBackOptions, bringBack, type StoreHole } from '../../server/backup/bring-back/search.ts';

@@ -2,9 +2,9 @@ import { cpSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } 
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { seededRandom } from '../../core/random/index.ts';
-import { agreedDays, createReader, HttpClient, readDays, storeTargetSchema } from '../../core/store-client/index.ts';
-import { systemClock as clock, VirtualClock } from '../../core/time/index.ts';
+import { seededRandom } from '../../core/base/random/index.ts';
+import { systemClock as clock, VirtualClock } from '../../core/base/time/index.ts';
+import { agreedDays, createReader, HttpClient, readDays, storeTargetSchema } from '../../core/clients/store/index.ts';
 import { EmbeddedStoreClient, repair, repairPairs } from '../../gateway/outputs/index.ts';
 import { DaySummaries } from '../../store/engine/days/index.ts';
 import type { Engine } from '../../store/engine/index.ts';

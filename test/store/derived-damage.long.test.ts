@@ -1,6 +1,6 @@
 import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import { DAY_MS } from '../../core/time/index.ts';
+import { DAY_MS } from '../../core/base/time/index.ts';
 import { Damage } from '../../store/engine/damage/index.ts';
 import { RollupBacklog } from '../../store/engine/rollup-backlog.ts';
 import { eventually } from '../support/eventually.ts';

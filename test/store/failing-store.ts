@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { ownLogin } from '../../core/auth/index.ts';
+import { bucketStart, systemClock } from '../../core/base/time/index.ts';
 import type { EraseRequest } from '../../core/history/index.ts';
-import { bucketStart, systemClock } from '../../core/time/index.ts';
 import { previewDeletion } from '../../gateway/edits/preview.ts';
 import { type RepairSide, repairSide, storeTargetSchema } from '../../gateway/outputs/index.ts';
 import { type StoreService, startStore } from '../../store/index.ts';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { limitedQueries } from '../../cli/clients/limited-queries.ts';
 import { largeStore } from '../../cli/clients/store-size.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import type { MeasurementRecord } from '../../store/engine/catalogue/index.ts';
 import { SeriesRecord } from '../../store/engine/catalogue/records.ts';
 import { ChunkFile } from '../../store/engine/chunks/index.ts';

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { stringify } from 'yaml';
-import type { ChildMessage } from '../../core/process/index.ts';
+import type { ChildMessage } from '../../core/base/process/index.ts';
 import { freePort } from '../support/free-port.ts';
 import { ENTRY } from '../support/mesh.ts';
 import { ask, endProcess, sendLines, storeConfig, tempFolder } from './servers.ts';

@@ -1,5 +1,5 @@
-import { codeOf } from '../../core/errors/index.ts';
-import { systemClock } from '../../core/time/index.ts';
+import { codeOf } from '../../core/base/errors/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import { createStore, type FencedStore, storeTargetSchema } from '../../gateway/outputs/index.ts';
 
 /** A leader in its own process, for tests that pause it. Each IPC message triggers a fenced write. */

@@ -1,6 +1,6 @@
 import { closeSync, openSync, statSync, utimesSync, writeSync } from 'node:fs';
 import { pino } from 'pino';
-import { bucketStart, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS, systemClock, VirtualClock } from '../../core/base/time/index.ts';
 import { readCatalogue } from '../../store/engine/catalogue/database-file.ts';
 import { HEADER_BYTES } from '../../store/engine/chunks/frame.ts';
 import { ChunkFile } from '../../store/engine/chunks/index.ts';

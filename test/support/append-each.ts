@@ -1,4 +1,4 @@
-import type { DurableLog, RecordRun } from '../../core/wal/index.ts';
+import type { DurableLog, RecordRun } from '../../core/base/wal/index.ts';
 
 /** `appendRuns` for a fake log. */
 export async function appendEach(log: Pick<DurableLog, 'append'>, runs: readonly RecordRun[]): Promise<number> {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { generateKeys, issueCertificate, readSiteAuthority, renewServerCertificate } from '../../core/tls/index.ts';
+import { generateKeys, issueCertificate, readSiteAuthority, renewServerCertificate } from '../../core/net/tls/index.ts';
 
 export function certificateFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'lattice-tls-'));

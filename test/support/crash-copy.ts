@@ -1,6 +1,6 @@
 import { cpSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { errnoOf } from '../../core/errors/index.ts';
+import { errnoOf } from '../../core/base/errors/index.ts';
 
 const ATTEMPTS_MAX = 100;
 

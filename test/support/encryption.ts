@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { EncryptionKey } from '../../core/files/index.ts';
+import { EncryptionKey } from '../../core/base/files/index.ts';
 
 export const newKey = (): EncryptionKey => new EncryptionKey(randomBytes(32), 'test.key');
 

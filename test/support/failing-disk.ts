@@ -1,4 +1,4 @@
-import { type LogFs, nodeLogFs } from '../../core/wal/index.ts';
+import { type LogFs, nodeLogFs } from '../../core/base/wal/index.ts';
 
 /** The real disk, except that an operation fails when `failureOf` returns an errno for it. */
 export class FailingDisk {

@@ -1,4 +1,4 @@
-import type { Machine } from '../../core/local-mesh/index.ts';
+import type { Machine } from '../../core/site/local-mesh/index.ts';
 
 const NAMES: Record<string, string[]> = {
   'hub.lan': ['fd00::10', '192.168.1.10'],

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll } from 'vitest';
-import { systemClock } from '../../core/time/index.ts';
+import { systemClock } from '../../core/base/time/index.ts';
 import { TestClock } from './in-process/clock.ts';
 
 const STEP_MS = 10;

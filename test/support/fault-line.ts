@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import type { Random } from '../../core/random/index.ts';
-import type { Clock, Timer } from '../../core/time/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { Clock, Timer } from '../../core/base/time/index.ts';
 import { resetSocket } from './reset-socket.ts';
 
 /** The faults on one direction of a network. */

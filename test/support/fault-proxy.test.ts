@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { delay, systemClock, VirtualClock } from '../../core/time/index.ts';
+import { delay, systemClock, VirtualClock } from '../../core/base/time/index.ts';
 import { eventually } from './eventually.ts';
 import { FaultProxy, type FaultProxyOptions } from './fault-proxy.ts';
 import { SteppedClock } from './stepped-clock.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
-import { type Random, seededRandom } from '../../core/random/index.ts';
-import { type Clock, systemClock, type Timer } from '../../core/time/index.ts';
+import { type Random, seededRandom } from '../../core/base/random/index.ts';
+import { type Clock, systemClock, type Timer } from '../../core/base/time/index.ts';
 import { FaultQueue, type Impairment, type Line, UNIMPAIRED } from './fault-line.ts';
 import { resetSocket } from './reset-socket.ts';
 

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import type { MeshStatus } from '../../cli/offline/status/status.ts';
-import { queryStore } from '../../core/local-mesh/store-query.ts';
-import { repeat, systemClock } from '../../core/time/index.ts';
+import { repeat, systemClock } from '../../core/base/time/index.ts';
+import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { CountingDevices } from './counting-devices.ts';
 import { eventually } from './eventually.ts';
 import { lattice, type TestMesh } from './mesh.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { serial } from '../../core/structures/serial.ts';
+import { serial } from '../../core/base/structures/serial.ts';
 import { TestCommand } from './in-process/command.ts';
 import { ENTRY, run } from './mesh.ts';
 import { withSnapshot } from './startup-snapshot.ts';

@@ -1,4 +1,4 @@
-import { HlcClock, systemClock } from '../../core/time/index.ts';
+import { HlcClock, systemClock } from '../../core/base/time/index.ts';
 import type { Consensus } from '../../gateway/cluster/bootstrap/index.ts';
 import { MemoryCoordinator, MemoryStore } from './memory-coordinator.ts';
 

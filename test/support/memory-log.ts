@@ -1,4 +1,4 @@
-import type { AppendWaiter, DurableLog, LogCursor, LogRecord, RecordRun } from '../../core/wal/index.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogRecord, RecordRun } from '../../core/base/wal/index.ts';
 import { appendEach } from './append-each.ts';
 
 /** An in-memory DurableLog whose syncs can be delayed or made to fail. */

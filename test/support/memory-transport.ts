@@ -1,5 +1,5 @@
-import { LatticeError } from '../../core/errors/index.ts';
-import { type Clock, HlcClock } from '../../core/time/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import { type Clock, HlcClock } from '../../core/base/time/index.ts';
 import { newCounters } from '../../gateway/cluster/transport/counters.ts';
 import {
   type ByteSource,

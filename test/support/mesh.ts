@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { type Endpoints, endpointsSchema } from '../../core/local-mesh/index.ts';
+import { type Endpoints, endpointsSchema } from '../../core/site/local-mesh/index.ts';
 import { ENTRY } from './entry.ts';
 import { freePortBase } from './free-port.ts';
 import { type CommandResult, TestCommand } from './in-process/command.ts';

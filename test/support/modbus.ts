@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import type { Table } from '../../core/modbus/index.ts';
+import type { Table } from '../../core/inputs/modbus/index.ts';
 import { eventually } from './eventually.ts';
 import { freePorts } from './free-port.ts';
 import type { Peer } from './peers.ts';

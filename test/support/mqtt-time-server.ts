@@ -1,6 +1,6 @@
 import mqtt, { type MqttClient } from 'mqtt';
+import { systemClock } from '../../core/base/time/index.ts';
 import { meshFilter } from '../../core/protocol/index.ts';
-import { systemClock } from '../../core/time/index.ts';
 import { type MeshAt, MqttResponder } from '../../gateway/clock-sync/devices/index.ts';
 
 /** A gateway's MQTT time service on its own: a client that answers every time request. */

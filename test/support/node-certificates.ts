@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { keyPinOf } from '../../core/net/links/index.ts';
-import { generateKeys, issueCertificate } from '../../core/tls/index.ts';
+import { generateKeys, issueCertificate } from '../../core/net/tls/index.ts';
 
 export interface NodeCertificate {
   files: { certFile: string; keyFile: string; caFile: string };

@@ -1,6 +1,6 @@
 import { dial, shakeHands } from '../../broker/federation/transport/index.ts';
-import type { TlsFiles } from '../../core/files/index.ts';
-import { systemClock as clock } from '../../core/time/index.ts';
+import type { TlsFiles } from '../../core/base/files/index.ts';
+import { systemClock as clock } from '../../core/base/time/index.ts';
 import { type NodeRecord, portsOf } from '../../server/roster.ts';
 
 /** Dials a node's broker link as the broker `node`. Resolves with `accepted`, or the reason for the refusal. */

@@ -1,8 +1,8 @@
 import { dirname } from 'node:path';
-import { LatticeError } from '../../core/errors/index.ts';
-import type { EncryptionKey } from '../../core/files/index.ts';
-import type { Random } from '../../core/random/index.ts';
-import type { LogFile, LogFs } from '../../core/wal/index.ts';
+import { LatticeError } from '../../core/base/errors/index.ts';
+import type { EncryptionKey } from '../../core/base/files/index.ts';
+import type { Random } from '../../core/base/random/index.ts';
+import type { LogFile, LogFs } from '../../core/base/wal/index.ts';
 
 /*
  * An in-memory disk that journals its operations, so that a test can cut the power after any step. Synced data survives. Of the

@@ -1,6 +1,6 @@
 import { cpSync, promises } from 'node:fs';
 import { join, relative } from 'node:path';
-import { scratchFolder } from '../core/wal/support.ts';
+import { scratchFolder } from '../core/base/wal/support.ts';
 import { Patches } from './in-process/patches.ts';
 
 export interface Cut {

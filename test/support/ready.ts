@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { type IncomingMessage, get as plainGet } from 'node:http';
 import { get as tlsGet } from 'node:https';
 import { text } from 'node:stream/consumers';
-import type { Endpoints } from '../../core/local-mesh/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
+import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import { eventually } from './eventually.ts';
 
 /** A part that takes longer to respond counts as paused. */

@@ -1,4 +1,4 @@
-import { type Clock, systemClock, type Timer } from '../../core/time/index.ts';
+import { type Clock, systemClock, type Timer } from '../../core/base/time/index.ts';
 
 /** A clock whose wall time is off by aheadMs. Monotonic time and timers are unchanged. */
 export class ShiftedClock implements Clock {

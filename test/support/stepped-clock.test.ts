@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { delay, systemClock } from '../../core/time/index.ts';
+import { delay, systemClock } from '../../core/base/time/index.ts';
 import { SteppedClock } from './stepped-clock.ts';
 
 it('stops at the limit of within(), and resumes afterwards', async () => {

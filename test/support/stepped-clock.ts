@@ -1,5 +1,5 @@
 import { onTestFinished } from 'vitest';
-import { systemClock, VirtualClock } from '../../core/time/index.ts';
+import { systemClock, VirtualClock } from '../../core/base/time/index.ts';
 
 const STEP_MS = 5;
 

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../cli/clients/mqtt.ts';
 import { derivedPassword } from '../../core/auth/index.ts';
-import { loadSecrets } from '../../core/local-mesh/index.ts';
+import { loadSecrets } from '../../core/site/local-mesh/index.ts';
 import { eventually } from './eventually.ts';
 import { ENTRY, type TestMesh } from './mesh.ts';
 

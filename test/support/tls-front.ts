@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { type AddressInfo, connect } from 'node:net';
 import { pipeline } from 'node:stream';
 import { createServer, type TlsOptions } from 'node:tls';
-import type { CertificateRequest } from '../../core/tls/certificate-thread.ts';
-import { generateKeys, issueCertificate } from '../../core/tls/index.ts';
+import type { CertificateRequest } from '../../core/net/tls/certificate-thread.ts';
+import { generateKeys, issueCertificate } from '../../core/net/tls/index.ts';
 
 /** A certificate and its key; by default a server's, from a new site CA. */
 export async function siteCertificate(request: Partial<CertificateRequest> = {}) {

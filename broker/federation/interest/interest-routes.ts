@@ -1,5 +1,5 @@
+import { Cache } from '../../../core/base/structures/index.ts';
 import { isStreamFilter, parseShareFilter, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
-import { Cache } from '../../../core/structures/index.ts';
 import { FilterTree, isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 
 export interface TopicRoute {

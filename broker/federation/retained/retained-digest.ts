@@ -1,4 +1,4 @@
-import { BucketSums } from '../../../core/structures/index.ts';
+import { BucketSums } from '../../../core/base/structures/index.ts';
 import { isPrivate } from '../private-topics.ts';
 import { hash53 } from '../set-hash.ts';
 

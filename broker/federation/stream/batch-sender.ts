@@ -1,4 +1,4 @@
-import type { DurableLog } from '../../../core/wal/index.ts';
+import type { DurableLog } from '../../../core/base/wal/index.ts';
 import type { FederatedMessage } from '../port.ts';
 import { address, BATCH_MESSAGES_MAX, bytesOf, messagesAt } from './addressing.ts';
 import type { Destination } from './destination.ts';

@@ -1,4 +1,4 @@
-import type { LogCursor } from '../../../core/wal/index.ts';
+import type { LogCursor } from '../../../core/base/wal/index.ts';
 import type { FederationPort } from '../port.ts';
 
 export interface DestinationOptions {

@@ -1,4 +1,4 @@
-import { Cache } from '../../../core/structures/index.ts';
+import { Cache } from '../../../core/base/structures/index.ts';
 import { fromOfflineFilter } from '../../topic-filters/index.ts';
 import type { FederatedMessage } from '../port.ts';
 import { SHARES_MAX } from '../wire/index.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { InterestTable } from '../interest/index.ts';
 import type { DropCause, LinkLimits } from '../limits.ts';
 import type { FederationPort } from '../port.ts';

@@ -1,4 +1,4 @@
-import type { DurableLog } from '../../../core/wal/index.ts';
+import type { DurableLog } from '../../../core/base/wal/index.ts';
 import type { DropCause } from '../limits.ts';
 import { AgeMarks } from './age-marks.ts';
 import { BatchSender } from './batch-sender.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import { isStreamTopic } from '../../../core/protocol/index.ts';
 import type { InterestTable } from '../interest/index.ts';
 import type { FederationPort, PreviewMessage } from '../port.ts';

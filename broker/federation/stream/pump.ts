@@ -1,5 +1,5 @@
-import { type Clock, delay } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
+import type { DurableLog } from '../../../core/base/wal/index.ts';
 
 export interface PumpOptions {
   journal: DurableLog;

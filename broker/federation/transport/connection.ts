@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { FRAME_BYTES_MAX, type Frame, FrameReader } from '../wire/index.ts';
 import { linkError } from './link-error.ts';
 

@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { isTlsError } from '../../../core/net/links/index.ts';
 
 export function linkError(cause: unknown): LatticeError {

@@ -1,4 +1,4 @@
-import { ByteReader } from '../../../core/bytes/index.ts';
+import { ByteReader } from '../../../core/base/bytes/index.ts';
 import { linkProtocolError } from './protocol.ts';
 
 /** Throws LINK_PROTOCOL on malformed input. */

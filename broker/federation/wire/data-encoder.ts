@@ -1,5 +1,5 @@
-import { ByteWriter } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { writeProperties } from '../../properties/index.ts';
 import { CODECS, type Codec, codecFor, compress } from './compression.ts';
 import {

@@ -1,5 +1,5 @@
-import { ByteWriter } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { BodyReader } from './body-reader.ts';
 import { encodeFrame } from './frames.ts';
 import { linkProtocolError } from './protocol.ts';

@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../../core/bytes/index.ts';
+import type { ByteWriter } from '../../../core/base/bytes/index.ts';
 import type { BodyReader } from './body-reader.ts';
 import { linkProtocolError } from './protocol.ts';
 

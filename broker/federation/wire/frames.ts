@@ -1,4 +1,4 @@
-import { FrameCutter } from '../../../core/bytes/index.ts';
+import { FrameCutter } from '../../../core/base/bytes/index.ts';
 import { linkProtocolError } from './protocol.ts';
 
 /**

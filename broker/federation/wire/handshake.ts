@@ -1,6 +1,6 @@
 import { createHmac, hkdfSync } from 'node:crypto';
 import { equalSecrets } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { PROTOCOL_VERSION, versionMismatch } from '../../../core/protocol/index.ts';
 import { type ControlFrame, helloDetailsSchema } from './control.ts';
 import { linkProtocolError } from './protocol.ts';

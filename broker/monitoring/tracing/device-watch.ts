@@ -1,7 +1,16 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type InputRouter, isChatter, parseInfluxTopic } from '../../../core/inputs/index.ts';
+import {
+  clip,
+  DeviceMatcher,
+  type Occurrence,
+  RejectionLog,
+  type Trace,
+  Traces,
+} from '../../../core/inputs/trace/index.ts';
 import {
   type BrokerFindings,
   type Inquiry,
@@ -12,8 +21,6 @@ import {
   TRACE_LIMITS,
   type TraceHop,
 } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { clip, DeviceMatcher, type Occurrence, RejectionLog, type Trace, Traces } from '../../../core/trace/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import { permissionsOf, WrongPasswordError } from '../../mqtt/auth/index.ts';
 import type { Connection, DeviceObserver, ObservedMessage, RefusedClient } from '../../mqtt/server/index.ts';

@@ -1,4 +1,3 @@
-import { accountFilters, auditNoticeTopic, keyUseFilter } from '../../../core/accounts/index.ts';
 import { ADMIN_USERNAME, accountTopic, type Grants, type Identity } from '../../../core/auth/index.ts';
 import {
   ALERT_TOPIC_PREFIX,
@@ -13,6 +12,7 @@ import {
   TOPIC_KINDS,
   type TopicKind,
 } from '../../../core/protocol/index.ts';
+import { accountFilters, auditNoticeTopic, keyUseFilter } from '../../../core/site/accounts/index.ts';
 import type { AclRule } from '../../config/acl.ts';
 
 /** Clients without a username share this identity. No account name begins with `$`. */

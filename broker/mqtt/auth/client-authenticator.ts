@@ -1,8 +1,8 @@
 import { ADMIN_USERNAME, type Authenticator, type Identity } from '../../../core/auth/index.ts';
-import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { type ErrorCode, LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, systemClock } from '../../../core/base/time/index.ts';
 import { needsTls, type Peer } from '../../../core/net/http/plaintext.ts';
-import { type Clock, systemClock } from '../../../core/time/index.ts';
-import { runningTrial, trialRefusal } from '../../../core/trial/index.ts';
+import { runningTrial, trialRefusal } from '../../../core/site/trial/index.ts';
 import { ANONYMOUS } from './acl.ts';
 import { type ClientCertificate, certificateIdentity } from './client-certificate.ts';
 

@@ -2,9 +2,9 @@ import type { X509Certificate } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { deviceOfCertificate, isSignedByAny, siteCasIn } from '../../../core/device/tls/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { fingerprintOf, readCas, type TlsConfig } from '../../../core/tls/index.ts';
+import { fingerprintOf, readCas, type TlsConfig } from '../../../core/net/tls/index.ts';
 
 export interface ClientCertificate {
   subject: string;

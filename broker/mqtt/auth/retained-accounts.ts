@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type AccountScope, accountFilters, applyAccountMessage } from '../../../core/accounts/index.ts';
 import {
   type AccountRecord,
   accountKeyOf,
@@ -10,7 +9,8 @@ import {
   encodeAccount,
   mergeRecords,
 } from '../../../core/auth/index.ts';
-import { HLC_COUNTS } from '../../../core/time/index.ts';
+import { HLC_COUNTS } from '../../../core/base/time/index.ts';
+import { type AccountScope, accountFilters, applyAccountMessage } from '../../../core/site/accounts/index.ts';
 import type { BrokerRecord, Retained, RetainedStore } from '../../persistence/state/index.ts';
 
 type Scope = AccountScope & { siteKey: string };

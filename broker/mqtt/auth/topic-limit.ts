@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 
 /** Limit on topics and filters. MQTT allows 65,535 bytes, but the broker prefixes topics, caches them and sends them to peers. */
 export const TOPIC_BYTES_MAX = 1_024;

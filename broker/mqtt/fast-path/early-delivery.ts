@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { PromptSync } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type Applied, deliveryIdOf, lesserQos, type Message, type Session } from '../../persistence/state/index.ts';

@@ -1,6 +1,6 @@
-import { isKey } from '../../../core/bytes/index.ts';
+import { isKey } from '../../../core/base/bytes/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { FIRST_RECEIVED } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { FeedRecorder, InputRules } from '../../feed/index.ts';
 import { NO_SHARD, type ReceiptContext } from '../../persistence/state/index.ts';
 import { findProperty, PROPERTY, propertiesEnd, varintEnd } from '../../properties/index.ts';

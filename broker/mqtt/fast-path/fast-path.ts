@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder, InputRules, PromptSync } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';

@@ -1,5 +1,5 @@
-import { type ByteEntry, ByteTable, keyOf } from '../../../core/bytes/index.ts';
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { type ByteEntry, ByteTable, keyOf } from '../../../core/base/bytes/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
 import { isStreamTopic } from '../../../core/protocol/index.ts';
 import type { CleanReceiver, MessageRouter } from '../server/index.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
 import type { Connection } from '../server/index.ts';
 
 export interface SyncDelays {

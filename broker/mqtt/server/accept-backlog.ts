@@ -1,5 +1,5 @@
 import type net from 'node:net';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 
 /** A fleet reconnects all at once after an outage. Clients beyond the backlog wait a second or more to retry. */
 export const ACCEPT_BACKLOG = { min: 128, max: 4_096 };

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type net from 'node:net';
+import { type RecentRefusals, withReserve } from '../../../core/base/structures/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
-import { type RecentRefusals, withReserve } from '../../../core/structures/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import type { ThrottledLog } from './throttled-log.ts';
 

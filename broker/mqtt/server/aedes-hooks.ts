@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { clientIdOf } from '../../persistence/state/index.ts';
 import { REASON } from '../validation/index.ts';
 import type { AedesClient, AedesInternals, PassingPublish } from './aedes-types.ts';

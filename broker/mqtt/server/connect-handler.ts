@@ -1,5 +1,5 @@
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';

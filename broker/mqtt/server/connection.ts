@@ -1,6 +1,6 @@
 import type { IConnectPacket } from 'mqtt-packet';
 import type { Identity } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { Peer } from '../../../core/net/http/plaintext.ts';
 import type { IntakeShare, ReplayWindow } from '../../feed/index.ts';
 import type { ClientCertificate, Permissions } from '../auth/index.ts';

@@ -1,4 +1,4 @@
-import type { LatticeError } from '../../../core/errors/index.ts';
+import type { LatticeError } from '../../../core/base/errors/index.ts';
 import type { Qos, Receipt } from '../../persistence/state/index.ts';
 import type { Connection } from './connection.ts';
 

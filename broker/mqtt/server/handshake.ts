@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import type { IConnectPacket } from 'mqtt-packet';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import { ReplayWindow } from '../../feed/index.ts';
 import { ownBytes } from '../../persistence/state/index.ts';

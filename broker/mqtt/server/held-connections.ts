@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
+import { type Clock, OnDemandTimer } from '../../../core/base/time/index.ts';
 import { BROKERS_TOPIC, parseMeshTopic } from '../../../core/protocol/index.ts';
-import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import type { Counters } from '../../counters.ts';
 import type { RefusedRecords } from '../../feed/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { type AuditNotice, auditNoticeMessage, issuedSinceIn } from '../../../core/accounts/index.ts';
 import type { Identity } from '../../../core/auth/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, HLC_COUNTS } from '../../../core/base/time/index.ts';
 import {
   deadLetter,
   FEED_REQUEST_TOPIC,
@@ -13,7 +13,7 @@ import {
   UNDATED,
 } from '../../../core/protocol/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { type Clock, HLC_COUNTS } from '../../../core/time/index.ts';
+import { type AuditNotice, auditNoticeMessage, issuedSinceIn } from '../../../core/site/accounts/index.ts';
 import { type BrokerLimits, PACKET_BYTES_MAX } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder, FeedRelay, InputRules, IntakeShare, ReplayWindow } from '../../feed/index.ts';

@@ -1,9 +1,9 @@
 import { generate } from 'mqtt-packet';
-import { keyUseTopic } from '../../../core/accounts/index.ts';
 import { derivedPassword, type Identity, isInGrace, issuedPassword, keyIdOf } from '../../../core/auth/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
 import { KEY_OFFER_TOPIC, type KeyOffer, releaseKeyStatement } from '../../../core/protocol/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { keyUseTopic } from '../../../core/site/accounts/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Connection } from './connection.ts';

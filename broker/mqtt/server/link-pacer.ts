@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
 import type { BatchMessage, Session } from '../../persistence/state/index.ts';
 import type { MessageRouter } from './message-router.ts';
 

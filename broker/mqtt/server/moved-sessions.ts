@@ -1,4 +1,4 @@
-import { chunksOf } from '../../../core/structures/index.ts';
+import { chunksOf } from '../../../core/base/structures/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { MovedDelivery, SessionImage } from '../../persistence/state/index.ts';
 import {

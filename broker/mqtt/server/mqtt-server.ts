@@ -1,7 +1,7 @@
 import { Aedes } from 'aedes';
 import type { Logger } from 'pino';
 import type { Authenticator, Identity } from '../../../core/auth/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { FairIntake, FeedRecorder } from '../../feed/index.ts';

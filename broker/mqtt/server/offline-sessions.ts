@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { type Clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, type Timer } from '../../../core/base/time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { BrokerRecord, Session, SessionExpiry, Will } from '../../persistence/state/index.ts';

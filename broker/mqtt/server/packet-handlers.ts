@@ -7,9 +7,9 @@ import type {
   IPubrecPacket,
   Packet,
 } from 'mqtt-packet';
-import type { LatticeError } from '../../../core/errors/index.ts';
+import type { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { FEED_REQUEST_TOPIC } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { forwardedProperties } from '../../properties/index.ts';
 import { protocolError, REASON, type Reply, type Violation } from '../validation/index.ts';

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import type { Message } from '../../persistence/state/index.ts';
 import { clientIdOf } from '../../persistence/state/index.ts';

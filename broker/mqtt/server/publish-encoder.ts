@@ -1,6 +1,6 @@
-import { ByteWriter } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type Delivery, MQTT5_MARK, type Session, type StoredSubscription } from '../../persistence/state/index.ts';
 import { type MessageProperties, PROPERTY, remainingS, type WithReceiveTime } from '../../properties/index.ts';
 import type { Outbox } from '../validation/index.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { Qos } from '../../persistence/state/index.ts';
 import type { Outbox } from '../validation/index.ts';
 

@@ -1,5 +1,5 @@
 import { generate } from 'mqtt-packet';
-import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { type ErrorCode, LatticeError } from '../../../core/base/errors/index.ts';
 import type { BrokerLimits } from '../../config/config.ts';
 import { clientIdOf } from '../../persistence/state/index.ts';
 import { encodeReply, REASON, type Reply } from '../validation/index.ts';

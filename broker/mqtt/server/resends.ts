@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
+import { type Clock, HOUR_MS } from '../../../core/base/time/index.ts';
 import type { Connection } from './connection.ts';
 
 /**

@@ -1,5 +1,5 @@
-import { Cache } from '../../../core/structures/index.ts';
-import { type Clock, HLC_COUNTS, type HlcClock, repeat, type Timer } from '../../../core/time/index.ts';
+import { Cache } from '../../../core/base/structures/index.ts';
+import { type Clock, HLC_COUNTS, type HlcClock, repeat, type Timer } from '../../../core/base/time/index.ts';
 
 const TICK_MS = 1_000;
 /** The process counts as frozen if no tick comes for this long. */

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { codeOf, type LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { codeOf, type LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import type { Cluster } from '../../federation/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type Session, type SessionImage, standbyFor, trimKnown } from '../../persistence/state/index.ts';

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import { generate } from 'mqtt-packet';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Timer } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Timer } from '../../../core/base/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import {
   clientIdOf,

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
 import { fnv1a } from '../../../core/protocol/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';

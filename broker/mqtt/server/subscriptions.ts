@@ -1,10 +1,10 @@
 import { unescape as unescaped } from 'node:querystring';
 import type { ISubscribePacket, IUnsubscribePacket } from 'mqtt-packet';
-import { groupTopic } from '../../../core/accounts/index.ts';
 import type { AccountGroup, Authenticator } from '../../../core/auth/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { RECEIVERS_TOPIC, SWITCHES_TOPIC } from '../../../core/protocol/automations/switch-list.ts';
 import { KEY_OFFER_TOPIC, parseShareFilter } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { groupTopic } from '../../../core/site/accounts/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 import type { Counters } from '../../counters.ts';
 import type { FeedRecorder } from '../../feed/index.ts';

@@ -1,5 +1,6 @@
 import { ADMIN_USERNAME } from '../../../core/auth/index.ts';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 import {
   type ListedSwitch,
   listedSwitchSchema,
@@ -8,7 +9,6 @@ import {
   SWITCHES_TOPIC,
 } from '../../../core/protocol/automations/switch-list.ts';
 import { filterMatches, MESH_ROOT } from '../../../core/protocol/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { BrokerStore } from '../../persistence/journal/index.ts';
 import { type Session, volatileMessage } from '../../persistence/state/index.ts';
 import { REASON } from '../validation/index.ts';

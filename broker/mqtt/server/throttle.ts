@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { FairIntake } from '../../feed/index.ts';
 import { clientIdOf } from '../../persistence/state/index.ts';
 import type { Connection } from './connection.ts';

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 
 const WINDOW_MS = 10_000;
 const LINES_PER_WINDOW = 10;

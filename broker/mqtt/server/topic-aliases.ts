@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
 import { ownBytes } from '../../persistence/state/index.ts';
 import { findProperty, PROPERTY, varintEnd, varintValue } from '../../properties/index.ts';
 import { protocolError, REASON, type Violation } from '../validation/index.ts';

@@ -1,5 +1,5 @@
-import { asBuffer } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { asBuffer } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { findProperty, PROPERTY } from '../../properties/index.ts';
 import { checkProperties } from './properties.ts';
 import { textFault, topicNameFault } from './text.ts';

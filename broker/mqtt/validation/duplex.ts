@@ -1,7 +1,7 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
 import { varintEnd, varintValue } from '../../properties/index.ts';
 import type { ConnectSummary } from './connect.ts';
 import { FlushScheduler, Outbox } from './outbox.ts';

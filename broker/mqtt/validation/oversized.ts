@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
 import { propertiesEnd } from '../../properties/index.ts';
 
 /*

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { REASON } from './reasons.ts';
 
 /** Why a client is disconnected, with the CONNACK return code to send first, if any. */

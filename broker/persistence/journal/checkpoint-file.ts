@@ -2,8 +2,8 @@ import { createReadStream } from 'node:fs';
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { codeOf, errnoOf, unsupportedFormat } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { codeOf, errnoOf, unsupportedFormat } from '../../../core/base/errors/index.ts';
 import {
   encryptStream,
   keyFor,
@@ -14,7 +14,7 @@ import {
   unknownKind,
   unknownVersion,
   writeFileAtomic,
-} from '../../../core/files/index.ts';
+} from '../../../core/base/files/index.ts';
 import type { BrokerState } from '../state/index.ts';
 import { type SnapshotFrame, SnapshotLoader, snapshotFrames } from '../state/index.ts';
 

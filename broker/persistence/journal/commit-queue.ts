@@ -1,5 +1,5 @@
-import type { Clock } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import type { DurableLog } from '../../../core/base/wal/index.ts';
 
 interface Entry {
   state: 'pending' | 'committed' | 'failed';

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
 
 /** Journal writes that wait for another write, so as to share its sync. */
 export class DeferredWrites {

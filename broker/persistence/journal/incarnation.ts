@@ -1,8 +1,8 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { codeOf } from '../../../core/errors/index.ts';
-import { loadMirrored, removeMirrored, syncDirectory, writeMirrored } from '../../../core/files/index.ts';
-import type { Random } from '../../../core/random/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { loadMirrored, removeMirrored, syncDirectory, writeMirrored } from '../../../core/base/files/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 
 const INCARNATION = /^[0-9a-f]{32}$/;
 

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { asBuffer } from '../../../core/bytes/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import type { Damage } from '../../../core/files/index.ts';
+import { asBuffer } from '../../../core/base/bytes/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { Damage } from '../../../core/base/files/index.ts';
+import type { DurableLog, LogGap } from '../../../core/base/wal/index.ts';
 import { LOCAL_SOURCE, sourceOfAccount } from '../../../core/protocol/index.ts';
-import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
 import { BrokerState, decodeRecord, IngestedCursor, type StateLimits } from '../state/index.ts';
 import { CHECKPOINT, CHECKPOINT_MIRROR, readCheckpoint, repairCheckpoint, salvageRetained } from './checkpoint-file.ts';
 

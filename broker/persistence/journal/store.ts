@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { recordDamage } from '../../../core/files/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { recordDamage } from '../../../core/base/files/index.ts';
+import type { Clock, HlcClock, HlcPutBack, Timer } from '../../../core/base/time/index.ts';
+import type { DurableLog, LogGap } from '../../../core/base/wal/index.ts';
 import { parseMeshTopic } from '../../../core/protocol/index.ts';
-import type { Clock, HlcClock, HlcPutBack, Timer } from '../../../core/time/index.ts';
-import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
 import {
   type Applied,
   type BatchRecord,

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteReader, ByteWriter } from '../../../core/base/bytes/index.ts';
 import { type MessageProperties, PROPERTIES_MARKER, readProperties, writeProperties } from '../../properties/index.ts';
 import type { Qos } from './message.ts';
 import { isFeedOnly, NO_SHARD, RECEIPTS_VERSION, readPacket, receiveTimesOf, shardsOf } from './receipts.ts';

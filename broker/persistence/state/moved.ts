@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { type MessageProperties, messagePropertiesSchema } from '../../properties/index.ts';
 
 /** One delivery of a migrating session. */

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteReader, ByteWriter } from '../../../core/base/bytes/index.ts';
 import { forwardedProperties, type MessageProperties, propertiesEnd } from '../../properties/index.ts';
 import type { Qos } from './message.ts';
 

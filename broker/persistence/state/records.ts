@@ -1,5 +1,5 @@
-import { LatticeError, unsupportedFormat } from '../../../core/errors/index.ts';
-import { jsonFields, unknownKind, unknownVersion } from '../../../core/files/index.ts';
+import { LatticeError, unsupportedFormat } from '../../../core/base/errors/index.ts';
+import { jsonFields, unknownKind, unknownVersion } from '../../../core/base/files/index.ts';
 import type { MessageProperties } from '../../properties/index.ts';
 import {
   BATCH_VERSION,
@@ -28,7 +28,7 @@ export interface PublishRecord {
   properties?: MessageProperties | undefined;
   qos: Qos;
   retain: boolean;
-  /** The hybrid clock (core/time/hlc.ts) for a retained message, otherwise wall time. */
+  /** The hybrid clock (core/base/time/hlc.ts) for a retained message, otherwise wall time. */
   stampMs: number;
   /** The broker where it was published. */
   origin: string;

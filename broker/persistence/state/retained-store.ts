@@ -1,5 +1,5 @@
+import { Quotas, withReserve } from '../../../core/base/structures/index.ts';
 import { parseMeshTopic, SHARD_COUNT, shardOfTopic } from '../../../core/protocol/index.ts';
-import { Quotas, withReserve } from '../../../core/structures/index.ts';
 import { isExpired, type MessageProperties } from '../../properties/index.ts';
 import { FilterTree } from '../../topic-filters/index.ts';
 import { Deque } from './deque.ts';

@@ -1,4 +1,4 @@
-import { HLC_COUNTS } from '../../../core/time/index.ts';
+import { HLC_COUNTS } from '../../../core/base/time/index.ts';
 import { takeReceiveTime } from '../../properties/index.ts';
 import { originOf } from './adoption.ts';
 import { createDelivery, type Delivery, type DeliveryId, identityOf, type Message, ownBytes } from './message.ts';

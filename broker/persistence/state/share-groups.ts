@@ -1,5 +1,5 @@
+import { Cache } from '../../../core/base/structures/index.ts';
 import { parseShareFilter } from '../../../core/protocol/index.ts';
-import { Cache } from '../../../core/structures/index.ts';
 import { FilterTree } from '../../topic-filters/index.ts';
 
 export interface ShareMember<S> {

@@ -1,5 +1,5 @@
+import { Cache } from '../../../core/base/structures/index.ts';
 import { parseShardTopic, parseShareFilter } from '../../../core/protocol/index.ts';
-import { Cache } from '../../../core/structures/index.ts';
 import { isIngestedMeshTopic, UNFED } from '../../topic-filters/index.ts';
 import { FilterTrie } from './filter-trie.ts';
 import type { Qos } from './message.ts';

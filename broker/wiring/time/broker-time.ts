@@ -1,8 +1,6 @@
 import type { Logger } from 'pino';
 import { derivedPassword } from '../../../core/auth/index.ts';
-import { type FollowedClock, logNote, SystemClockWatch, UdpTime } from '../../../core/clock-sync/mesh-clock/index.ts';
-import type { FollowerNote } from '../../../core/clock-sync/mesh-time/index.ts';
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 import {
   type Clock,
   DISAGREEMENT_MS,
@@ -10,7 +8,14 @@ import {
   type StepCause,
   StepLog,
   type TimeDoubt,
-} from '../../../core/time/index.ts';
+} from '../../../core/base/time/index.ts';
+import {
+  type FollowedClock,
+  logNote,
+  SystemClockWatch,
+  UdpTime,
+} from '../../../core/device/clock-sync/mesh-clock/index.ts';
+import type { FollowerNote } from '../../../core/device/clock-sync/mesh-time/index.ts';
 import type { BrokerConfig } from '../../config/config.ts';
 
 /** Poll the time servers often: a broker timestamps readings, so it must notice a step of mesh time within seconds. */

@@ -1,5 +1,5 @@
-import { oneLine, printResult } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { oneLine, printResult } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { type AlertRuleRequest, type AlertSilenceRequest, alertNameSchema } from '../../../core/protocol/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';

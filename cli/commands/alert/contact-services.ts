@@ -1,6 +1,6 @@
-import { printResult } from '../../../core/command/output.ts';
-import { readPassword } from '../../../core/command/prompter.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { readPassword } from '../../../core/base/command/prompter.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { ContactServices, ServicesChange } from '../../../core/protocol/alerts/contact-services.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -1,9 +1,9 @@
-import { printResult, table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertContact } from '../../../core/protocol/alerts/alert-rules.ts';
 import type { ContactAddress } from '../../../core/protocol/alerts/contact-services.ts';
-import { newNtfyTopic } from '../../../core/webhooks/index.ts';
+import { newNtfyTopic } from '../../../core/protocol/webhooks/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { Options } from './alerts.ts';

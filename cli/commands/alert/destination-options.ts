@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { WEBHOOK_FORMATS, WEBHOOK_SERVICES } from '../../../core/webhooks/index.ts';
+import { WEBHOOK_FORMATS, WEBHOOK_SERVICES } from '../../../core/protocol/webhooks/index.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 
 const gather = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];

@@ -1,7 +1,7 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { certificatesIn, readPem } from '../../../core/files/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { certificatesIn, readPem } from '../../../core/base/files/index.ts';
 import type { AlertDestination } from '../../../core/protocol/index.ts';
-import type { WebhookFormat } from '../../../core/webhooks/index.ts';
+import type { WebhookFormat } from '../../../core/protocol/webhooks/index.ts';
 
 export interface DestinationOptions {
   webhook?: string[];

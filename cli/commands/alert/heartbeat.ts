@@ -1,5 +1,5 @@
-import { printResult } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { heartbeatText } from '../../views/alert-lines.ts';

@@ -1,4 +1,4 @@
-import { count, oneLine, table } from '../../../core/command/output.ts';
+import { count, oneLine, table } from '../../../core/base/command/output.ts';
 import {
   audienceOf,
   hasNoRecipient,

@@ -1,8 +1,10 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { printResult, table } from '../../../core/command/output.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import {
   ARTIFACT_BYTES_MAX,
   artifactNameSchema,
@@ -12,10 +14,8 @@ import {
   type Manifest,
   signRelease,
 } from '../../../core/device/artifacts/index.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { ARTIFACTS } from '../../../core/operations/updates.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { printJson } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';

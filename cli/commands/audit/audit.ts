@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { z } from 'zod';
-import { auditLogError, type Trust } from '../../../core/audit/verify.ts';
-import { decodeText, tryParseJson } from '../../../core/bytes/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { table } from '../../../core/command/output.ts';
-import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { auditLogError, type Trust } from '../../../core/auth/audit/verify.ts';
+import { decodeText, tryParseJson } from '../../../core/base/bytes/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { table } from '../../../core/base/command/output.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import { DEPS, openSite, printJson, type SiteOptions } from '../../clients/site.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';

@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
-import { AuditVerifier, type Trust, type Verdict } from '../../../core/audit/verify.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { AuditVerifier, type Trust, type Verdict } from '../../../core/auth/audit/verify.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 
 /** Line length limit. It exceeds the largest value in the KV store, and so any audit log entry. */
 const LINE_BYTES_MAX = 2 * 1024 * 1024;

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type { AutomationRequest, SwitchRequest } from '../../../core/protocol/automations/automations.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { addedText, changedText, historyText, listText, switchedText, testText } from './text.ts';
 import { runsFrom, type TimeFlags } from './times.ts';

@@ -1,4 +1,4 @@
-import { oneLine, table } from '../../../core/command/output.ts';
+import { oneLine, table } from '../../../core/base/command/output.ts';
 import type * as api from '../../../core/protocol/automations/automations.ts';
 import { protectionText, span, triggerText } from '../../../core/protocol/wording/automation-text.ts';
 

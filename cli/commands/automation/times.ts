@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { DAYS, dailyCron, type Runs } from '../../../core/protocol/automations/automation-runs.ts';
 
 export type TimeFlags = Partial<Record<'at' | 'days' | 'cron', string[]>> & { duration?: number[] };

@@ -1,7 +1,7 @@
 import { getPriority, setPriority } from 'node:os';
 import { Option } from 'commander';
-import { ownsProcess } from '../../../core/command/io.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { ownsProcess } from '../../../core/base/command/io.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 import { gather } from '../../arguments/selection-options.ts';

@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { bytes, duration, oneLine, printResult } from '../../../core/command/output.ts';
-import { readPassword } from '../../../core/command/prompter.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { bytes, duration, oneLine, printResult } from '../../../core/base/command/output.ts';
+import { readPassword } from '../../../core/base/command/prompter.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS, type BackupsChange, type BackupsView, type RecoverySheet } from '../../../core/operations/backups.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 
 /** Shows the backup schedule, after any change. Without a change, exits with 1 if backups are failing or overdue. */

@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os';
-import { io } from '../../../core/command/io.ts';
-import { count, table } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count, table } from '../../../core/base/command/output.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
 import { statusText } from '../../offline/status/status.ts';
 import { freePorts } from '../up/free-ports.ts';
 import { EXIT_INTERRUPTED, runDrill } from './drill.ts';

@@ -1,6 +1,6 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { meshDelivery } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import type { CountingDevices, Publication } from '../../clients/counting-devices.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { duration } from '../../../core/command/output.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { damageProblems } from '../../../core/files/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { duration } from '../../../core/base/command/output.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { damageProblems } from '../../../core/base/files/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { CountingDevices, type Publication } from '../../clients/counting-devices.ts';
 import { eventually } from '../../clients/eventually.ts';
 import type { MeshStatus } from '../../offline/status/status.ts';

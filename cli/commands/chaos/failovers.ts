@@ -1,4 +1,4 @@
-import { repeat, systemClock, type Timer } from '../../../core/time/index.ts';
+import { repeat, systemClock, type Timer } from '../../../core/base/time/index.ts';
 import { gatewayShards, gatewayStatus } from '../../clients/gateway-api.ts';
 import type { LocalMesh } from './operations.ts';
 

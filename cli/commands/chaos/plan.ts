@@ -1,5 +1,5 @@
-import { seededRandom } from '../../../core/random/index.ts';
-import { HOUR_MS } from '../../../core/time/units.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { HOUR_MS } from '../../../core/base/time/units.ts';
 
 export type Ack = 'local' | 'replicated';
 

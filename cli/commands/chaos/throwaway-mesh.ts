@@ -1,9 +1,9 @@
 import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Endpoints, MeshChoice } from '../../../core/local-mesh/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import type { Endpoints, MeshChoice } from '../../../core/site/local-mesh/index.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { freePorts } from '../up/free-ports.ts';
 import { MeshRun } from '../up/mesh-run.ts';

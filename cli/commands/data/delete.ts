@@ -1,4 +1,4 @@
-import { count, oneLine, printResult, table } from '../../../core/command/output.ts';
+import { count, oneLine, printResult, table } from '../../../core/base/command/output.ts';
 import { type DeleteRequest, type DeleteResponse, EDITS } from '../../../core/operations/edits.ts';
 import { type EditOptions, runEdit } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';

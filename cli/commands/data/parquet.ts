@@ -1,6 +1,6 @@
 import { ByteWriter, ParquetWriter, type SchemaElement } from 'hyparquet-writer';
+import { utcOffsetMs } from '../../../core/base/time/zones.ts';
 import { columnsOf, type Encoder, type ExportRow, type ExportStart } from '../../../core/history/index.ts';
-import { utcOffsetMs } from '../../../core/time/zones.ts';
 
 /** A row group is held in memory until it has this many rows, or characters of text. */
 const GROUP_MAX = { rows: 20_000, text: 4_000_000 };

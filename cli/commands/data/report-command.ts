@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { UNIT_SYSTEMS } from '../../../core/units/display.ts';
+import { UNIT_SYSTEMS } from '../../../core/protocol/units/display.ts';
 import { meshOptions } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 

@@ -1,7 +1,7 @@
-import { printResult } from '../../../core/command/output.ts';
-import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { codeOf, EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { reportFileName, reportHtml, reportSummary } from '../../../core/history/report/index.ts';
 import { REPORTS, type ReportRequest } from '../../../core/operations/reports.ts';
-import { reportFileName, reportHtml, reportSummary } from '../../../core/report/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { pointToOtherSites } from '../../clients/other-sites.ts';
 import { openSink } from './sink.ts';

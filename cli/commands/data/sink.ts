@@ -3,9 +3,9 @@ import { createWriteStream, realpathSync, statSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { finished } from 'node:stream/promises';
-import { io } from '../../../core/command/io.ts';
-import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { guardSpace } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { errnoOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { guardSpace } from '../../../core/site/local-mesh/index.ts';
 
 /** Where an export goes. Methods reject with DISK_FULL or DISK_FAILED. */
 export interface Sink {

@@ -1,4 +1,4 @@
-import { escapeField } from '../../../core/command/terminal.ts';
+import { escapeField } from '../../../core/base/command/terminal.ts';
 import { type Cost, costText } from '../../../core/history/costs/prices.ts';
 import { type Encoder, type ExportRow, type ExportStart, localTime } from '../../../core/history/index.ts';
 

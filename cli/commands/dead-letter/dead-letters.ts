@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { count, oneLine, table } from '../../../core/command/output.ts';
-import { codeOf, EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count, oneLine, table } from '../../../core/base/command/output.ts';
+import { codeOf, EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { printJson } from '../../clients/site.ts';
 
 type Gateway = Endpoints['gateways'][number];

@@ -1,17 +1,17 @@
 import { buffer } from 'node:stream/consumers';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { createInputs, draftRule, explainMessage, sampleOf } from '../../../core/inputs/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { withoutInvalid } from '../../../gateway/features/metrics/invalid-values.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { addedRules } from '../../clients/inputs.ts';
+import { siteDecoding } from '../../offline/data-folder/decoding.ts';
 import { explanationText } from '../../views/explanation.ts';
 import { hexBytes, type RuleOptions, ruleOf } from '../input/request.ts';
-import { siteDecoding } from '../../offline/data-folder/decoding.ts';
 
 export interface DecodeCommandOptions extends RuleOptions {
   data: string;

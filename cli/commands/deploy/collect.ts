@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, join, relative, resolve, sep } from 'node:path';
+import { errnoOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { type AppFile, STRIPPED_MARK } from '../../../core/device/apps/index.ts';
-import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { platformOf, suits } from './addon.ts';
 import { filesIn, foldersAbove } from './folders.ts';
 import { findPackage, HOST_PACKAGE, type Needed, packageFiles, type Targets } from './packages.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { AppFile } from '../../../core/device/apps/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { platformOf, suits } from './addon.ts';
 import { filesIn, foldersAbove } from './folders.ts';
 import { invalid } from './scan.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { type AnyNode, type Program, parse } from 'acorn';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { typeStripper } from '../../../core/device/apps/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 
 const withoutTypes = await typeStripper();
 

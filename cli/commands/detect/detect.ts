@@ -1,7 +1,7 @@
-import { io } from '../../../core/command/io.ts';
-import { openTextFile, printWarning } from '../../../core/data-files/index.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import type { HistoryOptions } from '../../../core/imports/csv-history.ts';
+import { openTextFile, printWarning } from '../../../core/inputs/data-files/index.ts';
 import { deviceKey, meshTopic } from '../../../core/protocol/index.ts';
 import { anomaliesConfigSchema, Detector } from '../../../gateway/analytics/anomalies/index.ts';
 import { recordedReadings } from './recording.ts';

@@ -1,6 +1,6 @@
-import { headOf, NS_PER_UNIT, type TableRow, type TextFile } from '../../../core/data-files/index.ts';
-import { isNestedDeeper, messageOf } from '../../../core/errors/index.ts';
+import { isNestedDeeper, messageOf } from '../../../core/base/errors/index.ts';
 import { csvHistory, type HistoryOptions } from '../../../core/imports/csv-history.ts';
+import { headOf, NS_PER_UNIT, type TableRow, type TextFile } from '../../../core/inputs/data-files/index.ts';
 import {
   type DecodeOptions,
   decodeMessage,

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../../../core/inputs/index.ts';
 import { DEVICE_STATES } from '../../../core/protocol/devices/selector.ts';
 import { defineAcl, withGrants } from '../../arguments/account-options.ts';

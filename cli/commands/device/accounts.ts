@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { assertName } from '../../../core/accounts/index.ts';
 import { type Grants, validGrants } from '../../../core/auth/index.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
 import type { Credentials } from '../../../core/operations/accounts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { confirmRemoval } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';

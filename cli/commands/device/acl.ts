@@ -1,5 +1,5 @@
 import { type Grants, validGrants } from '../../../core/auth/index.ts';
-import { printResult } from '../../../core/command/output.ts';
+import { printResult } from '../../../core/base/command/output.ts';
 import type { MeshOptions } from '../../clients/site.ts';
 
 export interface AclOptions extends MeshOptions, Partial<Grants> {

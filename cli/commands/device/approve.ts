@@ -1,9 +1,9 @@
-import { assertName } from '../../../core/accounts/index.ts';
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { cautionText } from '../../../core/operations/enrolment.text.ts';
 import { ENROLMENT, type WaitingPi } from '../../../core/operations/enrolment.ts';
 import { type DeviceLabel, deviceLabelSchema } from '../../../core/protocol/index.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { SiteOptions } from '../../clients/site.ts';
 

@@ -1,11 +1,11 @@
 /* Removes or locks out several devices. On a node, a name pattern also works while the gateways are down. */
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { DEVICE_BATCHES } from '../../../core/operations/device-batches.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { confirm } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { parseAttribute } from '../../../core/operations/device-batches.text.ts';
 import { yesOption } from '../../arguments/account-options.ts';
 import { meshOptions } from '../../arguments/common-options.ts';

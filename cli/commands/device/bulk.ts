@@ -1,9 +1,9 @@
-import { io } from '../../../core/command/io.ts';
-import { count, oneLine, printResult } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count, oneLine, printResult } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { chunksOf } from '../../../core/base/structures/index.ts';
 import { DEVICE_BATCHES } from '../../../core/operations/device-batches.ts';
 import { BATCH_ROWS_MAX } from '../../../core/protocol/devices/selector.ts';
-import { chunksOf } from '../../../core/structures/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { confirm } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { printResult } from '../../../core/command/output.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { callDevice } from '../../../core/device/calls/index.ts';
-import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { isObject, type Json } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { type ConnectionOptions, connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
 

@@ -2,10 +2,10 @@ import { X509Certificate } from 'node:crypto';
 import { constants, existsSync, readFileSync } from 'node:fs';
 import { access, mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type TlsFiles, writeFileAtomic } from '../../../core/base/files/index.ts';
 import { deviceOfCertificate } from '../../../core/device/tls/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type TlsFiles, writeFileAtomic } from '../../../core/files/index.ts';
-import { generateKeys } from '../../../core/tls/index.ts';
+import { generateKeys } from '../../../core/net/tls/index.ts';
 
 type CertificateFiles = Record<keyof TlsFiles, string>;
 

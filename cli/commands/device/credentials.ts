@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { printResult } from '../../../core/command/output.ts';
-import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { pasteableCommand } from '../../../core/base/command/pasteable-command.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
 import { type Credentials, publishCommand } from '../../../core/operations/accounts.ts';
 import { reservationAdvice } from '../../../core/operations/settings.text.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import type { MeshOptions } from '../../clients/site.ts';
 import { type CertificateRequest, certificateFileNames, writeCertificateFiles } from './certificate.ts';
 

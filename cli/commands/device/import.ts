@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
-import { io } from '../../../core/command/io.ts';
-import { count, oneLine, printResult, table } from '../../../core/command/output.ts';
-import { FileReport, printWarning } from '../../../core/data-files/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count, oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { FileReport, printWarning } from '../../../core/inputs/data-files/index.ts';
 import {
   applyFile,
   changesText,

@@ -1,10 +1,7 @@
 import { resolve } from 'node:path';
-import { assertName } from '../../../core/accounts/index.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { callGateways, type Input } from '../../../core/gateway-client/index.ts';
-import { spanText } from '../../../core/liveness/words.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { callGateways, type Input } from '../../../core/clients/gateway/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { isLabel } from '../../../core/protocol/devices/device-labels.ts';
@@ -16,6 +13,9 @@ import {
   secretAttributes,
   secretText,
 } from '../../../core/protocol/index.ts';
+import { spanText } from '../../../core/protocol/liveness/words.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';

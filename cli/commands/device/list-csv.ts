@@ -1,5 +1,5 @@
-import { io } from '../../../core/command/io.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
 import { devicesCsv } from '../../../core/operations/device-batches.text.ts';
 import { DEVICE_BATCHES } from '../../../core/operations/device-batches.ts';
 import type { DeviceFilter } from '../../../core/operations/device-view.ts';

@@ -1,11 +1,11 @@
-import { EXPIRY_WARNING_MS } from '../../../core/accounts/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { ago, oneLine, printResult, table } from '../../../core/command/output.ts';
-import { pasteableText } from '../../../core/command/pasteable-command.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { ago, oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { pasteableText } from '../../../core/base/command/pasteable-command.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { DEVICE_VIEW, type Device, type DeviceFilter, type DevicePage } from '../../../core/operations/device-view.ts';
 import type { PollState } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { EXPIRY_WARNING_MS } from '../../../core/site/accounts/index.ts';
 import { printOtherSites, readView } from '../../clients/device-view.ts';
 
 export interface ListOptions {

@@ -1,8 +1,8 @@
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { dirname, join, parse } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { syncDirectory } from '../../../core/files/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { errnoOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { syncDirectory } from '../../../core/base/files/index.ts';
 import { loginsCsv } from '../../../core/operations/device-batches.text.ts';
 import type { DeviceLogin } from '../../../core/operations/device-batches.ts';
 

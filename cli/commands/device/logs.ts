@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { escapeField } from '../../../core/command/terminal.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { escapeField } from '../../../core/base/command/terminal.ts';
+import { codeOf, EXIT, messageOf } from '../../../core/base/errors/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { type LogLine, type LogPage, logText, notice } from '../../../core/device/calls/index.ts';
-import { codeOf, EXIT, messageOf } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { shutdownSignal } from '../../clients/site.ts';
 

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
-import { assertName } from '../../../core/accounts/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
 import { EDITS, type MergeRequest } from '../../../core/operations/edits.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { type EditOptions, runEdit } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { assertName } from '../../../core/accounts/index.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { PI } from '../../../core/operations/pi.ts';
 import { reservationAdvice } from '../../../core/operations/settings.text.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import type { MeshOptions } from '../../clients/site.ts';
 import { newName } from './labels.ts';
 

@@ -1,5 +1,5 @@
 import { Option } from 'commander';
-import type { PollOptions } from '../../../core/polling/settings.ts';
+import type { PollOptions } from '../../../core/inputs/polling/settings.ts';
 import { durationOf } from '../../arguments/duration.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
 

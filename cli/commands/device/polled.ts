@@ -1,15 +1,16 @@
 import type { MqttClient } from 'mqtt';
 import type { Grants } from '../../../core/auth/index.ts';
 import { validGrants } from '../../../core/auth/index.ts';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { factsOf, LatticeError } from '../../../core/errors/index.ts';
-import type { Input } from '../../../core/gateway-client/index.ts';
-import { loadMap, SHIPPED_MAPS } from '../../../core/modbus/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { factsOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock, waitAtMost } from '../../../core/base/time/index.ts';
+import type { Input } from '../../../core/clients/gateway/index.ts';
+import { loadMap, SHIPPED_MAPS } from '../../../core/inputs/modbus/index.ts';
+import { decodePoll } from '../../../core/inputs/polling/index.ts';
+import type { PollOptions } from '../../../core/inputs/polling/settings.ts';
 import { POLLING } from '../../../core/operations/adding.ts';
-import { decodePoll } from '../../../core/polling/index.ts';
-import type { PollOptions } from '../../../core/polling/settings.ts';
 import {
   deviceMetaSchema,
   meshTopic,
@@ -17,7 +18,6 @@ import {
   type PollState,
   valuesOf,
 } from '../../../core/protocol/index.ts';
-import { systemClock, waitAtMost } from '../../../core/time/index.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { connectClient, subscribe } from '../../clients/mqtt.ts';

@@ -1,17 +1,17 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { assertName } from '../../../core/accounts/index.ts';
 import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { type ChangeOutcome, isFailure, outcomeText, sealChange } from '../../../core/device/setup/index.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { loadMap } from '../../../core/modbus/index.ts';
+import { loadMap } from '../../../core/inputs/modbus/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { PI, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { changeOf } from '../../../firmware-shim/flash/plan/change.ts';
 import { hasSettings, type SetOptions, setLabel } from './labels.ts';
 

@@ -1,9 +1,9 @@
-import { ago, oneLine, printResult, table } from '../../../core/command/output.ts';
-import { pasteableText } from '../../../core/command/pasteable-command.ts';
-import { codeOf } from '../../../core/errors/index.ts';
-import { silenceText } from '../../../core/liveness/words.ts';
+import { ago, oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { pasteableText } from '../../../core/base/command/pasteable-command.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { DEVICE_VIEW, type Device, type DeviceDetails } from '../../../core/operations/device-view.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { silenceText } from '../../../core/protocol/liveness/words.ts';
 import { readView } from '../../clients/device-view.ts';
 import { settingText } from '../../views/metric-setting.ts';
 import { pollingLines } from '../../views/polling.ts';

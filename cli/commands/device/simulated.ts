@@ -1,5 +1,5 @@
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { confirmRemoval, followEdit } from '../../clients/edits.ts';

@@ -3,11 +3,11 @@ import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { decryptStream, KEY_BYTES, keyToRead, readKeyFile, syncDirectory } from '../../../core/files/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { decryptStream, KEY_BYTES, keyToRead, readKeyFile, syncDirectory } from '../../../core/base/files/index.ts';
 
 /** Throws REFUSED_FOR_SAFETY, USAGE. */
 export async function generateKey(path: string, { json }: { json: boolean }): Promise<number> {

@@ -1,4 +1,4 @@
-import { printResult, table } from '../../../core/command/output.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
 import {
   chargeCells,
   daysText,

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { callGateways, findAtGateways, type Input } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { table } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { callGateways, findAtGateways, type Input } from '../../../core/clients/gateway/index.ts';
 import { FLEET } from '../../../core/operations/desired-state.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { parsedValue } from '../../arguments/value.ts';
 import { warnOfRefusals } from '../shadow/refusals.ts';
 

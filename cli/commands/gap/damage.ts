@@ -1,9 +1,9 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { acknowledgeDamage, damageProblems } from '../../../core/files/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { acknowledgeDamage, damageProblems } from '../../../core/base/files/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { type DeliveryGap, HEALTH_INTERVAL_MS } from '../../../core/protocol/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { problemsOf } from '../../offline/status/findings.ts';
 import { meshStatus } from '../../offline/status/status.ts';
 

@@ -1,11 +1,11 @@
-import { io } from '../../../core/command/io.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { delay } from '../../../core/base/time/index.ts';
+import type { Input } from '../../../core/clients/gateway/index.ts';
 import { GatewaysCaller } from '../../../core/coordination/http/caller.ts';
-import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Input } from '../../../core/gateway-client/index.ts';
 import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
-import { delay } from '../../../core/time/index.ts';
 import { DEPS, openSite, printJson, type Site, type SiteOptions } from '../../clients/site.ts';
 import { bestConsensusStatus, consensusText } from '../../views/cluster-table.ts';
 

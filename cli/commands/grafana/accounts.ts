@@ -1,11 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
 import { generatePassword } from '../../../core/auth/index.ts';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { oneLine, printResult } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../core/local-mesh/index.ts';
-import { USERS } from '../../../core/operations/users.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { oneLine, printResult } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import {
   HttpClient,
   type HttpRequest,
@@ -14,8 +13,9 @@ import {
   quoteLiteral,
   resultSchema,
   unreachableAt,
-} from '../../../core/store-client/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+} from '../../../core/clients/store/index.ts';
+import { USERS } from '../../../core/operations/users.ts';
+import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../core/site/local-mesh/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { StoreOptions } from './data-source.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { oneLine } from '../../../core/command/output.ts';
-import { fetchFaultOf, LatticeError } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { oneLine } from '../../../core/base/command/output.ts';
+import { fetchFaultOf, LatticeError } from '../../../core/base/errors/index.ts';
 
 /** Longer than the 30 s for which Grafana waits for a data source. */
 const TIMEOUT_MS = 45_000;

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { certificatesIn, readPem } from '../../../core/files/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { certificatesIn, readPem } from '../../../core/base/files/index.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import {
   DATA_SOURCES,
   dashboardsOf,

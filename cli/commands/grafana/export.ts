@@ -3,10 +3,10 @@ import { chmod, mkdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { generatePassword } from '../../../core/auth/index.ts';
-import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { removeIfThere, writeFileAtomic } from '../../../core/base/files/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import {
   DATA_SOURCES,
   dashboardsOf,

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { oneLine } from '../../../core/command/output.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { oneLine } from '../../../core/base/command/output.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import { DATA_SOURCES, languageOf, storeUrlsOf } from '../../../dashboards/grafana/index.ts';
 import type { Accounts } from './accounts.ts';
 import type { GrafanaApi } from './api.ts';

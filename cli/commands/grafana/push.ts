@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { oneLine } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { oneLine } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { dashboardsOf, FOLDER_TITLE, languageOf, panelFault, setOf } from '../../../dashboards/grafana/index.ts';
 import { withAccounts } from './accounts.ts';
 import { GrafanaApi } from './api.ts';

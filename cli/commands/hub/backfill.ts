@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
 import { HUB } from '../../../core/operations/hub.ts';
 import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -1,4 +1,4 @@
-import { count, oneLine, printResult, table } from '../../../core/command/output.ts';
+import { count, oneLine, printResult, table } from '../../../core/base/command/output.ts';
 import { HUB, type HubDeletion } from '../../../core/operations/hub.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 

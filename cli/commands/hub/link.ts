@@ -1,7 +1,7 @@
 import { text } from 'node:stream/consumers';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { HUB, type HubQuota, QUOTA_DEFAULTS } from '../../../core/operations/hub.ts';
 import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -1,9 +1,9 @@
-import { ago, count, oneLine, printResult, table } from '../../../core/command/output.ts';
-import { codeOf } from '../../../core/errors/index.ts';
+import { ago, count, oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { HUB, type UplinkStatus } from '../../../core/operations/hub.ts';
 import { SITES, type SiteDetail, type SiteDevice, type SiteSummary } from '../../../core/operations/sites.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 const when = (atMs?: number): string => (atMs ? ago(atMs, Math.max(atMs + 1_000, systemClock.wallMs())) : '–');

@@ -1,5 +1,5 @@
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { filterOf, ruleOptions, sourceOf } from '../../../core/inputs/index.ts';
 import { type AddResult, INPUTS } from '../../../core/operations/inputs.ts';
 import { callSite } from '../../clients/gateway-api.ts';

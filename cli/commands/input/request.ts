@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { decodeText } from '../../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { decodeText } from '../../../core/base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { SOURCE_CHARS_MAX } from '../../../core/inputs/config.ts';
 
 export type RuleOptions = { codec?: string; proto?: string; hex?: boolean } & Record<string, unknown>;

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { duration, table } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
-import { loadEndpoints, storeTitle } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { duration, table } from '../../../core/base/command/output.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
 import type { JobsView } from '../../../core/protocol/index.ts';
+import { loadEndpoints, storeTitle } from '../../../core/site/local-mesh/index.ts';
 import { engineAdvice } from '../../clients/external-store.ts';
 import { awaitJob, engineJobs, progressOf, type RunOptions, readJobs } from '../../clients/jobs.ts';
 import { type MeshOptions, printJson } from '../../clients/site.ts';

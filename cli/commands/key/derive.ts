@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { consoleCredentials, previousSiteKeysSchema, storeCredentials } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { loadConfig } from '../../../core/config/index.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { loadConfig } from '../../../core/base/config/index.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 
 export async function deriveCredentials(
   name: string,

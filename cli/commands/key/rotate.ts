@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { EXIT } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { awaitHolders, keyHolders } from '../../clients/key-holders.ts';
 import { type MeshOptions, printJson } from '../../clients/site.ts';
 import { summaryLines } from './status.ts';

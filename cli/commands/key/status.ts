@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { ADMIN, type KeySummary } from '../../../core/operations/admin.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { keyHolders } from '../../clients/key-holders.ts';
 import type { MeshOptions } from '../../clients/site.ts';
 

@@ -1,10 +1,10 @@
 import { isUtf8 } from 'node:buffer';
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { outputField } from '../../../core/command/terminal.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { outputField } from '../../../core/base/command/terminal.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import type { Consistency, KeyRange, KeyValue, Transaction, WatchEvent } from '../../../core/protocol/kv-store.ts';
 import { openSite, printJson, type SiteOptions, shutdownSignal } from '../../clients/site.ts';
 

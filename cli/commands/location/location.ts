@@ -1,6 +1,6 @@
-import { io } from '../../../core/command/io.ts';
-import { count, printResult, table } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count, printResult, table } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { renameSchema, USES } from '../../../core/operations/uses.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, hostname } from 'node:os';
-import { io } from '../../../core/command/io.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { type HeldLock, Lock } from '../../../core/coordination/lock.ts';
 import { Session } from '../../../core/coordination/session.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { DEPS, openSite, type SiteOptions } from '../../clients/site.ts';
 import { startWatchdog } from './watchdog.ts';
 

@@ -1,9 +1,9 @@
 import { rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { printResult, table } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { removeMirrored } from '../../../core/files/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { removeMirrored } from '../../../core/base/files/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import {
   assertContext,
   contextDir,

@@ -2,9 +2,9 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { connect } from 'node:tls';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
-import { trustCa } from '../../../core/tls/index.ts';
+import { trustCa } from '../../../core/net/tls/index.ts';
 
 const TIMEOUT_MS = 10_000;
 

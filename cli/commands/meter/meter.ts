@@ -1,4 +1,4 @@
-import { printResult, table } from '../../../core/command/output.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
 import { retiredText } from '../../../core/history/energy/text.ts';
 import { type Meter, meterId, meterKeyOf, type Role } from '../../../core/history/meters.ts';
 import { METERS } from '../../../core/operations/energy.ts';

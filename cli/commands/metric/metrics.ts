@@ -1,8 +1,7 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { EXIT } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
 import {
   type AddRequest,
   METRIC_SETTINGS,
@@ -11,6 +10,7 @@ import {
   type SetRequest,
 } from '../../../core/operations/metrics.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { settingText } from '../../views/metric-setting.ts';

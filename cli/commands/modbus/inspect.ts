@@ -1,5 +1,5 @@
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { type Bus, Failure } from '../../../core/modbus/bus/index.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { type Bus, Failure } from '../../../core/inputs/modbus/bus/index.ts';
 import {
   ADDRESS_MAX,
   holdsBits,
@@ -12,7 +12,7 @@ import {
   ORDERS,
   TABLES,
   WIDTHS,
-} from '../../../core/modbus/index.ts';
+} from '../../../core/inputs/modbus/index.ts';
 
 /** Every way to read the registers that begin at one address. */
 export interface Inspection extends Location {

@@ -1,5 +1,5 @@
-import { table } from '../../../core/command/output.ts';
-import { ORDERS, TABLES, WIDTHS } from '../../../core/modbus/index.ts';
+import { table } from '../../../core/base/command/output.ts';
+import { ORDERS, TABLES, WIDTHS } from '../../../core/inputs/modbus/index.ts';
 import type { Inspection } from './inspect.ts';
 
 /** A table for each kind of register, with a column for each address. */

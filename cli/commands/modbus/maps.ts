@@ -1,6 +1,6 @@
 import { Document, isMap, isSeq } from 'yaml';
-import { printResult, table } from '../../../core/command/output.ts';
-import { loadMap, type RegisterMap, SHIPPED_MAPS } from '../../../core/modbus/index.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
+import { loadMap, type RegisterMap, SHIPPED_MAPS } from '../../../core/inputs/modbus/index.ts';
 
 export function maps(name: string | undefined, { json }: { json: boolean }): number {
   const list = Object.entries(SHIPPED_MAPS).map(([name, { description = '', registers }]) => ({

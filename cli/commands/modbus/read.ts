@@ -1,9 +1,15 @@
-import { io } from '../../../core/command/io.ts';
-import { table } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { type Bus, openBus } from '../../../core/modbus/bus/index.ts';
-import { loadMap, type ModbusTarget, parseModbusUrl, pointsOf, type RegisterMap } from '../../../core/modbus/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { table } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { type Bus, openBus } from '../../../core/inputs/modbus/bus/index.ts';
+import {
+  loadMap,
+  type ModbusTarget,
+  parseModbusUrl,
+  pointsOf,
+  type RegisterMap,
+} from '../../../core/inputs/modbus/index.ts';
 import { failed, inspect, parseAddress } from './inspect.ts';
 import { inspectionText } from './inspection-text.ts';
 

@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { oneLine, table } from '../../../core/command/output.ts';
-import { printWarning } from '../../../core/data-files/index.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { askNodes } from '../../../core/local-mesh/node-client.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { oneLine, table } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { nodeListSchema, removeResponseSchema, tokenResponseSchema } from '../../../core/operations/node-api.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
+import { askNodes } from '../../../core/site/local-mesh/node-client.ts';
 import { holderWarning, isHeldOnce } from '../../clients/floating-address.ts';
 import { printJson } from '../../clients/site.ts';
 

@@ -1,5 +1,5 @@
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { printWarning } from '../../../core/data-files/index.ts';
+import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { TOKEN_KINDS, unreachableText } from '../../../core/operations/tokens.text.ts';
 import { TOKENS } from '../../../core/operations/tokens.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -1,4 +1,4 @@
-import { printResult, table } from '../../../core/command/output.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
 import { localTime } from '../../../core/history/index.ts';
 import { NOTES } from '../../../core/operations/notes.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';

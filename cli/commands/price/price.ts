@@ -1,4 +1,4 @@
-import { printResult, table } from '../../../core/command/output.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
 import { type Price, priceId, priceText, targetOf } from '../../../core/history/costs/prices.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
 import { callSite } from '../../clients/gateway-api.ts';

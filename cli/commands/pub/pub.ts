@@ -1,7 +1,7 @@
-import { io } from '../../../core/command/io.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { decodeMessage, MESH_ROOT } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { type ConnectionOptions, connectClient } from '../../clients/mqtt.ts';
 
 export interface PubOptions extends ConnectionOptions {

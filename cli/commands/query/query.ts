@@ -1,10 +1,10 @@
-import { ago, duration, printResult, table } from '../../../core/command/output.ts';
+import { ago, duration, printResult, table } from '../../../core/base/command/output.ts';
 import { GATEWAY, type QueryAnswer, type QueryRow } from '../../../core/operations/gateway.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { parseQuery } from '../../../core/protocol/fleet-query/parser.ts';
 import { GROUPS, type Query } from '../../../core/protocol/fleet-query/query.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
-import { isThousandfold } from '../../../core/units/assumed.ts';
+import { isThousandfold } from '../../../core/protocol/units/assumed.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 /** Throws QUERY_INVALID, UNREACHABLE. */

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { printResult, table } from '../../../core/command/output.ts';
-import { escapeField } from '../../../core/command/terminal.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
+import { escapeField } from '../../../core/base/command/terminal.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { plainName, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { selectedAmong } from '../../clients/selection.ts';
 import { printJson } from '../../clients/site.ts';

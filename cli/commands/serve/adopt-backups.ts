@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { configFile } from '../../../core/local-mesh/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
+import { configFile } from '../../../core/site/local-mesh/index.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { POLL_MS, STALL_MS } from './drained.ts';

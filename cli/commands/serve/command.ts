@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
-import { serviceFolder } from '../../../core/files/service-folder.ts';
+import { serviceFolder } from '../../../core/base/files/service-folder.ts';
 import { ROLES, type Role } from '../../../server/roles.ts';
 import { encryptionOption, meshOptions, whole } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';

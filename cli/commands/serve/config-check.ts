@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { printResult } from '../../../core/command/output.ts';
-import { LOOPBACK, loadSettings, settleNetwork } from '../../../core/local-mesh/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { LOOPBACK, loadSettings, settleNetwork } from '../../../core/site/local-mesh/index.ts';
 import { checkSettings } from '../../../server/config-check.ts';
 import { readState } from '../../../server/folder.ts';
 import { firstState } from '../../../server/prepare.ts';

@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { messageOf } from '../../../core/errors/index.ts';
-import { coordinatorIn, siteEngines } from '../../../core/local-mesh/index.ts';
-import { nodeRequest } from '../../../core/local-mesh/node-client.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { HOUR_MS } from '../../../core/base/time/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import { pinnedTo } from '../../../core/net/links/index.ts';
 import type { Invitation, NodeAdmin, NodeList, Removal } from '../../../core/operations/nodes.ts';
 import type { OpenToken, Revocable } from '../../../core/operations/tokens.ts';
-import { HOUR_MS } from '../../../core/time/index.ts';
+import { coordinatorIn, siteEngines } from '../../../core/site/local-mesh/index.ts';
+import { nodeRequest } from '../../../core/site/local-mesh/node-client.ts';
 import type { Admission } from '../../../server/admission.ts';
 import type { Audited } from '../../../server/api.ts';
 import { openTokensSchema } from '../../../server/messages.ts';

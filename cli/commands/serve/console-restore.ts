@@ -3,12 +3,18 @@ import { mkdtemp, open, rm, writeFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join, relative } from 'node:path';
 import { equalSecrets } from '../../../core/auth/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { findKeyNote, keyFor, makePrivateDirectory, readKeyFile, writeKeyNote } from '../../../core/files/index.ts';
-import { guardSpace, loadSettings, settleNetwork } from '../../../core/local-mesh/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import {
+  findKeyNote,
+  keyFor,
+  makePrivateDirectory,
+  readKeyFile,
+  writeKeyNote,
+} from '../../../core/base/files/index.ts';
+import { systemClock as clock, DAY_MS, type Timer } from '../../../core/base/time/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import type { RestoreRequest, Restorer, RestoreState } from '../../../core/operations/recovery.ts';
-import { systemClock as clock, DAY_MS, type Timer } from '../../../core/time/index.ts';
+import { guardSpace, loadSettings, settleNetwork } from '../../../core/site/local-mesh/index.ts';
 import { ownRecord } from '../../../server/folder.ts';
 import type { NodeSetup } from '../../../server/plan.ts';
 import { type NodeChoice, prepareNode } from '../../../server/prepare.ts';

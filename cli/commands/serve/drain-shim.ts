@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { loadConfig } from '../../../core/config/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { loadConfig } from '../../../core/base/config/index.ts';
+import type { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemRandom } from '../../../core/base/random/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import { openUplink } from '../../../core/device/uplink/index.ts';
-import type { LatticeError } from '../../../core/errors/index.ts';
-import { configFile, type ProcessConfig } from '../../../core/local-mesh/index.ts';
-import { systemRandom } from '../../../core/random/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { configFile, type ProcessConfig } from '../../../core/site/local-mesh/index.ts';
 import { type ShimConfig, shimConfigSchema } from '../../../firmware-shim/config.ts';
 import { prepareUplink } from '../../../firmware-shim/prepare-uplink.ts';
 import { POLL_MS, STALL_MS } from './drained.ts';

@@ -1,4 +1,4 @@
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import type { MeshStatus } from '../../offline/status/status.ts';
 
 /** A backlog counts as stalled if it does not shrink for this long. It must exceed the interval between a site's batches to its hub. */

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+import { makePrivateDirectory, writeFileAtomic } from '../../../core/base/files/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
 import { DeadLetterStore } from '../../../gateway/pipeline/dead-letters/index.ts';
 
 const PAGE = 100;

@@ -1,11 +1,11 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { statSync } from 'node:fs';
-import { printResult } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { makePrivateDirectory } from '../../../core/files/index.ts';
-import { loadEndpoints, loginLink, readSecrets } from '../../../core/local-mesh/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { makePrivateDirectory } from '../../../core/base/files/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import { loadEndpoints, loginLink, readSecrets } from '../../../core/site/local-mesh/index.ts';
 import { replacingEmptySite } from '../../offline/restore/replace-site.ts';
 import { hasSystemd, systemctl } from '../../offline/restore/systemctl.ts';
 import { BANNER_FILE } from '../service/unit.ts';

@@ -1,7 +1,7 @@
-import { forgetDevices } from '../../../core/accounts/index.ts';
-import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { pasteableCommand } from '../../../core/base/command/pasteable-command.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { forgetDevices } from '../../../core/site/accounts/index.ts';
 import { allDevices } from '../../clients/device-view.ts';
 import { eventually } from '../../clients/eventually.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -1,7 +1,7 @@
 import { access, constants, glob, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { errnoOf } from '../../../core/errors/index.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { errnoOf } from '../../../core/base/errors/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import type { FoundBackup, RestoreRequest } from '../../../core/operations/recovery.ts';
 import { commandResult, type Run } from '../../../gateway/jobs/backups/index.ts';

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { diskFailureOf } from '../../../core/files/index.ts';
-import { systemClock as clock, delay, MINUTE_MS, repeat } from '../../../core/time/index.ts';
-import { runningTrial } from '../../../core/trial/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { diskFailureOf } from '../../../core/base/files/index.ts';
+import { systemClock as clock, delay, MINUTE_MS, repeat } from '../../../core/base/time/index.ts';
+import { runningTrial } from '../../../core/site/trial/index.ts';
 import { type Audited, startNodeApi } from '../../../server/api.ts';
 import { nodeFile } from '../../../server/folder.ts';
 import { growHeapWhenBusy } from '../../../server/heap-growth.ts';

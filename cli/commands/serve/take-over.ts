@@ -4,8 +4,10 @@
  * knows, until that data has been passed on. This is an ordinary run of `up`, so it is safe to kill at any time.
  */
 import { loginPassword } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { pasteableCommand } from '../../../core/base/command/pasteable-command.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
+import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import {
   brokerUrlsOf,
   certificateRenewer,
@@ -25,9 +27,7 @@ import {
   tlsSettingsOf,
   trustEndpoints,
   withSettings,
-} from '../../../core/local-mesh/index.ts';
-import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+} from '../../../core/site/local-mesh/index.ts';
 import { refuse } from '../../../server/refuse.ts';
 import { meshStatus } from '../../offline/status/status.ts';
 import { freePorts } from '../up/free-ports.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT, errnoOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { keepalivedPaths, UNIT_DIR } from './keepalived.ts';
 import { WRITTEN_BY } from './unit.ts';
 

@@ -11,12 +11,18 @@ import {
   statSync,
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { findKeyNote, readKeyFile, requireKey, serviceFolder, writeFileAtomic } from '../../../core/files/index.ts';
-import { checkSiteName, LOOPBACK, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import {
+  findKeyNote,
+  readKeyFile,
+  requireKey,
+  serviceFolder,
+  writeFileAtomic,
+} from '../../../core/base/files/index.ts';
 import { type Ipv4Address, ipv4Addresses, subnetOf } from '../../../core/net/index.ts';
+import { checkSiteName, LOOPBACK, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { whyCannotHold } from '../../../server/floating-setting.ts';
 import { portsOf } from '../../../server/roster.ts';
 import { onSystemFiles, removeOwn, type ServiceTarget, stopSteps, targetOf } from './files.ts';

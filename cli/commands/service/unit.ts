@@ -1,5 +1,5 @@
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { KEY_CREDENTIAL } from '../../../core/files/index.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { KEY_CREDENTIAL } from '../../../core/base/files/index.ts';
 
 export const WRITTEN_BY = '# Written by `lattice service install`.';
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
-import { io } from '../../../core/command/io.ts';
-import { oneLine } from '../../../core/command/output.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { oneLine } from '../../../core/base/command/output.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { isSame, mergePatch, type ShadowDocument, type ShadowState } from '../../../core/protocol/index.ts';

@@ -1,5 +1,5 @@
-import { count, printResult } from '../../../core/command/output.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { count, printResult } from '../../../core/base/command/output.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { selectedAmong } from '../../clients/selection.ts';

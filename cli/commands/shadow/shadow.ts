@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { oneLine, printResult, table } from '../../../core/command/output.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
 import {
   codeOf,
   EXIT,
@@ -11,10 +11,10 @@ import {
   LatticeError,
   NESTING_MAX,
   otherSiteAdvice,
-} from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+} from '../../../core/base/errors/index.ts';
 import { SHADOWS } from '../../../core/operations/desired-state.ts';
 import { meshTopic, type ShadowDocument, shadowDocumentSchema } from '../../../core/protocol/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { parsedValue } from '../../arguments/value.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';

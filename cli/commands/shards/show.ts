@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { EXIT } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
 import { shardRows, shardsText } from '../../views/shards-table.ts';
 

@@ -1,5 +1,5 @@
-import { io } from '../../../core/command/io.ts';
-import { EXIT } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { printJson, type SiteOptions } from '../../clients/site.ts';

@@ -1,8 +1,8 @@
-import { io } from '../../../core/command/io.ts';
-import { count } from '../../../core/command/output.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count } from '../../../core/base/command/output.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { allDevices } from '../../clients/device-view.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { InvalidArgumentError, Option } from 'commander';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { DAY_MS } from '../../../core/time/units.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { DAY_MS } from '../../../core/base/time/units.ts';
 import type { Scenario } from '../../../device-sim/index.ts';
 import { dataOption, factor, jsonOption, whole } from '../../arguments/common-options.ts';
 import { durationOf } from '../../arguments/duration.ts';
@@ -118,7 +118,7 @@ Examples:
       const { fleetTarget } = await import('./fleet-target.ts');
       const { runSim } = await import('../../../device-sim/index.ts');
       // The demo spawns its simulator before the mesh is ready.
-      await (await import('../../../core/process/index.ts')).awaitStart();
+      await (await import('../../../core/base/process/index.ts')).awaitStart();
       const target = options.dryRun ? { isOwnSite: false } : await fleetTarget(options);
       const scenarioFile = options.demo ? DEMO_SCENARIO : scenario && findScenario(scenario);
       // The demo does not verify that messages were delivered (`check`), since it never shows the result.

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { count } from '../../../core/command/output.ts';
-import { progressOf } from '../../../core/command/progress.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count } from '../../../core/base/command/output.ts';
+import { progressOf } from '../../../core/base/command/progress.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { ImportPiece } from '../../../core/imports/bodies.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { HistoryBatch } from '../../../device-sim/index.ts';

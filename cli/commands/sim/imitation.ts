@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
-import { printWarning } from '../../../core/data-files/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { explainMessage } from '../../../core/inputs/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { deviceIds, type ImitatedMessage, type Scenario } from '../../../device-sim/index.ts';
 import { addedRules } from '../../clients/inputs.ts';
 import { siteDecoding } from '../../offline/data-folder/decoding.ts';

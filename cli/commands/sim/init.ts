@@ -1,9 +1,9 @@
 import { constants, copyFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { printResult } from '../../../core/command/output.ts';
-import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { errnoOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { pasteableCommand } from '../../../core/base/command/pasteable-command.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { errnoOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 
 const EXAMPLE = new URL('../../../library/examples/', import.meta.url);
 

@@ -1,5 +1,5 @@
-import { printWarning } from '../../../core/data-files/report.ts';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { printWarning } from '../../../core/inputs/data-files/report.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { type ImitatedMessage, type RunSimOptions, runSim, type Scenario } from '../../../device-sim/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { pasteableCommand } from '../../../core/base/command/pasteable-command.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
 import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { allDevices } from '../../clients/device-view.ts';

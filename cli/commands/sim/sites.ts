@@ -1,12 +1,12 @@
-import { io } from '../../../core/command/io.ts';
-import { count, printResult } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count, printResult } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { systemClock as clock, HOUR_MS } from '../../../core/base/time/index.ts';
 import { HubClient } from '../../../core/hub/client.ts';
 import { type Credential, credentialOf, parseToken } from '../../../core/hub/token.ts';
 import { HUB } from '../../../core/operations/hub.ts';
 import { SITES } from '../../../core/operations/sites.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { systemClock as clock, HOUR_MS } from '../../../core/time/index.ts';
 import { NOTHING_SENT } from '../../../device-sim/run/problems.ts';
 import { runSites } from '../../../device-sim/sites/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';

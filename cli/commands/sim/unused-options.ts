@@ -1,4 +1,4 @@
-import { printWarning } from '../../../core/data-files/report.ts';
+import { printWarning } from '../../../core/inputs/data-files/report.ts';
 import type { RunSimOptions } from '../../../device-sim/index.ts';
 import { isCsvFile } from '../../../device-sim/replay/csv-scenario.ts';
 import { endS, type Scenario } from '../../../device-sim/scenario.ts';

@@ -1,12 +1,12 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { bytes, printResult, table } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { bytes, printResult, table } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { DAY_MS, parseDuration } from '../../../core/base/time/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import * as text from '../../../core/operations/settings.text.ts';
 import { type ChecklistStep, type NodeUsage, SETTINGS, type SettingsView } from '../../../core/operations/settings.ts';
-import { DAY_MS, parseDuration } from '../../../core/time/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { confirm, type EditOptions } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import { scopeText } from '../../../core/auth/index.ts';
-import { printResult, table } from '../../../core/command/output.ts';
-import { readPassword } from '../../../core/command/prompter.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
+import { readPassword } from '../../../core/base/command/prompter.ts';
 import { groupsText, newestFirst } from '../../../core/operations/sso.text.ts';
 import { SSO, type SsoLogin, type SsoView } from '../../../core/operations/sso.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { confirmRemoval } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { type ScopeOptions, scopeOf } from '../user/scope.ts';

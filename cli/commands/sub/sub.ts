@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import type { MqttClient } from 'mqtt';
-import { io } from '../../../core/command/io.ts';
-import { escapeField } from '../../../core/command/terminal.ts';
-import { codeOf, EXIT } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { escapeField } from '../../../core/base/command/terminal.ts';
+import { codeOf, EXIT } from '../../../core/base/errors/index.ts';
 import { isStreamTopic, isVia, meshFilter, streamTopic } from '../../../core/protocol/index.ts';
 import { type ConnectionOptions, connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
 import { printJson } from '../../clients/site.ts';

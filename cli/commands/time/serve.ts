@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import { pino } from 'pino';
-import { logNote, timeServerSchema, UdpTime } from '../../../core/clock-sync/mesh-clock/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { hostService } from '../../../core/base/process/index.ts';
+import { logNote, timeServerSchema, UdpTime } from '../../../core/device/clock-sync/mesh-clock/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
-import { hostService } from '../../../core/process/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { NtpServer } from '../../../gateway/clock-sync/ntp/index.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { DEPS } from '../../clients/site.ts';

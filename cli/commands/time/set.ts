@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
-import { io } from '../../../core/command/io.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { masterOf, type TimeTarget, timeTargetSchema } from '../../../core/protocol/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { sampleClocks } from '../../clients/mesh-clocks.ts';
 import { DEPS, printJson } from '../../clients/site.ts';

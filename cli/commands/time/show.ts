@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { clearScreen } from '../../../core/command/terminal.ts';
-import { EXIT } from '../../../core/errors/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { clearScreen } from '../../../core/base/command/terminal.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
+import { type Clock, delay, systemClock } from '../../../core/base/time/index.ts';
 import { clockFaults, clockRows, masterOf } from '../../../core/protocol/index.ts';
-import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { type ClockSample, contradictions, meshNow, sampleClocks } from '../../clients/mesh-clocks.ts';
 import { timeText } from '../../views/time-table.ts';
 

@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { clearScreen } from '../../../core/command/terminal.ts';
-import { EXIT } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { clearScreen } from '../../../core/base/command/terminal.ts';
+import { EXIT } from '../../../core/base/errors/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { meshStatus, statusText } from '../../offline/status/status.ts';
 
 export interface TopOptions {

@@ -1,5 +1,5 @@
-import { ago, duration, oneLine, table } from '../../../core/command/output.ts';
-import { escapeField } from '../../../core/command/terminal.ts';
+import { ago, duration, oneLine, table } from '../../../core/base/command/output.ts';
+import { escapeField } from '../../../core/base/command/terminal.ts';
 import type { Rejection, TracedMessage, TraceHop, TraceView } from '../../../core/protocol/index.ts';
 import { pollingLines } from '../../views/polling.ts';
 

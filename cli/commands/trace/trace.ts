@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { deviceId, type TracedMessage, type TraceView } from '../../../core/protocol/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import { printJson, shutdownSignal } from '../../clients/site.ts';
 import { Selection } from './selection.ts';

@@ -1,7 +1,7 @@
-import { pasteableCommand, pasteableProgram } from '../../../core/command/pasteable-command.ts';
-import { deviceBrokerUrls, type Endpoints, LOOPBACK, storeTitle } from '../../../core/local-mesh/index.ts';
+import { pasteableCommand, pasteableProgram } from '../../../core/base/command/pasteable-command.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { isLoopback, remoteTlsUrl, withHost } from '../../../core/net/index.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
+import { deviceBrokerUrls, type Endpoints, LOOPBACK, storeTitle } from '../../../core/site/local-mesh/index.ts';
 import { consoleAddress, isOutputLogged, serverFingerprint } from './banner.ts';
 
 /** A terminal of 80 by 24, less one row for the live counts. */

@@ -1,14 +1,14 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { codeOf } from '../../../core/errors/index.ts';
-import { removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
-import { DEMO_HISTORY_MARK, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { removeIfThere, writeFileAtomic } from '../../../core/base/files/index.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { automationRequestSchema } from '../../../core/protocol/automations/automations.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
+import { DEMO_HISTORY_MARK, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import {
   DEMO_DEVICES,
   type DemoDevice,

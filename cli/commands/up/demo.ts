@@ -1,7 +1,7 @@
 import type { MqttClient } from 'mqtt';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { delay, systemClock, waitAtMost } from '../../../core/base/time/index.ts';
 import { meshTopic, SIMULATOR } from '../../../core/protocol/index.ts';
-import { delay, systemClock, waitAtMost } from '../../../core/time/index.ts';
 import { type DemoDevice, DemoFarm, type FarmDevice, startFarmDevice } from '../../../device-sim/demo/index.ts';
 import type { Send } from '../../../device-sim/firmware/index.ts';
 import { connectClient, connectionLost } from '../../clients/mqtt.ts';

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { isPortFree, LOOPBACK } from '../../../core/local-mesh/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { isPortFree, LOOPBACK } from '../../../core/site/local-mesh/index.ts';
 import { eventually } from '../../clients/eventually.ts';
 
 /** Ports are chosen below the OS's ephemeral range, so that no outgoing connection takes a server's port while that server restarts. */

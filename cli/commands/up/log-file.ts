@@ -1,5 +1,5 @@
 import { createWriteStream, renameSync, statSync, type WriteStream } from 'node:fs';
-import { type Clock, systemClock } from '../../../core/time/index.ts';
+import { type Clock, systemClock } from '../../../core/base/time/index.ts';
 
 const BYTES_MAX = 10 * 1024 * 1024;
 /** How often to retry after a write error, such as a full disk. */

@@ -1,5 +1,7 @@
-import { messageOf } from '../../../core/errors/index.ts';
-import { makePrivateDirectory } from '../../../core/files/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { makePrivateDirectory } from '../../../core/base/files/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import { isLoopback } from '../../../core/net/index.ts';
 import {
   certificateRenewer,
   checkPorts,
@@ -32,9 +34,7 @@ import {
   tlsSettingsOf,
   trustEndpoints,
   withSettings,
-} from '../../../core/local-mesh/index.ts';
-import { isLoopback } from '../../../core/net/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+} from '../../../core/site/local-mesh/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { meshShards } from '../../clients/mesh-shards.ts';
 import { probePaths, warningOf } from '../../offline/doctor/trace.ts';

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { isRefusedData } from '../../../core/files/index.ts';
-import { AWAIT_START_VARIABLE, type ChildMessage } from '../../../core/process/host.ts';
-import { type CallHandler, type ParentCall, replyTo } from '../../../core/process/parent-calls.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { isRefusedData } from '../../../core/base/files/index.ts';
+import { AWAIT_START_VARIABLE, type ChildMessage } from '../../../core/base/process/host.ts';
+import { type CallHandler, type ParentCall, replyTo } from '../../../core/base/process/parent-calls.ts';
 import { LogFile } from './log-file.ts';
 
 export interface SupervisedOptions {

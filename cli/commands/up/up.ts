@@ -1,11 +1,14 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { count, printResult } from '../../../core/command/output.ts';
-import { pasteableCommand, pasteableText } from '../../../core/command/pasteable-command.ts';
-import { replaceLine } from '../../../core/command/terminal.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count, printResult } from '../../../core/base/command/output.ts';
+import { pasteableCommand, pasteableText } from '../../../core/base/command/pasteable-command.ts';
+import { replaceLine } from '../../../core/base/command/terminal.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { repeat, systemClock } from '../../../core/base/time/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { DEVICES } from '../../../core/operations/devices.ts';
+import { meshDelivery } from '../../../core/protocol/index.ts';
 import {
   loadSettings,
   type MeshChoice,
@@ -15,11 +18,8 @@ import {
   settleNetwork,
   siteEngines,
   type WantedCounts,
-} from '../../../core/local-mesh/index.ts';
-import { DEVICES } from '../../../core/operations/devices.ts';
-import { meshDelivery } from '../../../core/protocol/index.ts';
-import { repeat, systemClock } from '../../../core/time/index.ts';
-import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
+} from '../../../core/site/local-mesh/index.ts';
+import { isTrialFolder, trialRefusal } from '../../../core/site/trial/index.ts';
 import type { FaultName } from '../../../dashboards/console/model/faults.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
 import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';

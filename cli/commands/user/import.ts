@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { stringify } from 'yaml';
 import { type Grants, NO_GRANTS, validGrants } from '../../../core/auth/index.ts';
-import { decodeText } from '../../../core/bytes/index.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { decodeText } from '../../../core/base/bytes/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { MeshOptions } from '../../clients/site.ts';

@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { printResult } from '../../../core/command/output.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { linkBase } from '../../../core/net/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import { USERS } from '../../../core/operations/users.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import type { MeshOptions } from '../../clients/site.ts';
 import { accessText, type ScopeOptions, scopeOf, warnOfLocations } from './scope.ts';
 

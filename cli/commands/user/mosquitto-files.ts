@@ -5,7 +5,7 @@ import {
   mergeGrants,
   parseMosquittoHash,
 } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { filterCovers } from '../../../core/protocol/index.ts';
 
 /* The `password_file` and `acl_file` formats of mosquitto.conf(5). Errors never quote a line, which may hold a password. */

@@ -1,4 +1,4 @@
-import { printResult } from '../../../core/command/output.ts';
+import { printResult } from '../../../core/base/command/output.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 

@@ -1,11 +1,11 @@
 import { type Scope, scopeSchema, scopeText } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { SITES } from '../../../core/operations/sites.ts';
 import { TOTALS } from '../../../core/operations/totals.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 
 export interface ScopeOptions {
   location?: string[] | undefined;

@@ -1,5 +1,4 @@
 import { resolve } from 'node:path';
-import { assertName } from '../../../core/accounts/index.ts';
 import {
   type Grants,
   hashPassword,
@@ -8,11 +7,14 @@ import {
   validGrants,
   validPassword,
 } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { printResult, table } from '../../../core/command/output.ts';
-import { readPassword } from '../../../core/command/prompter.ts';
-import { printWarning } from '../../../core/data-files/index.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult, table } from '../../../core/base/command/output.ts';
+import { readPassword } from '../../../core/base/command/prompter.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { printWarning } from '../../../core/inputs/data-files/index.ts';
+import { hostOf, isLoopback, tlsUrl } from '../../../core/net/index.ts';
+import { type ListedUser, USERS } from '../../../core/operations/users.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
 import {
   apiUrls,
   brokerAddresses,
@@ -21,9 +23,7 @@ import {
   loadEndpoints,
   saveEndpoints,
   webSocketUrls,
-} from '../../../core/local-mesh/index.ts';
-import { hostOf, isLoopback, tlsUrl } from '../../../core/net/index.ts';
-import { type ListedUser, USERS } from '../../../core/operations/users.ts';
+} from '../../../core/site/local-mesh/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { confirmRemoval } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';

@@ -3,13 +3,14 @@
 import { join, resolve } from 'node:path';
 import type { MqttClient } from 'mqtt';
 import { z } from 'zod';
-import type { AccountEditor, AccountSelection } from '../../../core/accounts/index.ts';
-import { applyAccountMessage, cachesOfMesh } from '../../../core/accounts/index.ts';
 import { AccountDirectory, accountSchema, type ConfiguredAccount } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { loadConfig } from '../../../core/config/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { checkVersion, gatewayRequest } from '../../../core/gateway-client/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { loadConfig } from '../../../core/base/config/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { checkVersion, gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import type { AccountEditor, AccountSelection } from '../../../core/site/accounts/index.ts';
+import { applyAccountMessage, cachesOfMesh } from '../../../core/site/accounts/index.ts';
 import {
   accountsOf,
   type Endpoints,
@@ -17,8 +18,7 @@ import {
   type MeshSecrets,
   readSecrets,
   readSettings,
-} from '../../../core/local-mesh/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+} from '../../../core/site/local-mesh/index.ts';
 import { adminAccount } from '../../../gateway/admin/accounts.ts';
 import { BrokerAccounts } from '../../../gateway/admin/devices.ts';
 import { connectionLost, connectToBroker } from '../../clients/mqtt.ts';

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { codeOf } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { responds, UNAVAILABLE } from '../../clients/site.ts';
 
 export const hasSiteKey = (data: string): boolean => existsSync(join(data, 'secrets.json'));

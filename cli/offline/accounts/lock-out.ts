@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { type DeviceAccess, meshFilter, meshTopic } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { ownName } from '../../clients/device-names.ts';
 import { connectClient, connectionLost, subscribe } from '../../clients/mqtt.ts';
 import { auditedOrDeferred } from '../audit-log.ts';

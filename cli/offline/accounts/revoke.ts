@@ -1,13 +1,13 @@
 /* What `orOffline` runs on a node while its gateway is down: the changes that take access away, or give it back to `operator`. */
 import { resolve } from 'node:path';
-import { type AccountEditor, removeDevice } from '../../../core/accounts/index.ts';
 import { generatePassword, hashPassword, validPassword } from '../../../core/auth/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
+import { type AccountEditor, removeDevice } from '../../../core/site/accounts/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import {
   accessOf,
   lockOutDevices,

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { loadConfig, parseConfig } from '../../../core/config/index.ts';
+import { loadConfig, parseConfig } from '../../../core/base/config/index.ts';
 import { createInputs, type InputRule, type InputsConfig, withRules } from '../../../core/inputs/index.ts';
 import { hasDigest, rejecting } from '../../../core/inputs/sources.ts';
-import { loadEndpoints, readSettings, readSiteName } from '../../../core/local-mesh/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import type { DecodeOptions } from '../../../core/protocol/index.ts';
+import { loadEndpoints, readSettings, readSiteName } from '../../../core/site/local-mesh/index.ts';
 import { gatewayConfigSchema } from '../../../gateway/config.ts';
 import { decodeOptionsOf } from '../../../gateway/wiring/device-notes.ts';
 import { isContext } from '../../clients/contexts.ts';

@@ -1,10 +1,10 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { useEncryption } from '../../../core/encryption/index.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/files/index.ts';
-import { repairMeshFiles, versionsOf } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { useEncryption } from '../../../core/base/encryption/index.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { checkJsonVersion, lockDirectory, makePrivateDirectory } from '../../../core/base/files/index.ts';
+import { repairMeshFiles, versionsOf } from '../../../core/site/local-mesh/index.ts';
 import { correctSiteKey, migrateMeshFolder } from '../../../migrations/mesh-folder.ts';
 import { settleStagedSite } from './staged-site.ts';
 

@@ -8,7 +8,7 @@
 import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncDirectory } from '../../../core/files/index.ts';
+import { syncDirectory } from '../../../core/base/files/index.ts';
 import { belongsToSite } from '../../../server/backup/restore/data-folder.ts';
 
 export const STAGING_FOLDER = 'restore.console';

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { callGateways, findAtGateways } from '../../../core/gateway-client/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
+import { callGateways, findAtGateways } from '../../../core/clients/gateway/index.ts';
+import { outputOf, type Series } from '../../../core/clients/store/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
@@ -15,8 +15,8 @@ import {
   shardOf,
   shardPreference,
 } from '../../../core/protocol/index.ts';
-import { outputOf, type Series } from '../../../core/store-client/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import type { MeshShards } from '../../clients/mesh-shards.ts';
 import { connectToBroker } from '../../clients/mqtt.ts';

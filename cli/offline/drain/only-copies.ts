@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { count } from '../../../core/command/output.ts';
-import { printWarning } from '../../../core/data-files/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { readStoreDamage } from '../../../core/store-client/index.ts';
-import { systemClock as clock, HOUR_MS, MINUTE_MS } from '../../../core/time/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count } from '../../../core/base/command/output.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { systemClock as clock, HOUR_MS, MINUTE_MS } from '../../../core/base/time/index.ts';
+import { readStoreDamage } from '../../../core/clients/store/index.ts';
+import { printWarning } from '../../../core/inputs/data-files/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { repair, repairPairs, type StorePair, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { STORE_COPIES } from '../../../server/plan.ts';
 import { awaitJob } from '../../clients/jobs.ts';

@@ -1,8 +1,8 @@
-import type { AccountEditor } from '../../../core/accounts/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
+import type { AccountEditor } from '../../../core/site/accounts/index.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import { keyHolders } from '../../clients/key-holders.ts';
 
 /** Access that `key reset` cannot take away. `names` is empty if the site has no list of them. */

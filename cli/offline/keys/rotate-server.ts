@@ -1,9 +1,9 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { updateKeys } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
 import { keyPinOf } from '../../../core/net/links/index.ts';
-import { generateKeys, generateRsaKey } from '../../../core/tls/index.ts';
+import { generateKeys, generateRsaKey } from '../../../core/net/tls/index.ts';
+import { updateKeys } from '../../../core/site/local-mesh/index.ts';
 import { confirm } from '../../clients/edits.ts';
 import { auditedOrDeferred } from '../audit-log.ts';
 

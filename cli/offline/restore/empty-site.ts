@@ -1,12 +1,12 @@
 import { decodeRecord } from '../../../broker/persistence/state/index.ts';
 import { accountKeyOf, accountTopic, decodeAccount } from '../../../core/auth/index.ts';
-import { splitLines } from '../../../core/bytes/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { openAtGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, loadEndpoints, readSecrets } from '../../../core/local-mesh/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { splitLines } from '../../../core/base/bytes/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { openAtGateways } from '../../../core/clients/gateway/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
 import { MEASUREMENTS, meshDelivery } from '../../../core/protocol/index.ts';
+import { type Endpoints, loadEndpoints, readSecrets } from '../../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 

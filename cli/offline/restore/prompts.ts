@@ -1,8 +1,8 @@
 import { text } from 'node:stream/consumers';
-import { io } from '../../../core/command/io.ts';
-import { TerminalPrompter } from '../../../core/command/prompter.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { EncryptionKey } from '../../../core/files/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { TerminalPrompter } from '../../../core/base/command/prompter.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { EncryptionKey } from '../../../core/base/files/index.ts';
 import { parseAddress } from '../../../core/operations/backup-remote.ts';
 import { checkedHostKeys, HOST_KEY_MARK, openRemote, readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
 import type { Target } from '../../../server/backup/snapshots/target.ts';

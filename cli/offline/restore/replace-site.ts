@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { findKeyNote } from '../../../core/files/folder-key.ts';
-import { serviceFolder } from '../../../core/files/service-folder.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { findKeyNote } from '../../../core/base/files/folder-key.ts';
+import { serviceFolder } from '../../../core/base/files/service-folder.ts';
 import { setAside } from './set-aside.ts';
 import { hasSystemd, systemctl } from './systemctl.ts';
 

@@ -1,18 +1,24 @@
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { bytes, count, oneLine, printResult, table } from '../../../core/command/output.ts';
-import { shellQuote } from '../../../core/command/pasteable-command.ts';
-import { progressOf } from '../../../core/command/progress.ts';
-import { readPassword } from '../../../core/command/prompter.ts';
-import { replaceLine } from '../../../core/command/terminal.ts';
-import { useEncryption } from '../../../core/encryption/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type EncryptionKey, findKeyNote, keyToRead, readKeyFile, serviceFolder } from '../../../core/files/index.ts';
-import { guardSpace, readCounts } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { bytes, count, oneLine, printResult, table } from '../../../core/base/command/output.ts';
+import { shellQuote } from '../../../core/base/command/pasteable-command.ts';
+import { progressOf } from '../../../core/base/command/progress.ts';
+import { readPassword } from '../../../core/base/command/prompter.ts';
+import { replaceLine } from '../../../core/base/command/terminal.ts';
+import { useEncryption } from '../../../core/base/encryption/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import {
+  type EncryptionKey,
+  findKeyNote,
+  keyToRead,
+  readKeyFile,
+  serviceFolder,
+} from '../../../core/base/files/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import type { RestoredLogins } from '../../../core/operations/recovery.ts';
-import { isTrialFolder, TRIAL_NOTICE, trialRefusal } from '../../../core/trial/index.ts';
+import { guardSpace, readCounts } from '../../../core/site/local-mesh/index.ts';
+import { isTrialFolder, TRIAL_NOTICE, trialRefusal } from '../../../core/site/trial/index.ts';
 import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import {
   AUTOMATIC_FOLDER,

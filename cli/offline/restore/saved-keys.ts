@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { type EncryptionKey, makePrivateDirectory, writeFileAtomic } from '../../../core/files/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { type EncryptionKey, makePrivateDirectory, writeFileAtomic } from '../../../core/base/files/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import { readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
 import { atAnyGateway } from '../../../server/backup/site-records.ts';
 import { configDir } from '../../clients/contexts.ts';

@@ -1,6 +1,6 @@
 import { mkdtemp, readdir, rename, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { lockDirectory, syncDirectory } from '../../../core/files/index.ts';
+import { lockDirectory, syncDirectory } from '../../../core/base/files/index.ts';
 import { belongsToSite } from '../../../server/backup/restore/data-folder.ts';
 
 /**

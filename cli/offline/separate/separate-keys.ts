@@ -5,7 +5,7 @@ import {
   type SiteKeyRing,
   siteRootKey,
 } from '../../../core/auth/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
 import { CLUSTER_KEYS } from '../../../gateway/admin/index.ts';
 import {
   auditedTransaction,

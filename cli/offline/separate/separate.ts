@@ -1,12 +1,13 @@
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { printResult } from '../../../core/command/output.ts';
-import { pasteableCommand } from '../../../core/command/pasteable-command.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { serviceFolder, syncDirectory, writeFileAtomic } from '../../../core/files/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { printResult } from '../../../core/base/command/output.ts';
+import { pasteableCommand } from '../../../core/base/command/pasteable-command.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { serviceFolder, syncDirectory, writeFileAtomic } from '../../../core/base/files/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import {
   coordinatorIn,
   LOOPBACK,
@@ -15,9 +16,8 @@ import {
   readCounts,
   settleNetwork,
   siteEngines,
-} from '../../../core/local-mesh/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { isTrialFolder, trialRefusal } from '../../../core/trial/index.ts';
+} from '../../../core/site/local-mesh/index.ts';
+import { isTrialFolder, trialRefusal } from '../../../core/site/trial/index.ts';
 import { type OfflineKv, openOfflineKv } from '../../../gateway/cluster/bootstrap/index.ts';
 import { RESTORE_POLICIES } from '../../../gateway/features/restore.ts';
 import { SETTING_KEYS } from '../../../gateway/settings/index.ts';

@@ -1,20 +1,19 @@
 import { resolve } from 'node:path';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { io } from '../../../core/command/io.ts';
-import { count, table } from '../../../core/command/output.ts';
-import { pasteableText } from '../../../core/command/pasteable-command.ts';
-import { codeOf, diskStateOf, EXIT, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { diskFailureOf } from '../../../core/files/index.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count, table } from '../../../core/base/command/output.ts';
+import { pasteableText } from '../../../core/base/command/pasteable-command.ts';
+import { codeOf, diskStateOf, EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { diskFailureOf } from '../../../core/base/files/index.ts';
+import { type Clock, delay, systemClock } from '../../../core/base/time/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import {
-  acknowledgedStoreGap,
-  type Endpoints,
-  loadEndpoints,
-  reportStoreGap,
-  type StoreEndpoint,
-  storeTitle,
-} from '../../../core/local-mesh/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+  COUNT_DELETED,
+  countReadings,
+  outputOf,
+  quoteIdentifier,
+  type Series,
+} from '../../../core/clients/store/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import { ENROLMENT } from '../../../core/operations/enrolment.ts';
 import {
@@ -33,14 +32,15 @@ import {
 import { suspectsOf } from '../../../core/protocol/status/delivery.ts';
 import { storeShortfall, verdictOf } from '../../../core/protocol/verdict.ts';
 import {
-  COUNT_DELETED,
-  countReadings,
-  outputOf,
-  quoteIdentifier,
-  type Series,
-} from '../../../core/store-client/index.ts';
-import { type Clock, delay, systemClock } from '../../../core/time/index.ts';
-import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
+  acknowledgedStoreGap,
+  type Endpoints,
+  loadEndpoints,
+  reportStoreGap,
+  type StoreEndpoint,
+  storeTitle,
+} from '../../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
+import { TRIAL_NOTICE } from '../../../core/site/trial/index.ts';
 import { floatingFault } from '../../clients/floating-address.ts';
 import { gatewayStatus } from '../../clients/gateway-api.ts';
 import { inputsIfKnown } from '../../clients/inputs.ts';

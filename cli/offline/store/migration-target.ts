@@ -1,5 +1,4 @@
-import { msOf } from '../../../core/history/index.ts';
-import { MEASUREMENTS, type Point, ROLLUP_LEVELS, TIME_QUALITIES } from '../../../core/protocol/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
 import {
   createReader,
   hasPolicies,
@@ -7,8 +6,9 @@ import {
   outputOf,
   rollupMeasurement,
   type StoreConfig,
-} from '../../../core/store-client/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+} from '../../../core/clients/store/index.ts';
+import { msOf } from '../../../core/history/index.ts';
+import { MEASUREMENTS, type Point, ROLLUP_LEVELS, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import { recomputeRollups } from '../../../gateway/jobs/rollups/index.ts';
 import {
   createStore,

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
-import { loadConfig } from '../../../core/config/index.ts';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { outputOf, type StoreTask } from '../../../core/store-client/index.ts';
-import { StoreRemote } from '../../../core/store-client/remote.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { loadConfig } from '../../../core/base/config/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { outputOf, type StoreTask } from '../../../core/clients/store/index.ts';
+import { StoreRemote } from '../../../core/clients/store/remote.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
 import { isContext } from '../../clients/contexts.ts';
 import { externalStoreError, externalTarget } from '../../clients/external-store.ts';

@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
-import { io } from '../../../core/command/io.ts';
-import { count } from '../../../core/command/output.ts';
-import { replaceLine } from '../../../core/command/terminal.ts';
-import { printWarning } from '../../../core/data-files/index.ts';
-import { EXIT, LatticeError } from '../../../core/errors/index.ts';
-import { loadEndpoints, loadSettings } from '../../../core/local-mesh/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { count } from '../../../core/base/command/output.ts';
+import { replaceLine } from '../../../core/base/command/terminal.ts';
+import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
+import { DAY_MS, HOUR_MS, systemClock } from '../../../core/base/time/index.ts';
+import { driverAt, outputOf } from '../../../core/clients/store/index.ts';
+import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
-import { driverAt, outputOf } from '../../../core/store-client/index.ts';
-import { DAY_MS, HOUR_MS, systemClock } from '../../../core/time/index.ts';
+import { loadEndpoints, loadSettings } from '../../../core/site/local-mesh/index.ts';
 import {
   createStore,
   type RepairCounts,

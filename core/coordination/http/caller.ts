@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { LatticeError } from '../../errors/index.ts';
-import { type Call, type Operation, type Output, send } from '../../gateway-client/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import type { Random } from '../../base/random/index.ts';
+import { backoffMs, type Clock, delay } from '../../base/time/index.ts';
+import { type Call, type Operation, type Output, send } from '../../clients/gateway/index.ts';
 import { COORDINATION_PATH, REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from '../../operations/coordination.ts';
-import type { Random } from '../../random/index.ts';
-import { backoffMs, type Clock, delay } from '../../time/index.ts';
 import { type RequestTimes, RequestWindow } from '../request-window.ts';
 import type { CallOptions } from '../types.ts';
 import { answerFault, type Fault, transportFault } from './faults.ts';

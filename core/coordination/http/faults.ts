@@ -1,5 +1,5 @@
-import { fetchFaultOf, LatticeError } from '../../errors/index.ts';
-import { errorOf, neverSent } from '../../gateway-client/index.ts';
+import { fetchFaultOf, LatticeError } from '../../base/errors/index.ts';
+import { errorOf, neverSent } from '../../clients/gateway/index.ts';
 
 /**
  * A failed attempt. `undone`: nothing changed, so try another gateway. `unknown`: it may have been applied. `refused`: no retry

@@ -1,8 +1,8 @@
-import { LatticeError } from '../../errors/index.ts';
-import { errorOf } from '../../gateway-client/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { backoffMs, delay } from '../../base/time/index.ts';
+import { errorOf } from '../../clients/gateway/index.ts';
 import { COORDINATION, HEARTBEAT_MS, type WatchLine } from '../../operations/coordination.ts';
 import type { KeyRange, WatchBatch } from '../../protocol/kv-store.ts';
-import { backoffMs, delay } from '../../time/index.ts';
 import { type GatewaysCaller, RETRY_BACKOFF } from './caller.ts';
 
 /** Fail over when a gateway has been silent this long. */

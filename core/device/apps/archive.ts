@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
 import { z } from 'zod';
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
 
 /** The limit of a program's unpacked size. */
 export const APP_BYTES_MAX = 256 * 1024 * 1024;

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import module from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../base/errors/index.ts';
 import { type DeviceDefinition, defineDevice, placeOf } from '../definition/index.ts';
 import { STRIPPED_MARK, typeStripper } from './strip-types.ts';
 

@@ -1,7 +1,7 @@
 import { hkdfSync } from 'node:crypto';
 import { z } from 'zod';
 import { isSignedBy, type SigningKey, signingKeyOfSeed } from '../../auth/index.ts';
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
 import { isMeshName } from '../../protocol/index.ts';
 import { treeRoot } from './tree.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import { DAY_MS } from '../../base/time/index.ts';
 import type { Values } from '../../protocol/index.ts';
-import { DAY_MS } from '../../time/index.ts';
 import { logsMethod, type RecentLines } from './logs-method.ts';
 import { type Method, method } from './method.ts';
 import type { Timing } from './switch.ts';

@@ -1,5 +1,5 @@
+import type { Clock } from '../../base/time/index.ts';
 import { type DeviceCommand, meshTopic, parseMeshTopic } from '../../protocol/index.ts';
-import type { Clock } from '../../time/index.ts';
 import { CALLER_HEARS, DeviceCaller } from './caller.ts';
 
 export interface CallConnection {

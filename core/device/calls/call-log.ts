@@ -1,6 +1,6 @@
+import type { Clock } from '../../base/time/index.ts';
+import { openLog, type SegmentedLog } from '../../base/wal/index.ts';
 import { type DeviceReply, deviceReplySchema } from '../../protocol/index.ts';
-import type { Clock } from '../../time/index.ts';
-import { openLog, type SegmentedLog } from '../../wal/index.ts';
 import type { CallRecords } from './records.ts';
 
 /** Enough for thousands of replies; the oldest are dropped. */

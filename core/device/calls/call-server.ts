@@ -1,7 +1,7 @@
-import { tryParseJson } from '../../bytes/index.ts';
-import { assertNesting, codeOf, LatticeError, messageOf } from '../../errors/index.ts';
+import { tryParseJson } from '../../base/bytes/index.ts';
+import { assertNesting, codeOf, LatticeError, messageOf } from '../../base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../base/time/index.ts';
 import { type DeviceCommand, type DeviceReply, deviceCommandSchema } from '../../protocol/index.ts';
-import { type Clock, waitAtMost } from '../../time/index.ts';
 import type { Method } from './method.ts';
 import type { CallRecords } from './records.ts';
 

@@ -1,7 +1,7 @@
-import { tryParseJson } from '../../bytes/index.ts';
-import { assertNesting, ERROR_CODES, type ErrorCode, LatticeError } from '../../errors/index.ts';
+import { tryParseJson } from '../../base/bytes/index.ts';
+import { assertNesting, ERROR_CODES, type ErrorCode, LatticeError } from '../../base/errors/index.ts';
+import { type Clock, delay, repeat } from '../../base/time/index.ts';
 import { type DeviceCommand, type DeviceReply, deviceReplySchema, type TopicKind } from '../../protocol/index.ts';
-import { type Clock, delay, repeat } from '../../time/index.ts';
 
 /** The device topics that a caller must subscribe to, including retained messages. */
 export const CALLER_HEARS: readonly TopicKind[] = ['availability', 'reply'];

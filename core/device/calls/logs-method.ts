@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { seal } from '../../encryption/index.ts';
+import { seal } from '../../base/encryption/index.ts';
 import { type Method, method } from './method.ts';
 
 export const LOG_LINES = { max: 200, usual: 50 } as const;

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import type { DeviceCommand } from '../../protocol/index.ts';
 
 /** A remotely callable device method. */

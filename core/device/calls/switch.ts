@@ -1,6 +1,6 @@
-import { LatticeError } from '../../errors/index.ts';
-import { type Serial, serial } from '../../structures/index.ts';
-import { type Clock, waitAtMost } from '../../time/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { type Serial, serial } from '../../base/structures/index.ts';
+import { type Clock, waitAtMost } from '../../base/time/index.ts';
 
 /** How long a command holds up the next one, so that one that hangs cannot keep a switch on. */
 const WAIT_MS = 2_000;

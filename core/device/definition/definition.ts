@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { converterOf, DECLARED_METRICS_MAX, isMetricName, isNumericMetric, metricOf } from '../../protocol/index.ts';
 import { defaultsSchema } from './settings.ts';
 import type { DeviceDefinition, MetricDefinitions } from './types.d.ts';

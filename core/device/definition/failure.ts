@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
 
 /** A frame of a V8 stack trace, or the first line of a syntax error's. */
 const FRAME = /^(?:\s+at (?:async )?(?:.*? \()?)?((?:file:\/\/)?\/.+?):(\d+)(?::\d+\)?)?$/gm;

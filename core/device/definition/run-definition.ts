@@ -1,6 +1,6 @@
+import { seededRandom, systemRandom } from '../../base/random/index.ts';
+import { systemClock as clock, DAY_MS, HOUR_MS, MINUTE_MS, waitAtMost } from '../../base/time/index.ts';
 import type { Values } from '../../protocol/index.ts';
-import { seededRandom, systemRandom } from '../../random/index.ts';
-import { systemClock as clock, DAY_MS, HOUR_MS, MINUTE_MS, waitAtMost } from '../../time/index.ts';
 import type { Method } from '../calls/index.ts';
 import { RunningDevice } from './running-device.ts';
 import { Sampler } from './sampler.ts';

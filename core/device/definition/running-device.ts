@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import type { Random } from '../../base/random/index.ts';
+import { type Clock, delay, type Timer } from '../../base/time/index.ts';
 import { DECLARED_METRICS_MAX, type DeviceMeta, type Values } from '../../protocol/index.ts';
-import type { Random } from '../../random/index.ts';
-import { type Clock, delay, type Timer } from '../../time/index.ts';
 import { builtInMethods, type Method, method, Switch, type Timing } from '../calls/index.ts';
 import { behaviorFaultsOf } from './definition.ts';
 import { failureOf, placeOf, refuse } from './failure.ts';

@@ -1,6 +1,6 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import type { Clock, Timer } from '../../base/time/index.ts';
 import type { Values } from '../../protocol/index.ts';
-import type { Clock, Timer } from '../../time/index.ts';
 
 export interface SamplerOptions {
   name: string;

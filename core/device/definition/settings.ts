@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DAY_MS } from '../../time/index.ts';
+import { DAY_MS } from '../../base/time/index.ts';
 import type { DeviceDefinition, DeviceSettings } from './types.d.ts';
 
 export type Settings = DeviceSettings<Record<string, unknown>>;

@@ -1,6 +1,6 @@
+import type { Random } from '../../base/random/index.ts';
 import { hostOf, isTlsUrl, portOf, tlsUrl, withHost } from '../../net/index.ts';
 import type { BrokerEntry, BrokerList } from '../../protocol/index.ts';
-import type { Random } from '../../random/index.ts';
 
 export interface BrokerChoiceOptions {
   configured: readonly string[];

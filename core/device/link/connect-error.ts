@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
+import { systemClock } from '../../base/time/index.ts';
 import { isTlsUrl } from '../../net/index.ts';
-import { systemClock } from '../../time/index.ts';
 import { certificateError } from '../tls/index.ts';
 
 /** CONNACK return codes of MQTT 3.1.1, section 3.2.2.3. */

@@ -1,8 +1,8 @@
 import type { IClientOptions, MqttClient } from 'mqtt';
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
+import type { Random } from '../../base/random/index.ts';
+import { type Clock, type Timer, waitAtMost } from '../../base/time/index.ts';
 import { BROKERS_TOPIC, type DeviceMeta, KEY_OFFER_TOPIC, meshTopic, type TopicKind } from '../../protocol/index.ts';
-import type { Random } from '../../random/index.ts';
-import { type Clock, type Timer, waitAtMost } from '../../time/index.ts';
 import { type BrokerTransport, brokerClient } from './broker-client.ts';
 import { connectError, isTurnedAway } from './connect-error.ts';
 import type { ConnectGate } from './connect-gate.ts';

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { isSignedBy } from '../../auth/index.ts';
-import { tryParseJson } from '../../bytes/index.ts';
+import { tryParseJson } from '../../base/bytes/index.ts';
+import { serial } from '../../base/structures/index.ts';
 import { keyOfferSchema, releaseKeyStatement } from '../../protocol/index.ts';
-import { serial } from '../../structures/index.ts';
 
 export const savedLoginSchema = z.object({
   /** The hash of the configured password that `passwords` replace. A changed configured password takes precedence. */

@@ -1,9 +1,9 @@
 import { createHash, type X509Certificate } from 'node:crypto';
 import { z } from 'zod';
-import { tryParseJson } from '../../bytes/index.ts';
+import { tryParseJson } from '../../base/bytes/index.ts';
+import { serial } from '../../base/structures/index.ts';
 import { hostOf, isLoopback, isTlsUrl, tlsUrl } from '../../net/index.ts';
 import { type BrokerList, brokerListSchema, brokerUrlSchema } from '../../protocol/index.ts';
-import { serial } from '../../structures/index.ts';
 import { type DeviceTls, siteCasIn } from '../tls/index.ts';
 
 /** `list` came from the broker at `url`. `config` is a hash of the site, the brokers and the CA that were configured then. */

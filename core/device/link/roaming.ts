@@ -1,6 +1,6 @@
+import type { Random } from '../../base/random/index.ts';
+import { backoffMs, type Clock, delay, type Timer } from '../../base/time/index.ts';
 import { parseBrokerList } from '../../protocol/index.ts';
-import type { Random } from '../../random/index.ts';
-import { backoffMs, type Clock, delay, type Timer } from '../../time/index.ts';
 import { BrokerChoice, type LeaveReason } from './broker-choice.ts';
 import type { KnownNodes } from './known-nodes.ts';
 

@@ -1,4 +1,5 @@
-import { assertNesting, NESTING_MAX } from '../../errors/index.ts';
+import { assertNesting, NESTING_MAX } from '../../base/errors/index.ts';
+import { serial } from '../../base/structures/index.ts';
 import {
   isObject,
   isSame,
@@ -9,7 +10,6 @@ import {
   shadowDocumentSchema,
   type TopicKind,
 } from '../../protocol/index.ts';
-import { serial } from '../../structures/index.ts';
 import type { Link } from './device-link.ts';
 
 /** The topics that a shadow client subscribes to. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { isSignedBy, type SigningKey } from '../../auth/index.ts';
-import { seal } from '../../encryption/index.ts';
+import { seal } from '../../base/encryption/index.ts';
 import type { ChangeTarget } from './schemas.ts';
 
 /*

@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
 
 /** OpenSSL's verification errors for a chain that does not end at a trusted CA. */
 const UNTRUSTED = /^(UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|(DEPTH_ZERO_)?SELF_SIGNED|CERT_(SIGNATURE_FAILURE|UNTRUSTED))/;

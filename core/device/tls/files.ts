@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { LatticeError, messageOf } from '../../errors/index.ts';
-import type { TlsFiles } from '../../files/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
+import type { TlsFiles } from '../../base/files/index.ts';
 
 /** A device's TLS settings, as PEM. */
 export interface DeviceTls {

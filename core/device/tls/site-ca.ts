@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { certificatesIn } from '../../files/index.ts';
+import { certificatesIn } from '../../base/files/index.ts';
 
 const SITE_CA_SUBJECT = 'CN=Lattice site CA';
 

@@ -1,10 +1,10 @@
 import type { Agent } from 'node:http';
-import { decodeJson } from '../../bytes/index.ts';
-import { LatticeError, messageOf } from '../../errors/index.ts';
-import { gatewayRequest } from '../../gateway-client/index.ts';
+import { decodeJson } from '../../base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
+import { systemClock } from '../../base/time/index.ts';
+import { gatewayRequest } from '../../clients/gateway/index.ts';
 import { httpRequest, transportOf } from '../../net/http/request.ts';
 import { hostOf, tlsUrl, withHost } from '../../net/index.ts';
-import { systemClock } from '../../time/index.ts';
 import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';
 import { certificateError, type DeviceTls, downloadTlsOptions, siteCasIn } from '../tls/index.ts';
 import type { SlotWriter } from './store.ts';

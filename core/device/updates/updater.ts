@@ -1,9 +1,9 @@
 import { basicAuthHeader, releasePassword } from '../../auth/index.ts';
-import { codeOf, messageOf } from '../../errors/index.ts';
+import { codeOf, messageOf } from '../../base/errors/index.ts';
+import type { Random } from '../../base/random/index.ts';
+import { serial } from '../../base/structures/index.ts';
+import { backoffMs, type Clock, delay, repeat, type Timer } from '../../base/time/index.ts';
 import type { Json, ShadowState } from '../../protocol/index.ts';
-import type { Random } from '../../random/index.ts';
-import { serial } from '../../structures/index.ts';
-import { backoffMs, type Clock, delay, repeat, type Timer } from '../../time/index.ts';
 import type { KnownNodes, Refusal } from '../link/index.ts';
 import type { DeviceTls } from '../tls/index.ts';
 import { fetchRelease } from './fetch-release.ts';

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
-import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
-import { writeFileAtomic } from '../../files/index.ts';
-import { type Random, randomDigits } from '../../random/index.ts';
-import type { DurableLog } from '../../wal/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../base/errors/index.ts';
+import { writeFileAtomic } from '../../base/files/index.ts';
+import { type Random, randomDigits } from '../../base/random/index.ts';
+import type { DurableLog } from '../../base/wal/index.ts';
 
 interface Boot {
   id: string;

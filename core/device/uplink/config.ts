@@ -1,4 +1,4 @@
-import type { TimeServer } from '../../clock-sync/mesh-clock/index.ts';
+import type { TimeServer } from '../clock-sync/mesh-clock/index.ts';
 
 /** The part of a device's configuration that its uplink needs; firmware-shim/config.ts describes each key. */
 export interface UplinkConfig {

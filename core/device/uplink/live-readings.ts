@@ -1,9 +1,9 @@
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { errnoOf, LatticeError } from '../../errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
-import { serial } from '../../structures/index.ts';
-import { type Clock, delay, repeat, type Timer } from '../../time/index.ts';
+import { errnoOf, LatticeError } from '../../base/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../base/files/index.ts';
+import { serial } from '../../base/structures/index.ts';
+import { type Clock, delay, repeat, type Timer } from '../../base/time/index.ts';
 import type { Link } from '../link/index.ts';
 import { LossMarker } from './loss-marker.ts';
 import { messageFor } from './packs.ts';

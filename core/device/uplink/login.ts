@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { derivedPassword } from '../../auth/index.ts';
-import { errnoOf, messageOf } from '../../errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
+import { errnoOf, messageOf } from '../../base/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../base/files/index.ts';
 import { siteArtifactKey } from '../artifacts/index.ts';
 import { DeviceLogin, type SavedLogin, savedLoginSchema } from '../link/index.ts';
 import type { UplinkConfig, UplinkLog } from './config.ts';

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { errnoOf } from '../../errors/index.ts';
-import { removeIfThere, syncDirectory, writeFileAtomic } from '../../files/index.ts';
+import { errnoOf } from '../../base/errors/index.ts';
+import { removeIfThere, syncDirectory, writeFileAtomic } from '../../base/files/index.ts';
+import { serial } from '../../base/structures/index.ts';
+import type { Clock, Timer } from '../../base/time/index.ts';
 import { type MemoryLoss, memoryLossSchema } from '../../protocol/index.ts';
-import { serial } from '../../structures/index.ts';
-import type { Clock, Timer } from '../../time/index.ts';
 import type { Link } from '../link/index.ts';
 
 interface LossMarkerOptions {

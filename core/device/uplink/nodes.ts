@@ -1,7 +1,7 @@
 import { join } from 'node:path';
-import { messageOf } from '../../errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
-import type { Clock } from '../../time/index.ts';
+import { messageOf } from '../../base/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../base/files/index.ts';
+import type { Clock } from '../../base/time/index.ts';
 import { KnownNodes } from '../link/index.ts';
 import type { DeviceTls } from '../tls/index.ts';
 import type { UplinkConfig, UplinkLog } from './config.ts';

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
-import { errnoOf, LatticeError, messageOf } from '../../errors/index.ts';
-import { writeFileAtomic } from '../../files/index.ts';
-import { serial } from '../../structures/index.ts';
-import type { Clock, Timer } from '../../time/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../base/errors/index.ts';
+import { writeFileAtomic } from '../../base/files/index.ts';
+import { serial } from '../../base/structures/index.ts';
+import type { Clock, Timer } from '../../base/time/index.ts';
 import { type Span, Spans } from './spans.ts';
 
 /** How often the unpublished positions are saved: rarely, to limit SD card wear. A stale file only costs a check after a crash. */

@@ -1,7 +1,7 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../base/time/index.ts';
+import type { DurableLog, LogCursor } from '../../base/wal/index.ts';
 import type { Gap } from '../../protocol/index.ts';
-import { type Clock, waitAtMost } from '../../time/index.ts';
-import type { DurableLog, LogCursor } from '../../wal/index.ts';
 import type { Link } from '../link/index.ts';
 import type { Boots } from './boots.ts';
 import { type Item, messageFor, Packer } from './packs.ts';

@@ -1,5 +1,5 @@
+import type { DurableLog } from '../../base/wal/index.ts';
 import type { StatedValues } from '../../protocol/index.ts';
-import type { DurableLog } from '../../wal/index.ts';
 import type { LiveReadings } from './live-readings.ts';
 import { encodeRecord, type Timestamps } from './time/index.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { errnoOf, messageOf } from '../../errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../files/index.ts';
+import { errnoOf, messageOf } from '../../base/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../base/files/index.ts';
 import { isSame, type Json, mergePatch, type ShadowState } from '../../protocol/index.ts';
 import type { Refusal } from '../link/index.ts';
 

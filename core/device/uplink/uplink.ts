@@ -1,10 +1,10 @@
 import { join } from 'node:path';
-import { codeOf, messageOf } from '../../errors/index.ts';
-import { checkJsonVersion, type FormatCheck, unknownJsonKind } from '../../files/index.ts';
+import { codeOf, messageOf } from '../../base/errors/index.ts';
+import { checkJsonVersion, type FormatCheck, unknownJsonKind } from '../../base/files/index.ts';
+import type { Random } from '../../base/random/index.ts';
+import type { Clock } from '../../base/time/index.ts';
+import { checkLogFormat, type DurableLog, openLog } from '../../base/wal/index.ts';
 import type { DeviceMeta, DeviceReply, TopicKind } from '../../protocol/index.ts';
-import type { Random } from '../../random/index.ts';
-import type { Clock } from '../../time/index.ts';
-import { checkLogFormat, type DurableLog, openLog } from '../../wal/index.ts';
 import {
   DeviceLink,
   type DeviceLinkEvents,

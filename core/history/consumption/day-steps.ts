@@ -3,7 +3,7 @@
  * under every day that it overlaps. Short steps are merged, but only within a quarter hour, so a query by multiples of a quarter hour gets
  * the same result as from the raw readings.
  */
-import { bucketStart } from '../../time/index.ts';
+import { bucketStart } from '../../base/time/index.ts';
 import { QUARTER_MS } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';
 import type { Amount } from './amounts.ts';

@@ -1,8 +1,8 @@
 /* Fetches a meter's readings from a store and computes its consumption. In this folder, only this file and stored.ts do I/O. */
 
+import { nextTurn as pause } from '../../base/structures/index.ts';
+import { MINUTE_MS } from '../../base/time/index.ts';
 import { isRescaled, type NumberKind, ROLLUP_LEVELS, rawFieldOf, rollupField } from '../../protocol/index.ts';
-import { nextTurn as pause } from '../../structures/index.ts';
-import { MINUTE_MS } from '../../time/index.ts';
 import { type Periods, periodsOf } from '../periods.ts';
 import { ALL_TIME } from '../selection.ts';
 import type { FieldRow, Source } from '../source.ts';

@@ -3,7 +3,7 @@
  * A pause that is far longer than the device's usual one is a gap, in which nothing is counted. Only earlier readings decide that, so a new
  * reading never changes a computed step. See docs/design/counters.md.
  */
-import { bucketStart, DAY_MS, HOUR_MS, MINUTE_MS } from '../../time/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS, MINUTE_MS } from '../../base/time/index.ts';
 import { GAP_MS_MIN, GAP_PAUSES } from '../means/holds.ts';
 import { type Calibration, calibrationAt, calibrationOf, intendedScale, type TotalPages } from './totals.ts';
 import type { Note, Usage } from './window.ts';

@@ -1,5 +1,5 @@
 /* Classifies a step, the change between two successive accepted readings, as consumption, a rollover, a reset or a replaced meter. */
-import { DAY_MS } from '../../time/units.ts';
+import { DAY_MS } from '../../base/time/units.ts';
 import {
   isCollapse,
   isInWindow,

@@ -3,8 +3,8 @@
  * readings have changed. Both that job and queries use it.
  */
 import { crc32 } from 'node:zlib';
-import type { WatchResponse } from '../../store-client/index.ts';
-import { bucketStart, DAY_MS, inBuckets, type Span, union } from '../../time/index.ts';
+import { bucketStart, DAY_MS, inBuckets, type Span, union } from '../../base/time/index.ts';
+import type { WatchResponse } from '../../clients/store/index.ts';
 import type { Summary } from '../aggregate.ts';
 import { periodsOf, QUARTER_MS, widened } from '../periods.ts';
 import { ALL_TIME, clipped, type TimeRange } from '../selection.ts';

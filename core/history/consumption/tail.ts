@@ -4,7 +4,7 @@
  * usual size. Otherwise the window must be fetched again. See docs/design/counters.md.
  */
 
-import { DAY_MS } from '../../time/units.ts';
+import { DAY_MS } from '../../base/time/units.ts';
 import type { Periods } from '../periods.ts';
 import { LEAP, type Outlook } from './glitches.ts';
 import { isAboveDoubt, netFallMax } from './kind-check.ts';

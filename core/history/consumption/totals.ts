@@ -1,6 +1,6 @@
-import { LatticeError, phrase } from '../../errors/index.ts';
+import { LatticeError, phrase } from '../../base/errors/index.ts';
+import { DAY_MS } from '../../base/time/units.ts';
 import type { MetricSetting } from '../../protocol/index.ts';
-import { DAY_MS } from '../../time/units.ts';
 import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';

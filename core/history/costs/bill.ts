@@ -1,8 +1,8 @@
+import { bucketStart, DAY_MS } from '../../base/time/index.ts';
+import { MINUTE_MS } from '../../base/time/units.ts';
+import { utcOffsetMs } from '../../base/time/zones.ts';
 import { WEEKDAYS } from '../../protocol/alerts/alert-selection.ts';
 import { parseTimestamp } from '../../protocol/payload/timestamps.ts';
-import { bucketStart, DAY_MS } from '../../time/index.ts';
-import { MINUTE_MS } from '../../time/units.ts';
-import { utcOffsetMs } from '../../time/zones.ts';
 import type { Consumption, OnShare } from '../consumption/index.ts';
 import { periodsOf, QUARTER_MS } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';

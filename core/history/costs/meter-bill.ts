@@ -1,5 +1,5 @@
 import type { Sees } from '../../auth/index.ts';
-import { DAY_MS } from '../../time/index.ts';
+import { DAY_MS } from '../../base/time/index.ts';
 import type { Consumption } from '../consumption/index.ts';
 import type { Periods } from '../periods.ts';
 import { ALL_TIME, clipped, type TimeRange } from '../selection.ts';

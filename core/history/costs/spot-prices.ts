@@ -1,5 +1,5 @@
-import { DAY_MS, inBuckets, minus, type Span, union } from '../../time/index.ts';
-import { HOUR_MS, MINUTE_MS } from '../../time/units.ts';
+import { DAY_MS, inBuckets, minus, type Span, union } from '../../base/time/index.ts';
+import { HOUR_MS, MINUTE_MS } from '../../base/time/units.ts';
 import type { Summary } from '../aggregate.ts';
 import { type Price, type Spot, targetId } from './prices.ts';
 

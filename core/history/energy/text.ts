@@ -1,5 +1,5 @@
 /* The words for an energy balance, on the Energy page and on the command line. This file must run in a browser. */
-import { DAY_MS } from '../../time/units.ts';
+import { DAY_MS } from '../../base/time/units.ts';
 import type { Charge } from '../costs/prices.ts';
 import type { MeterKey } from '../meters.ts';
 

@@ -1,4 +1,4 @@
-import { MINUTE_MS } from '../../time/units.ts';
+import { MINUTE_MS } from '../../base/time/units.ts';
 import type { Periods } from '../periods.ts';
 import type { Source } from '../source.ts';
 import { type FieldRange, summaryReader } from '../summaries.ts';

@@ -1,5 +1,5 @@
-import { LatticeError, phrase } from '../../errors/index.ts';
-import { HOUR_MS } from '../../time/units.ts';
+import { LatticeError, phrase } from '../../base/errors/index.ts';
+import { HOUR_MS } from '../../base/time/units.ts';
 import type { Periods } from '../periods.ts';
 import { ALL_TIME, type TimeRange } from '../selection.ts';
 import type { Source } from '../source.ts';

@@ -1,4 +1,4 @@
-import { bucketStart, DAY_MS, MINUTE_MS } from '../../time/index.ts';
+import { bucketStart, DAY_MS, MINUTE_MS } from '../../base/time/index.ts';
 import type { Summary } from '../aggregate.ts';
 import { ALL_TIME, type TimeRange } from '../selection.ts';
 import { isUneven } from './holds.ts';

@@ -1,4 +1,4 @@
-import { MINUTE_MS } from '../../time/units.ts';
+import { MINUTE_MS } from '../../base/time/units.ts';
 import type { Summary } from '../aggregate.ts';
 import type { Periods } from '../periods.ts';
 import type { TimeRange } from '../selection.ts';

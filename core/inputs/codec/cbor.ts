@@ -1,6 +1,6 @@
 import { decode, type TagDecodeControl, type Token, Tokenizer, Type } from 'cborg';
 import { bigIntDecoder, bigNegIntDecoder } from 'cborg/taglib';
-import { shortestFloat } from '../../bytes/shortest-float.ts';
+import { shortestFloat } from '../../base/bytes/shortest-float.ts';
 
 /** https://www.rfc-editor.org/rfc/rfc8949.html#name-tagging-of-items: times, large integers, decimal fractions, bytes, and the mark of a CBOR file. */
 const content = (next: TagDecodeControl): unknown => next();

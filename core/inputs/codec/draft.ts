@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { filterOf, withRules } from '../added-rules.ts';
 import { BINARY_FORMATS, type InputRule, type InputsConfig, type ruleSchema } from '../config.ts';
 import { createInputRouter } from '../router.ts';

@@ -1,4 +1,4 @@
-import { asBuffer } from '../../bytes/index.ts';
+import { asBuffer } from '../../base/bytes/index.ts';
 import type { InputRule } from '../config.ts';
 
 type Encoding = NonNullable<InputRule['encoding']>;

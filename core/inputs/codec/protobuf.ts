@@ -1,5 +1,5 @@
 import protobuf from 'protobufjs';
-import { shortestFloat } from '../../bytes/shortest-float.ts';
+import { shortestFloat } from '../../base/bytes/shortest-float.ts';
 import type { Program } from './types.ts';
 
 type Values = Record<string, unknown>;

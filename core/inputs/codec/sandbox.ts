@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import { cpuStopwatch, SyncWorker } from '../../process/sync-worker.ts';
+import { cpuStopwatch, SyncWorker } from '../../base/process/sync-worker.ts';
+import { Cache } from '../../base/structures/index.ts';
+import type { Clock } from '../../base/time/index.ts';
 import { countWork, WORK_PER_MS } from '../../protocol/index.ts';
-import { Cache } from '../../structures/index.ts';
-import type { Clock } from '../../time/index.ts';
 import { CODEC_LIMITS, type Input, type Program, type Request, type Response } from './types.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { serveCalls } from '../../process/sync-worker.ts';
+import { serveCalls } from '../../base/process/sync-worker.ts';
 import { CODEC_LIMITS, type Loaded, type Program, type Request, type Response } from './types.ts';
 
 /* The thread that runs codecs, and reads CBOR and Protobuf. It loads each library only once a rule needs it. */

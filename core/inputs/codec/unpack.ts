@@ -1,6 +1,6 @@
-import { asBuffer } from '../../bytes/index.ts';
+import { asBuffer } from '../../base/bytes/index.ts';
+import { systemClock } from '../../base/time/index.ts';
 import { assertPayloadSize, isObject, parseTimestamp } from '../../protocol/index.ts';
-import { systemClock } from '../../time/index.ts';
 import type { InputRule } from '../config.ts';
 import {
   asObject,

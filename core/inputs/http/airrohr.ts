@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { convertUnit, parseValue } from '../../protocol/index.ts';
 import { asObject, asText, parseObject } from '../decoder.ts';
 import { quantities } from '../fields.ts';

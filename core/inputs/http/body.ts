@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { isObject, parsePairs, parsePayload, parseValue } from '../../protocol/index.ts';
 import { type JsonObject, tryParse } from '../decoder.ts';
 import { isLineProtocol, linePayloads } from './lines.ts';

@@ -1,6 +1,6 @@
-import { mapSeries, UNIT_TAG, VALUE_FIELD } from '../../data-files/influx-series.ts';
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { deviceId, MEASUREMENTS, PAYLOAD_LIMITS, READING_LIMITS } from '../../protocol/index.ts';
+import { mapSeries, UNIT_TAG, VALUE_FIELD } from '../data-files/influx-series.ts';
 import { isEntityField } from '../decoders/influxdb/entity.ts';
 import { isEntity, plainTags } from '../decoders/influxdb/tags.ts';
 import { influxTopic } from '../decoders/influxdb/topic.ts';

@@ -1,5 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
-import { newLine, type ParsedLine, parseLineAt, parseSeriesKey } from '../../line-protocol/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import {
   fieldName,
   MEASUREMENTS,
@@ -9,6 +8,7 @@ import {
   READING_LIMITS,
 } from '../../protocol/index.ts';
 import type { JsonObject } from '../decoder.ts';
+import { newLine, type ParsedLine, parseLineAt, parseSeriesKey } from '../line-protocol/index.ts';
 import type { Upload } from './messages.ts';
 import { isSecret, payloadOf } from './messages.ts';
 

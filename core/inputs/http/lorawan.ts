@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { isObject } from '../../protocol/index.ts';
 import { asObject, asText, type JsonObject, parseObject, tryParse } from '../decoder.ts';
 import type { Translation, Upload } from './messages.ts';

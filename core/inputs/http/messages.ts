@@ -1,4 +1,4 @@
-import { assertNesting, LatticeError } from '../../errors/index.ts';
+import { assertNesting, LatticeError } from '../../base/errors/index.ts';
 import { assertPayloadSize, decodeMessage, meshTopic } from '../../protocol/index.ts';
 
 /** An authenticated request, without its token. */

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { isObject, metricOf, payloadText, stationReading } from '../../protocol/index.ts';
 import type { Translation, Upload } from './messages.ts';
 import { payloadOf, stateMessage } from './messages.ts';

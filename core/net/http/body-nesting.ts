@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
-import { fullRemedyOf } from '../../errors/codes.ts';
-import { ERROR_CODES, type ErrorCode, isNestedDeeper, NESTING_MAX } from '../../errors/index.ts';
+import { fullRemedyOf } from '../../base/errors/codes.ts';
+import { ERROR_CODES, type ErrorCode, isNestedDeeper, NESTING_MAX } from '../../base/errors/index.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {

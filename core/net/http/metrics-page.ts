@@ -1,5 +1,5 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import { delay, type HlcClock, systemClock } from '../../time/index.ts';
+import { delay, type HlcClock, systemClock } from '../../base/time/index.ts';
 
 /** The first scrape waits this long for the first samples of the event loop delay. */
 const WARM_UP_MS = 30;

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { LatticeError } from '../../errors/index.ts';
-import { Quotas } from '../../structures/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { Quotas } from '../../base/structures/index.ts';
 
 const BODIES_BYTES_MAX = 64 * 1024 * 1024;
 

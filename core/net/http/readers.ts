@@ -8,7 +8,7 @@ import {
   type ScopeRule,
   type Sees,
 } from '../../auth/index.ts';
-import { ERROR_CODES, type ErrorCode } from '../../errors/index.ts';
+import { ERROR_CODES, type ErrorCode } from '../../base/errors/index.ts';
 import { needsTls } from './plaintext.ts';
 
 declare module 'fastify' {

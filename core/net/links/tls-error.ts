@@ -1,4 +1,4 @@
-import { errnoOf } from '../../errors/index.ts';
+import { errnoOf } from '../../base/errors/index.ts';
 
 /** The codes of OpenSSL and Node (see "X509 certificate error codes" in Node's documentation). */
 const TLS_ERROR =

@@ -1,6 +1,6 @@
 import { createSecureContext } from 'node:tls';
-import { LatticeError, messageOf } from '../../errors/index.ts';
-import { readPem, type TlsFiles } from '../../files/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
+import { readPem, type TlsFiles } from '../../base/files/index.ts';
 
 export interface TlsMaterial {
   cert?: Buffer;

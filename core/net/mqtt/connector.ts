@@ -1,5 +1,5 @@
 import type { IClientOptions, MqttClient } from 'mqtt';
-import type { Clock, Timer } from '../../time/index.ts';
+import type { Clock, Timer } from '../../base/time/index.ts';
 import { hostPort } from '../hosts.ts';
 import { type BrokerTlsPolicy, brokerUrlFor } from '../tls-urls.ts';
 import { connectBroker } from './in-process.ts';

@@ -1,7 +1,7 @@
 import type { Duplex } from 'node:stream';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { connect, type IClientOptions, MqttClient } from 'mqtt';
-import { ownKey } from '../../command/io.ts';
+import { ownKey } from '../../base/command/io.ts';
 import type { FeedRequest, FeedResult } from '../../protocol/index.ts';
 import { pipeOver, pipePair } from './pipe.ts';
 

@@ -1,5 +1,5 @@
 import type { IClientOptions } from 'mqtt';
-import { repeat, systemClock, type Timer } from '../../time/index.ts';
+import { repeat, systemClock, type Timer } from '../../base/time/index.ts';
 
 /**
  * A `timerVariant` for MQTT.js that sends keepalive pings from coarse timers, which share wakeups with other periodic work. A ping may be

@@ -1,4 +1,4 @@
-import { type ByteEntry, ByteTable, keyOf } from '../../bytes/index.ts';
+import { type ByteEntry, ByteTable, keyOf } from '../../base/bytes/index.ts';
 
 /** The PUBLISH fixed header (MQTT 3.1.1, section 3.3). DUP is ignored. */
 const PUBLISH = 0x30;

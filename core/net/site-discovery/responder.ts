@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { errnoOf } from '../../errors/index.ts';
+import { errnoOf } from '../../base/errors/index.ts';
 import { isWildcard } from '../hosts.ts';
 import { type Ipv4Address, ipv4Addresses, subnetOf } from '../interfaces.ts';
 import { encodeResponse, MDNS, parseQuery, siteName } from './packets.ts';

@@ -1,7 +1,7 @@
 import { randomInt, type X509Certificate } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { type Clock, delay } from '../../time/index.ts';
+import { type Clock, delay } from '../../base/time/index.ts';
 import { ipv4Addresses } from '../interfaces.ts';
 import { encodeQuery, MDNS, parseResponse, siteName } from './packets.ts';
 

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { DAY_MS } from '../../time/units.ts';
-import { serviceOf, WEBHOOK_FORMATS } from '../../webhooks/index.ts';
+import { DAY_MS } from '../../base/time/units.ts';
 import { deviceLabelSchema, whereQuerySchema, whereSchema } from '../devices/device-labels.ts';
 import { recordSchema } from '../records.ts';
+import { serviceOf, WEBHOOK_FORMATS } from '../webhooks/index.ts';
 import { ALERT_SEVERITIES, WEEKDAYS } from './alert-selection.ts';
 import { certificatesSchema, contactAddressSchema } from './contact-services.ts';
 import { heartbeatSchema } from './heartbeat.ts';

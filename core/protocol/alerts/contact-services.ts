@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { NTFY_TOPIC } from '../../webhooks/index.ts';
 import { recordSchema } from '../records.ts';
+import { NTFY_TOPIC } from '../webhooks/index.ts';
 import { MAIL_PORT, mailSecurityOf } from './alert-selection.ts';
 
 const server = z.url({ protocol: /^https?$/, error: 'must be an address such as https://ntfy.example.com' }).max(500);

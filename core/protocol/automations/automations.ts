@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DAY_MS } from '../../time/units.ts';
+import { DAY_MS } from '../../base/time/units.ts';
 import { alertNameSchema, shownLimitsSchema } from '../alerts/alert-rules.ts';
 import { recordSchema } from '../records.ts';
 import { automationFactSchema, faultsSchema, reasonSchema } from './automation-facts.ts';

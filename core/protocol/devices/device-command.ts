@@ -17,7 +17,7 @@ export type DeviceCommand = z.infer<typeof deviceCommandSchema>;
 
 export const deviceReplySchema = z.union([
   z.object({ id: z.string(), result: anyJson }),
-  /** Lattice devices use the codes in core/errors/codes.ts. */
+  /** Lattice devices use the codes in core/base/errors/codes.ts. */
   z.object({ id: z.string(), code: z.string(), reason: z.string() }),
 ]);
 export type DeviceReply = z.infer<typeof deviceReplySchema>;

@@ -1,4 +1,4 @@
-import { Cache } from '../../structures/index.ts';
+import { Cache } from '../../base/structures/index.ts';
 import { fnv1a } from '../fnv1a.ts';
 
 export interface DeviceName {

@@ -1,4 +1,4 @@
-import { Cache } from '../../structures/cache.ts';
+import { Cache } from '../../base/structures/cache.ts';
 import { METRICS, type MetricName, metricOf } from '../metrics.ts';
 import type { FieldIssue, FieldRole, NormalReading } from '../payload/types.ts';
 

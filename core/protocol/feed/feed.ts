@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
-import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../../bytes/index.ts';
-import { LatticeError } from '../../errors/index.ts';
+import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../../base/bytes/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { type ClientList, clientsQuerySchema } from '../mqtt/clients.ts';
 import { type BrokerFindings, INSPECT_TOPICS_MAX, inquirySchema } from '../mqtt/trace.ts';
 import { SHARD_COUNT } from '../shards/shards.ts';

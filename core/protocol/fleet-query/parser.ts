@@ -1,5 +1,5 @@
-import { LatticeError } from '../../errors/index.ts';
-import { parseDuration } from '../../time/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { parseDuration } from '../../base/time/index.ts';
 import { isFieldName } from '../payload/names.ts';
 import {
   CHANGE_SPANS_MIN,

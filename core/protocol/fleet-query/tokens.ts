@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 
 export interface Token {
   kind: 'word' | 'quoted' | 'number' | 'duration' | 'sign' | 'end';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../bytes/index.ts';
+import { tryParseJson } from '../../base/bytes/index.ts';
 import { isMeshName } from '../topics.ts';
 import { brokerUrlSchema } from './broker-url.ts';
 

@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../bytes/index.ts';
+import { ByteWriter } from '../../base/bytes/index.ts';
 
 const USER_PROPERTY = 0x26;
 

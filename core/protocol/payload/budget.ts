@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import type { Steps } from './steps.ts';
 
 /*

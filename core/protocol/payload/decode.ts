@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../errors/index.ts';
+import { LatticeError, messageOf } from '../../base/errors/index.ts';
 import { deviceMetaSchema } from '../device-meta.ts';
 import { MESH_ROOT, parseMeshTopic, parseMetricTopic } from '../topics.ts';
 import { plainAccount, prefixedName } from './bridged.ts';

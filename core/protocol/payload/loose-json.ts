@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { PAYLOAD_LIMITS } from './types.ts';
 import { DECIMAL, isUnsafeInteger, parseValue } from './values.ts';
 

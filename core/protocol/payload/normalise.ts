@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { checkStamp, hasHeader, READING_LIMITS, type TimeQuality } from '../reading.ts';
 import { addIssue, Fields, pathOf } from './fields.ts';
 import { deviceId } from './names.ts';

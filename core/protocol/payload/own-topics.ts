@@ -1,4 +1,4 @@
-import { assertNesting, LatticeError } from '../../errors/index.ts';
+import { assertNesting, LatticeError } from '../../base/errors/index.ts';
 import { READING_LIMITS } from '../reading.ts';
 import { pause, spend } from './budget.ts';
 import { fromCollectd, parseTimedValues } from './collectd.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { assertPayloadSize } from '../reading.ts';
 import { LooseJson } from './loose-json.ts';
 import { type FieldIssue, PAYLOAD_LIMITS } from './types.ts';

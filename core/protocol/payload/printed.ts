@@ -1,4 +1,4 @@
-import { LatticeError } from '../../errors/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
 import { pathOf } from './fields.ts';
 import { objectOf } from './loose-json.ts';
 import { splitPairs } from './pairs.ts';

@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../time/units.ts';
+import { DAY_MS } from '../../base/time/units.ts';
 import { READING_LIMITS } from '../reading.ts';
 import { spend } from './budget.ts';
 import { DECLARE_KEY } from './declared.ts';

@@ -1,4 +1,4 @@
-import { assertNesting, LatticeError, messageOf } from '../../errors/index.ts';
+import { assertNesting, LatticeError, messageOf } from '../../base/errors/index.ts';
 import { metricOf } from '../metrics.ts';
 import { DECLARE_KEY, readDeclared } from './declared.ts';
 

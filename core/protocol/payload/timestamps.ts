@@ -1,5 +1,5 @@
-import { DAY_MS, MINUTE_MS } from '../../time/units.ts';
-import { utcOffsetMs } from '../../time/zones.ts';
+import { DAY_MS, MINUTE_MS } from '../../base/time/units.ts';
+import { utcOffsetMs } from '../../base/time/zones.ts';
 import { isObject } from './values.ts';
 
 // biome-ignore lint/style/noRestrictedGlobals: calendar arithmetic, which reads no clock

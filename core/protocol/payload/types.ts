@@ -1,4 +1,4 @@
-import type { LatticeError } from '../../errors/index.ts';
+import type { LatticeError } from '../../base/errors/index.ts';
 import type { DeviceMeta } from '../device-meta.ts';
 import type { Reading } from '../reading.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { isNestedDeeper, LatticeError, messageOf } from '../../errors/index.ts';
+import { isNestedDeeper, LatticeError, messageOf } from '../../base/errors/index.ts';
 import type { ShadowState } from './merge.ts';
 
 /** The request size limit, as in AWS IoT. */

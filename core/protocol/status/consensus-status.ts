@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { codeOf, errnoOf, factsOf } from '../../errors/index.ts';
+import { codeOf, errnoOf, factsOf } from '../../base/errors/index.ts';
 import { foundGatewaySchema, memberStateSchema } from './membership-status.ts';
 
 /** A gateway's view of the consensus cluster: `GET /agreement`, and part of its status. */

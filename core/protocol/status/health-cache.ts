@@ -1,4 +1,4 @@
-import { asBuffer } from '../../bytes/index.ts';
+import { asBuffer } from '../../base/bytes/index.ts';
 import type { Health } from './health.ts';
 
 const LIMITS = { reports: 16, bytes: 16 * 1024 };

@@ -1,7 +1,7 @@
 import type { ClockStatus } from '../status/clock-status.ts';
 
 /**
- * The largest tolerated difference between mesh time and the system clock. Copied from core/time/trust.ts, which this layer
+ * The largest tolerated difference between mesh time and the system clock. Copied from core/base/time/trust.ts, which this layer
  * cannot import.
  */
 const DISAGREEMENT_MS = 5_000;

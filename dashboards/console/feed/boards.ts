@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import type { Scope } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import type { ActiveAlert } from '../../../core/protocol/alerts/alert-rules.ts';
 import type { Board, BoardList } from '../../../core/protocol/boards.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { TileData } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';
 import { throttled } from './throttled.ts';

@@ -1,9 +1,9 @@
 import type { MqttClient } from 'mqtt';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { BrokerConnector, coarseKeepalive, readPublishes } from '../../../core/net/mqtt/index.ts';
+import type { TlsConfig } from '../../../core/net/tls/index.ts';
 import { meshFilter, type TopicKind } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import type { TlsConfig } from '../../../core/tls/index.ts';
 
 /** Subscribed at QoS 0: the next message replaces a lost one, and history is in the store. */
 const KINDS: readonly TopicKind[] = ['health', 'deadletter'];

@@ -1,9 +1,9 @@
+import { type Bucket, type EngineReader, type MetricRange, readBuckets } from '../../../core/clients/store/index.ts';
 import type { Summary } from '../../../core/history/aggregate.ts';
 import { aligned, type ReadSummaries, timelineOf } from '../../../core/history/means/timeline.ts';
 import { type PeriodMean, weightedMeans } from '../../../core/history/means/weighted.ts';
 import type { TimeRange } from '../../../core/history/selection.ts';
 import { ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
-import { type Bucket, type EngineReader, type MetricRange, readBuckets } from '../../../core/store-client/index.ts';
 
 const STEPS_MS = [1, 5, 15, 60, 300, 900, 3_600, 21_600].map((seconds) => seconds * 1_000);
 /**

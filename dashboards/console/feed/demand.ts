@@ -1,4 +1,4 @@
-import { type Clock, type Timer, waitAtMost } from '../../../core/time/index.ts';
+import { type Clock, type Timer, waitAtMost } from '../../../core/base/time/index.ts';
 
 /** How long feeds keep running after their last use, so that a page reload or a polling script does not restart them. */
 export const LINGER_MS = 60_000;

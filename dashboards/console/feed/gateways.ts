@@ -5,7 +5,7 @@ import {
   type Scope,
   signDelegation,
 } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import {
   type Call,
   checkVersion,
@@ -15,7 +15,7 @@ import {
   readResponse,
   tryGateways,
   urlOf,
-} from '../../../core/gateway-client/index.ts';
+} from '../../../core/clients/gateway/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { OPERATIONS } from '../../../core/operations/index.ts';
 

@@ -1,6 +1,6 @@
-import { decodeJson } from '../../../core/bytes/index.ts';
+import { decodeJson } from '../../../core/base/bytes/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type Decoded, decodedSchema, decodeMessage, meshTopic, valuesOf } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { type GatewayDevice, stateByAge } from '../model/device-row.ts';
 import { Lingering } from './demand.ts';
 

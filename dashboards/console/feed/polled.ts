@@ -1,5 +1,5 @@
 import type { Scope } from '../../../core/auth/index.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import { Lingering, READY_TIMEOUT_MS } from './demand.ts';
 
 const PAUSE_MS = { least: 1_000, most: 10_000 };

@@ -1,7 +1,7 @@
-import { callGateways } from '../../../core/gateway-client/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { StoreReader } from './store.ts';
 
 const POLL_MS = 2_000;

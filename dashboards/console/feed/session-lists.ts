@@ -3,11 +3,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { mergeSessions, type SessionEntry, sessionListSchema } from '../../../core/auth/index.ts';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { makePrivateDirectory, stateFile } from '../../../core/files/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { makePrivateDirectory, stateFile } from '../../../core/base/files/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
+import { type Clock, type Timer, waitAtMost } from '../../../core/base/time/index.ts';
 import { USERS } from '../../../core/operations/users.ts';
-import { serial } from '../../../core/structures/index.ts';
-import { type Clock, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const FILE = 'sessions.json';

@@ -1,5 +1,5 @@
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import { SETTINGS, type SiteSettings } from '../../../core/operations/settings.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
 
 const REFRESH_MS = 1_000;

@@ -1,5 +1,5 @@
 import { type Scope, seesSite } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { SITES, type SiteAlert, type SiteDetail } from '../../../core/operations/sites.ts';
 import { factsOfListed, searched, sortedDevices } from '../../../core/protocol/devices/listing.ts';
 import { factOf, locationKey } from '../../../core/protocol/index.ts';

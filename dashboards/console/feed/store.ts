@@ -1,4 +1,4 @@
-import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
 import {
   type Bucket,
   createReader,
@@ -7,8 +7,8 @@ import {
   outputOf,
   type ReadTarget,
   readStoreDamage,
-} from '../../../core/store-client/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+} from '../../../core/clients/store/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { History } from '../model/history.ts';
 import { chartMeans } from './chart-means.ts';
 import { type Extremes, readExtremes } from './extremes.ts';

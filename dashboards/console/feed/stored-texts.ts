@@ -1,7 +1,7 @@
+import { quoteIdentifier } from '../../../core/clients/store/influxql-quoting.ts';
+import { whereOf } from '../../../core/clients/store/influxql-reader.ts';
+import type { EngineReader, MetricRange } from '../../../core/clients/store/reader.ts';
 import { textField } from '../../../core/protocol/index.ts';
-import { quoteIdentifier } from '../../../core/store-client/influxql-quoting.ts';
-import { whereOf } from '../../../core/store-client/influxql-reader.ts';
-import type { EngineReader, MetricRange } from '../../../core/store-client/reader.ts';
 
 /** Limits the response for a text that differs in every reading, such as a timestamp. */
 export const TEXTS_MAX = 10_000;

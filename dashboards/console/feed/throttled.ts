@@ -1,4 +1,4 @@
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 
 /** The minimum pause between two loads, so that a flood of requests, which may be unauthenticated, cannot overload the gateways. */
 const REFRESH_MS = 1_000;

@@ -1,8 +1,8 @@
+import type { Clock } from '../../../core/base/time/index.ts';
 import { readEvents, type TimeRange } from '../../../core/history/index.ts';
 import { periodsOf } from '../../../core/history/periods.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { mainCountersOf, trendMetricOf } from '../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../model/types.ts';
 import type { GatewayClient } from './gateways.ts';

@@ -2,7 +2,8 @@ import { randomUUID } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
 import { z } from 'zod';
 import { viewerClientId } from '../../../core/auth/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
 import {
   createInputRouter,
   type InputRouter,
@@ -14,7 +15,6 @@ import { BrokerConnector, type BrokerConnectorOptions, type FailoverConnection }
 import { INPUTS } from '../../../core/operations/inputs.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import { parseMeshTopic } from '../../../core/protocol/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
 import type { GatewayClient } from './gateways.ts';
 import { TopicLog, type TopicMessage, type TopicRow } from './topic-log.ts';
 

@@ -1,4 +1,4 @@
-import { type Clock, DAY_MS, waitAtMost } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, waitAtMost } from '../../../core/base/time/index.ts';
 import { trendMetricOf } from '../model/metric-order.ts';
 import { Spark } from '../model/spark.ts';
 import type { DeviceRow } from '../model/types.ts';

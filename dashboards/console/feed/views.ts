@@ -1,8 +1,8 @@
 import type { Scope, Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import { DEVICE_VIEW, type DevicePage } from '../../../core/operations/device-view.ts';
 import { type DeviceTotals, TOTALS } from '../../../core/operations/totals.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import { rowOf, stateByAge } from '../model/device-row.ts';
 import type { MeshModel } from '../model/mesh-model.ts';
 import { visibleRow } from '../model/scoped.ts';

@@ -1,13 +1,13 @@
 import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { LoginThrottle } from '../../../core/auth/index.ts';
-import { escapeHtml } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Input, Operation } from '../../../core/gateway-client/index.ts';
+import { escapeHtml } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
+import type { Input, Operation } from '../../../core/clients/gateway/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { Asset } from './assets.ts';
 import { checked } from './checked.ts';

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/base/errors/index.ts';
 
 /** Throws USAGE. */
 export function checked<Schema extends z.ZodType>(schema: Schema, input: unknown): z.output<Schema> {

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest, FastifyServerOptions } from 'fastify';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { isExposed, isForwarded, isLocalRequest, isTrustedProxy } from '../../../core/net/http/index.ts';
 import { isWildcard, linkBase, parseHost, tlsUrl } from '../../../core/net/index.ts';
 import { withoutBase } from '../model/base-path.ts';

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { FAULT_NAMES, FAULTS_PATH, type FaultName } from '../model/faults.ts';
 import { checked } from './checked.ts';
 

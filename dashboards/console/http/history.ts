@@ -1,13 +1,13 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import { codeOf, type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
-import { readResponse } from '../../../core/gateway-client/index.ts';
+import { codeOf, type ErrorCode, LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import { readResponse } from '../../../core/clients/gateway/index.ts';
 import { type Cost, unitFactor } from '../../../core/history/costs/prices.ts';
 import { readEvents } from '../../../core/history/index.ts';
 import { ALERTS, type MetricAlerts } from '../../../core/operations/alerts.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
 import { isFieldName, isMeshName } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import type { SiteFeed } from '../feed/sites.ts';
 import { bucketMsOf, type StoreReader } from '../feed/store.ts';

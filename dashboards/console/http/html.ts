@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
-import { escapeHtml } from '../../../core/bytes/index.ts';
-import { TRIAL_NOTICE } from '../../../core/trial/index.ts';
+import { escapeHtml } from '../../../core/base/bytes/index.ts';
+import { TRIAL_NOTICE } from '../../../core/site/trial/index.ts';
 
 /** Adds the public URL's path to a page's URLs, and writes that path and the public URL into the page for web/base.ts. */
 export function rebaseHtml(html: string, base: string, publicUrl: string): string {

@@ -9,8 +9,8 @@ import {
   parseBasicAuth,
   sameAccess,
 } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import type { Sessions } from './sessions.ts';
 
 export type User = Pick<Delegation, 'username' | 'role' | 'scope'>;

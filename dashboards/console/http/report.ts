@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import type { FastifyInstance } from 'fastify';
-import { escapeHtml } from '../../../core/bytes/index.ts';
+import { escapeHtml } from '../../../core/base/bytes/index.ts';
+import { REPORT_STYLE, reportFileName, reportHtml } from '../../../core/history/report/index.ts';
 import { REPORTS } from '../../../core/operations/reports.ts';
-import { REPORT_STYLE, reportFileName, reportHtml } from '../../../core/report/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import { checked } from './checked.ts';
 import { SCOPE } from './scopes.ts';

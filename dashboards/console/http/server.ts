@@ -2,13 +2,13 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest }
 import type { Logger } from 'pino';
 import { z } from 'zod';
 import { equalSecrets, LOGIN_LINK_USER } from '../../../core/auth/index.ts';
-import { escapeHtml } from '../../../core/bytes/index.ts';
-import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { escapeHtml } from '../../../core/base/bytes/index.ts';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { announceProtocol, limitBodies, quotasOf } from '../../../core/net/http/index.ts';
 import { deviceFilterSchema } from '../../../core/operations/device-view.ts';
 import { DEVICE_SORTS } from '../../../core/protocol/devices/listing.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { BoardFeed } from '../feed/boards.ts';
 import type { Demand } from '../feed/demand.ts';
 import type { GatewayClient } from '../feed/gateways.ts';

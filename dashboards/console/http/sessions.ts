@@ -7,8 +7,8 @@ import {
   LOGIN_LINK_USER,
   type SessionEntry,
 } from '../../../core/auth/index.ts';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { SessionLists } from '../feed/session-lists.ts';
 import { cookieIn, setCookie } from './cookies.ts';
 

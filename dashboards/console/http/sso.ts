@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import type { FastifyPluginAsync, FastifyReply } from 'fastify';
-import { escapeHtml } from '../../../core/bytes/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { escapeHtml } from '../../../core/base/bytes/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import { SSO, SSO_CALLBACK_PATH } from '../../../core/operations/sso.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 import type { GatewayClient } from '../feed/gateways.ts';
 import { throttled } from '../feed/throttled.ts';
 import { cookieIn, setCookie } from './cookies.ts';

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 import type { PageView, Viewer, Views } from '../feed/views.ts';
 import type { MeshDelta } from '../model/types.ts';
 

@@ -1,8 +1,8 @@
-import { livenessOf } from '../../../core/liveness/index.ts';
 import type { Device, DeviceSnapshot } from '../../../core/operations/device-view.ts';
 import { displayNameOf } from '../../../core/protocol/devices/listing.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
-import { markedUnits } from '../../../core/units/index.ts';
+import { livenessOf } from '../../../core/protocol/liveness/index.ts';
+import { markedUnits } from '../../../core/protocol/units/index.ts';
 import { chartRolesOf } from './metric-order.ts';
 import type { DeviceRow, DeviceState } from './types.ts';
 

@@ -1,5 +1,5 @@
 import type { Sees } from '../../../core/auth/index.ts';
-import { decodeJson } from '../../../core/bytes/index.ts';
+import { decodeJson } from '../../../core/base/bytes/index.ts';
 import {
   type BrokerHealth,
   type ClockStatus,

@@ -1,6 +1,6 @@
+import { Cache } from '../../../core/base/structures/cache.ts';
 import { rolesOf } from '../../../core/protocol/devices/field-kinds.ts';
 import type { FieldRole, NumberKind } from '../../../core/protocol/index.ts';
-import { Cache } from '../../../core/structures/cache.ts';
 
 /* Decides which of a device's metrics matter most. The server and the page both import this file. */
 

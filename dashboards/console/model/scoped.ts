@@ -1,6 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
+import { filterRecords } from '../../../core/base/structures/index.ts';
 import { meshAccount } from '../../../core/protocol/index.ts';
-import { filterRecords } from '../../../core/structures/index.ts';
 import { accountOf, stateInWords } from './overview.ts';
 import type { DeviceRow, Overview } from './types.ts';
 

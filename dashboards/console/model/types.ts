@@ -1,5 +1,4 @@
-import type { ErrorFacts } from '../../../core/errors/index.ts';
-import type { SilenceLimit } from '../../../core/liveness/index.ts';
+import type { ErrorFacts } from '../../../core/base/errors/index.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import type { SwitchView } from '../../../core/protocol/automations/automations.ts';
 import type { DeviceSort } from '../../../core/protocol/devices/listing.ts';
@@ -13,6 +12,7 @@ import type {
   ReadingAccount,
   TimeReferenceStatus,
 } from '../../../core/protocol/index.ts';
+import type { SilenceLimit } from '../../../core/protocol/liveness/index.ts';
 import type { ClockAverage } from '../../../core/protocol/status/clock-status.ts';
 
 /** JSON types shared by the console's server and page. `atMs` and `lastSeenMs` are the server's wall time. */

@@ -1,5 +1,5 @@
 /* Words an error for the console from its facts, and finds the form field that it is about. */
-import { type ErrorFacts, textOf } from '../../../core/errors/facts.ts';
+import { type ErrorFacts, textOf } from '../../../core/base/errors/facts.ts';
 
 export interface FieldName {
   label: string;

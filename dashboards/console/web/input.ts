@@ -1,4 +1,4 @@
-import { parseDuration } from '../../../core/time/duration.ts';
+import { parseDuration } from '../../../core/base/time/duration.ts';
 
 /* Parses what people type. `field` is the label of the field that shows the error. */
 

@@ -1,6 +1,6 @@
-import { getOrCreate } from '../../../core/structures/get-or-create.ts';
+import { getOrCreate } from '../../../core/base/structures/get-or-create.ts';
 
-/* Stands in for core/time/zones.ts in the console's bundle, because not every browser has Temporal. */
+/* Stands in for core/base/time/zones.ts in the console's bundle, because not every browser has Temporal. */
 
 const formats = new Map<string, Intl.DateTimeFormat>();
 

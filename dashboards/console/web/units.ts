@@ -1,6 +1,6 @@
 import type { MetricView } from '../../../core/operations/metrics.ts';
+import { type DisplayUnit, displayUnit, type UnitSystem } from '../../../core/protocol/units/display.ts';
 import { metricLabel } from '../../../core/protocol/wording/words.ts';
-import { type DisplayUnit, displayUnit, type UnitSystem } from '../../../core/units/display.ts';
 import type { DeviceRow } from '../model/types.ts';
 
 type Choice = UnitSystem | null | undefined;

@@ -1,5 +1,5 @@
 import { type Document, isMap, parseDocument, type YAMLMap } from 'yaml';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { ReadBootFile } from './first-boots.ts';
 
 /** What a boot partition already sets up. This is only a summary: the settings themselves stay in their files. */

@@ -1,5 +1,5 @@
 import { parse } from 'yaml';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { SetupOptions } from '../../../core/operations/pi.ts';
 import { inputsYaml } from './inputs.ts';
 import { overlaysOf } from './sensors.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { hasBooted } from './card-settings.ts';
 import { cloudInitFiles } from './cloud-init.ts';
 import { FIRST_BOOTS, type FirstBoot, type FirstBootFiles, type ReadBootFile } from './first-boots.ts';

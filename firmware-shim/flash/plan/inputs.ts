@@ -1,7 +1,7 @@
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { parseConfig } from '../../../core/config/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { parseConfig } from '../../../core/base/config/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { checkInputs, inputsShape, type ModbusConfig } from '../../inputs/config.ts';
 import { modbusSettings } from '../../inputs/modbus.ts';
 import { BUSES, overlaysOf } from './sensors.ts';

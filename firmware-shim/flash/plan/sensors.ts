@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { DEFAULT_GPIO, overlayOf, SENSOR_MODELS, type SensorModel } from '../../drivers/catalog.ts';
 import type { ReadBootFile } from './first-boots.ts';
 

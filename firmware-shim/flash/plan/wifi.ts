@@ -1,5 +1,5 @@
 import { pbkdf2Sync } from 'node:crypto';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 
 export interface Wifi {
   ssid: string;

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { bytes } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { bytes } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 
 /** These columns need util-linux 2.33 or newer. */
 export const LSBLK_ARGS = [

@@ -1,6 +1,6 @@
 import { readSync, writeSync } from 'node:fs';
 import * as FatFs from 'js-fatfs';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { type Partition, SECTOR_BYTES } from './partition-table.ts';
 
 const CHUNK_BYTES = 1024 * 1024;

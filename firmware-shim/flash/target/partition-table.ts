@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 
 export const SECTOR_BYTES = 512;
 /** MBR layout: four 16-byte partition entries, then the signature. */

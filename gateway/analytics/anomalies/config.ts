@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
 
 /** Default metrics, with their noise floors: quantities that normally change gradually. */
 const METRICS = { temperature: 0.2, humidity: 0.5, pressure: 0.5, co2: 10 };

@@ -1,4 +1,4 @@
-import { interned } from '../../../core/structures/index.ts';
+import { interned } from '../../../core/base/structures/index.ts';
 import { type Forecast, isWarm, learn } from './forecast.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
 import { readBytes } from './read-bytes.ts';
 
 export interface DeviceChange {

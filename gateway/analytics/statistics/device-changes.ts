@@ -1,7 +1,7 @@
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
+import { MINUTE_MS } from '../../../core/base/time/units.ts';
 import { CHANGE_SPANS_MIN, CHANGES_MAX } from '../../../core/protocol/fleet-query/query.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
 import { Column, Layout, NONE, Shape } from '../../series/index.ts';
 import type { Changes, DeviceChange } from './changes.ts';
 import { seriesKey } from './places.ts';

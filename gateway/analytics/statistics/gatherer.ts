@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, HOUR_MS, repeat, type Timer } from '../../../core/base/time/index.ts';
 import type { TotalName } from '../../../core/protocol/fleet-query/query.ts';
 import { deviceName } from '../../../core/protocol/index.ts';
-import { type Clock, HOUR_MS, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { Column, DeviceRow, FLAGS, type Layout, type ReadingBatch, type Shape } from '../../series/index.ts';
 import { encodeChanges } from './changes.ts';

@@ -1,5 +1,5 @@
+import type { DurableLog } from '../../../core/base/wal/index.ts';
 import { isRawField } from '../../../core/protocol/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
 import { decodeRecord, isCounted } from '../../pipeline/buffer/index.ts';
 import { ReadingBatch, SeriesTable } from '../../series/index.ts';
 import type { Gatherer } from './gatherer.ts';

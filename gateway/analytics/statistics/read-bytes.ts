@@ -1,4 +1,4 @@
-import { ByteReader } from '../../../core/bytes/index.ts';
+import { ByteReader } from '../../../core/base/bytes/index.ts';
 
 /** Decodes a binary CRDT value, which `read` must consume entirely. Undefined if invalid, as when another Lattice version wrote it. */
 export function readBytes<T>(value: unknown, read: (reader: ByteReader) => T): T | undefined {

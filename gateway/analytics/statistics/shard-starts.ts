@@ -1,4 +1,4 @@
-import { ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
 import type { WindowCells } from '../../cluster/crdt/index.ts';
 import { NEWEST } from './places.ts';

@@ -1,4 +1,4 @@
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 
 const BEAT_MS = 500;
 /** A gateway that stalls for longer may lose its shards. */

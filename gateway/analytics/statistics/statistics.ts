@@ -1,6 +1,6 @@
+import { MINUTE_MS } from '../../../core/base/time/units.ts';
 import { CHANGE_SPANS_MIN, type TotalName } from '../../../core/protocol/fleet-query/query.ts';
 import { isSameText } from '../../../core/protocol/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { type SummaryKind, summaryOfCell, windowOfCell } from './cells.ts';
 import { type DeviceChange, decodeChanges } from './changes.ts';

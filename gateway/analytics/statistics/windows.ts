@@ -1,4 +1,4 @@
-import { MINUTE_MS } from '../../../core/time/units.ts';
+import { MINUTE_MS } from '../../../core/base/time/units.ts';
 
 /*
  * Statistics use one-minute windows for an hour, and ten-minute windows for a day. A reading is counted by its own timestamp, so

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from '../../../core/operations/coordination.ts';
 import type { keyRangeQuery } from '../../../core/operations/site.ts';
 import type { CallOptions, Coordinator, KeyRange } from '../../cluster/coordination/index.ts';

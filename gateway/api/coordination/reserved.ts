@@ -1,5 +1,5 @@
 import type { Identity } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { AUDIT_LOG_PREFIX } from '../../cluster/audit-log/index.ts';
 import type { KeyRange, KeyValue, Transaction } from '../../cluster/coordination/index.ts';
 

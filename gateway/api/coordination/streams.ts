@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import { HEARTBEAT_MS, type WatchLine } from '../../../core/operations/coordination.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Coordinator, KeyRange, KeyValue } from '../../cluster/coordination/index.ts';
 import { describeError } from '../errors.ts';
 

@@ -1,6 +1,6 @@
-import type { Exchange } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { ClockStep } from '../../../core/base/time/index.ts';
+import type { Exchange } from '../../../core/device/clock-sync/mesh-time/index.ts';
 import type { ClockAverage } from '../../../core/protocol/status/clock-status.ts';
-import type { ClockStep } from '../../../core/time/index.ts';
 import type { ProbePath } from './member-view.ts';
 import type { ClockMessage } from './messages.ts';
 import type { SavedClock } from './saved-clock.ts';

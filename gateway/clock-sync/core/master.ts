@@ -1,3 +1,4 @@
+import type { StepCause } from '../../../core/base/time/index.ts';
 import {
   type Estimate,
   type Line,
@@ -7,9 +8,8 @@ import {
   reanchored,
   type SlewedClock,
   shownAt,
-} from '../../../core/clock-sync/mesh-time/index.ts';
+} from '../../../core/device/clock-sync/mesh-time/index.ts';
 import type { ClockAverage } from '../../../core/protocol/status/clock-status.ts';
-import type { StepCause } from '../../../core/time/index.ts';
 import { type ClockReading, faultTolerantAverage, medianOf } from './average.ts';
 import { type MemberClock, MemberView } from './member-view.ts';
 import type { Adjust } from './messages.ts';

@@ -4,7 +4,7 @@ import {
   LineTracker,
   stretchAt,
   type TrackerOptions,
-} from '../../../core/clock-sync/mesh-time/index.ts';
+} from '../../../core/device/clock-sync/mesh-time/index.ts';
 import type { Report } from './messages.ts';
 import type { SystemClock } from './system-clocks.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { STEP_CAUSES } from '../../../core/time/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { STEP_CAUSES } from '../../../core/base/time/index.ts';
 
 /*
  * Messages between master and members, sent over the gateway transport or, failing that, MQTT. Measurements use probes: see

@@ -1,3 +1,4 @@
+import type { StepCause, TimeDoubt } from '../../../core/base/time/index.ts';
 import {
   type Line,
   LineTracker,
@@ -5,8 +6,7 @@ import {
   PPM,
   SlewedClock,
   shownAt,
-} from '../../../core/clock-sync/mesh-time/index.ts';
-import type { StepCause, TimeDoubt } from '../../../core/time/index.ts';
+} from '../../../core/device/clock-sync/mesh-time/index.ts';
 import { type ClockEffect, type ClockEvent, type ClockNote, REFUSAL_REASONS, type RefusalReason } from './events.ts';
 import { type Correction, Master, type Step } from './master.ts';
 import type { Adjust, ClockMessage } from './messages.ts';

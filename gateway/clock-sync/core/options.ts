@@ -1,10 +1,10 @@
+import { PLAUSIBLE_SINCE_MS } from '../../../core/base/time/index.ts';
 import {
   SLEW_DEFAULTS,
   type SlewOptions,
   TRACKER_DEFAULTS,
   type TrackerOptions,
-} from '../../../core/clock-sync/mesh-time/index.ts';
-import { PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
+} from '../../../core/device/clock-sync/mesh-time/index.ts';
 import type { AverageName } from './average.ts';
 
 export interface ClockNodeOptions {

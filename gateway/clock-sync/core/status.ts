@@ -1,4 +1,4 @@
-import { PPM, type TimeKind } from '../../../core/clock-sync/mesh-time/index.ts';
+import { PPM, type TimeKind } from '../../../core/device/clock-sync/mesh-time/index.ts';
 import type { ClockAverage } from '../../../core/protocol/status/clock-status.ts';
 import type { RefusalReason } from './events.ts';
 import type { MemberVerdict, MemberView, ProbePath } from './member-view.ts';

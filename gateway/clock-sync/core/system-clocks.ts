@@ -1,4 +1,4 @@
-import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
+import { DISAGREEMENT_MS } from '../../../core/base/time/index.ts';
 import { type AverageName, type AverageOptions, type ClockReading, faultTolerantAverage } from './average.ts';
 
 /*

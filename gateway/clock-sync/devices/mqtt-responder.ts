@@ -1,6 +1,6 @@
-import { decodeTimeQuestion, encodeTimeAnswer } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import { decodeTimeQuestion, encodeTimeAnswer } from '../../../core/device/clock-sync/mesh-time/index.ts';
 import { meshTopic, parseMeshTopic, parseShardTopic } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { type DeviceTimeCounts, type MeshAt, noDeviceTimeCounts } from './options.ts';
 import { SeenRequests } from './seen-requests.ts';
 

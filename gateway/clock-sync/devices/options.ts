@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import type { MeshTime, TimeKind } from '../../../core/clock-sync/mesh-time/index.ts';
+import type { MeshTime, TimeKind } from '../../../core/device/clock-sync/mesh-time/index.ts';
 
 /** `time.devices` in a gateway's configuration. Time is served over MQTT even without it. */
 export const deviceTimeSchema = z.strictObject({

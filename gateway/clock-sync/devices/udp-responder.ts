@@ -3,9 +3,13 @@ import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
 import { derivedPassword, isInGrace, type PreviousSiteKey } from '../../../core/auth/index.ts';
-import { decodeQuestionPacket, draftAnswerPacket, timePacketKey } from '../../../core/clock-sync/mesh-time/index.ts';
-import { listenError } from '../../../core/process/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { listenError } from '../../../core/base/process/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import {
+  decodeQuestionPacket,
+  draftAnswerPacket,
+  timePacketKey,
+} from '../../../core/device/clock-sync/mesh-time/index.ts';
 import { type DeviceTimeCounts, type MeshAt, noDeviceTimeCounts } from './options.ts';
 import { SeenRequests } from './seen-requests.ts';
 

@@ -1,6 +1,6 @@
 import { createHmac, hkdfSync, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import { type ClockMessage, clockMessageSchema } from '../core/index.ts';
 
 /*

@@ -1,9 +1,9 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import type { Logger } from 'pino';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { listenError } from '../../../core/process/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { listenError } from '../../../core/base/process/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { RateLimits } from './rate-limit.ts';
 import { type MeshReading, Responder, type ResponderCounters } from './responder.ts';
 

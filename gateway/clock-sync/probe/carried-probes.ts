@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { Unsubscribe } from '../../cluster/transport/index.ts';
 import { ProbeDriver, type ProbeEndOptions } from './driver.ts';
 import { ProbeListeners } from './listeners.ts';

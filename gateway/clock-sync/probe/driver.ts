@@ -1,5 +1,5 @@
 import type { KeyObject } from 'node:crypto';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
 import type { GatewayIdentity } from '../../cluster/transport/index.ts';
 import { PROBE_LIMITS, type ProbeLimits } from './limits.ts';
 import { decodePacket, draftReply, encodeProbe, type Probe, type Reply, randomToken, SEQUENCE_END } from './packet.ts';

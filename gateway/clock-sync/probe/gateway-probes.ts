@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import type { TimeTopics } from '../messages/index.ts';
 import type { CarriedProbesOptions } from './carried-probes.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { ProbeListeners } from './listeners.ts';
 import type { Exchange, ProbePathName, ProbePeer, ProbeSource, Unanswered } from './types.ts';
 

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { ReferenceConfig } from './config.ts';
 import { NtpReference } from './ntp-reference.ts';
 import { SystemReference } from './system-reference.ts';

@@ -1,9 +1,9 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type BackoffBounds, backoffMs, type Clock, type Timer } from '../../../core/base/time/index.ts';
 import { formatAddress } from '../../../core/net/host-port.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type BackoffBounds, backoffMs, type Clock, type Timer } from '../../../core/time/index.ts';
 import type { Association } from '../ntp/index.ts';
 
 /** Delay before reopening the socket after an error. It also limits how often an unreachable server is polled. */

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import type { Logger } from 'pino';
-import { ERROR_CODES, type ErrorCode } from '../../../core/errors/index.ts';
+import { ERROR_CODES, type ErrorCode } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { BackoffBounds, Clock } from '../../../core/base/time/index.ts';
 import type { TimeReferenceStatus } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { BackoffBounds, Clock } from '../../../core/time/index.ts';
 import { Association } from '../ntp/index.ts';
 import type { NtpReferenceConfig } from './config.ts';
 import { NtpPoller, REOPEN_BACKOFF, type Resolve } from './ntp-poller.ts';

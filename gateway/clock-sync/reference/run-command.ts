@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { errnoOf } from '../../../core/errors/index.ts';
+import { errnoOf } from '../../../core/base/errors/index.ts';
 
 const TIMEOUT_MS = 5_000;
 const OUTPUT_BYTES_MAX = 64 * 1024;

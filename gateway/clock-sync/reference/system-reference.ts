@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { ERROR_CODES } from '../../../core/errors/index.ts';
+import { ERROR_CODES } from '../../../core/base/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 import type { TimeReferenceStatus } from '../../../core/protocol/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import { askChrony } from './chrony.ts';
 import type { SystemReferenceConfig } from './config.ts';
 import type { Discipline } from './discipline.ts';

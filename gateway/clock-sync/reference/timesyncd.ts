@@ -1,4 +1,4 @@
-import { type Clock, DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
+import { type Clock, DAY_MS, HOUR_MS } from '../../../core/base/time/index.ts';
 import type { Discipline } from './discipline.ts';
 import type { RunCommand } from './run-command.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../core/time/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 
 /** Resolution of Clock.wallMs, which returns whole milliseconds. */
 const WALL_RESOLUTION_MS = 1;

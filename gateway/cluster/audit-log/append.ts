@@ -8,9 +8,10 @@ import {
   NO_HASH,
   REVOKE_AUTHOR,
   signEntry,
-} from '../../../core/audit/entry.ts';
+} from '../../../core/auth/audit/entry.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import type { Coordinator } from '../../../core/coordination/types.ts';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 import type {
   Compare,
   Operation,
@@ -18,7 +19,6 @@ import type {
   Transaction,
   TransactionResult,
 } from '../../../core/protocol/kv-store.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import { lockKey, unlocked } from '../transactions/index.ts';
 import {
   type AuditAuthor,

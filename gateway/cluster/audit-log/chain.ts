@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { canonicalJson } from '../../../core/audit/canonical-json.ts';
+import { canonicalJson } from '../../../core/auth/audit/canonical-json.ts';
 import {
   type Act,
   ADD_AUTHOR,
@@ -9,11 +9,11 @@ import {
   GENESIS,
   REVOKE_AUTHOR,
   signEntry,
-} from '../../../core/audit/entry.ts';
+} from '../../../core/auth/audit/entry.ts';
 import type { SigningKey } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { Compare, KeyValue, Operation, OperationResult } from '../../../core/protocol/kv-store.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { ChangeOperation } from '../transactions/index.ts';
 import { authorKey, entryKey, HEAD_KEY, revokedKey } from './keys.ts';
 

@@ -1,4 +1,4 @@
-import { canonicalJson, type Json } from '../../../core/audit/canonical-json.ts';
+import { canonicalJson, type Json } from '../../../core/auth/audit/canonical-json.ts';
 import {
   ADD_AUTHOR,
   type AuditEntry,
@@ -8,8 +8,8 @@ import {
   hasGoodSignature,
   hashOf,
   REVOKE_AUTHOR,
-} from '../../../core/audit/entry.ts';
-import { assertNesting, LatticeError, NESTING_MAX } from '../../../core/errors/index.ts';
+} from '../../../core/auth/audit/entry.ts';
+import { assertNesting, LatticeError, NESTING_MAX } from '../../../core/base/errors/index.ts';
 import type { Compare, Operation, Transaction } from '../../../core/protocol/kv-store.ts';
 import { unlocked } from '../transactions/index.ts';
 import { notRevoked, revocation } from './chain.ts';

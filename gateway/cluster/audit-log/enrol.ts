@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { type SigningKey, type SiteKeyRing, siteRootKey } from '../../../core/auth/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import { type AuditLogOptions, addAuditAuthor, auditedTransaction, beginAuditLog } from './append.ts';
 import type { AuditAuthor } from './chain.ts';
 import { authorKey, CONFIRMED_ROOT_KEY, revokedKey } from './keys.ts';

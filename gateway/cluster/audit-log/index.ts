@@ -1,4 +1,4 @@
-export { type Act, type AuditEntry, actSchema } from '../../../core/audit/entry.ts';
+export { type Act, type AuditEntry, actSchema } from '../../../core/auth/audit/entry.ts';
 export {
   type AuditLogOptions,
   addAuditAuthor,

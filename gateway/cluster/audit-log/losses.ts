@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import type { Coordinator } from '../../../core/coordination/types.ts';
 import type { KeyValue } from '../../../core/protocol/kv-store.ts';
 import { HEAD_KEY, LOSSES_PREFIX } from './keys.ts';

@@ -1,4 +1,4 @@
-import type { AuditEntry } from '../../../core/audit/entry.ts';
+import type { AuditEntry } from '../../../core/auth/audit/entry.ts';
 import type { Coordinator } from '../../../core/coordination/types.ts';
 import { entryIn } from './chain.ts';
 import { ENTRIES_PREFIX, entryKey } from './keys.ts';

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import type { Logger } from 'pino';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { formatAddress, isAddress, parseAddress } from '../../../core/net/host-port.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
 

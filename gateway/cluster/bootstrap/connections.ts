@@ -1,6 +1,6 @@
+import { HlcClock } from '../../../core/base/time/index.ts';
 import { readTlsFiles } from '../../../core/net/links/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
-import { HlcClock } from '../../../core/time/index.ts';
 import { TcpTransport, type Transport } from '../transport/index.ts';
 import type { RaftDriverConfig } from './config.ts';
 import type { ConsensusOptions } from './types.ts';

@@ -1,6 +1,6 @@
+import { delay } from '../../../core/base/time/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { delay } from '../../../core/time/index.ts';
 import { openEtcdCoordinator, pingZooKeeper } from '../coordination/index.ts';
 import type { ExternalConsensusConfig } from './config.ts';
 import type { ConsensusOptions } from './types.ts';

@@ -1,6 +1,6 @@
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { aborted, delay } from '../../../core/base/time/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
-import { aborted, delay } from '../../../core/time/index.ts';
 import { type Coordinator, Election, Session } from '../coordination/index.ts';
 import type { TcpTransport } from '../transport/index.ts';
 import { AdvertisedAddresses } from './advertised-addresses.ts';

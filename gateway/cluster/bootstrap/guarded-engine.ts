@@ -1,5 +1,5 @@
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { delay } from '../../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { delay } from '../../../core/base/time/index.ts';
 import { type CallOptions, type Coordinator, type KeyRange, type RecipeDeps, retrying } from '../coordination/index.ts';
 import type { RollbackDetector } from './rollback-detector.ts';
 

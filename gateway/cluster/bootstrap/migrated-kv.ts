@@ -1,5 +1,5 @@
-import { messageOf } from '../../../core/errors/index.ts';
-import { delay } from '../../../core/time/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { delay } from '../../../core/base/time/index.ts';
 import { KV_MIGRATIONS } from '../../../migrations/kv.ts';
 import { covers, type KvMigration, migratedEntry } from '../../../migrations/kv-migration.ts';
 import type { Coordinator, KeyValue, Operation, ReadOptions, WatchEvent } from '../coordination/index.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { z } from 'zod';
-import { messageOf } from '../../../core/errors/index.ts';
-import { recordDamage, stateFile, versioned } from '../../../core/files/index.ts';
-import { serial } from '../../../core/structures/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { recordDamage, stateFile, versioned } from '../../../core/base/files/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
 import { markRollback } from '../audit-log/index.ts';
 import { type Coordinator, openEtcdCoordinator, openZooKeeperCoordinator } from '../coordination/index.ts';
 import type { ConsensusConfig, ExternalConsensusConfig } from './config.ts';

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { makePrivateDirectory, recordDamage } from '../../../core/files/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { makePrivateDirectory, recordDamage } from '../../../core/base/files/index.ts';
+import { delay, untilDone } from '../../../core/base/time/index.ts';
 import { isAddress } from '../../../core/net/host-port.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { consensusCauseOf } from '../../../core/protocol/status/consensus-status.ts';
-import { delay, untilDone } from '../../../core/time/index.ts';
 import { GroupNode, type MemberChange, type ReplicaStatus } from '../consensus/index.ts';
 import { GroupMachine } from '../coordination/drivers/log/index.ts';
 import { RaftCoordinator } from '../coordination/drivers/raft/index.ts';

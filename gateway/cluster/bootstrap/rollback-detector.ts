@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { CallOptions, Coordinator, KeyValue } from '../coordination/index.ts';
 
 /*

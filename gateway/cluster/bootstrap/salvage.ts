@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { messageOf } from '../../../core/errors/index.ts';
-import { recordDamage } from '../../../core/files/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { recordDamage } from '../../../core/base/files/index.ts';
 import { lossMark } from '../audit-log/index.ts';
 import { salvageSoleMember } from '../consensus/index.ts';
 import { GroupMachine } from '../coordination/drivers/log/index.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../../../core/errors/index.ts';
-import { stateFile } from '../../../core/files/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { stateFile } from '../../../core/base/files/index.ts';
 import { type Coordinator, type Followed, follow } from '../coordination/index.ts';
 import type { ConsensusOptions } from './types.ts';
 

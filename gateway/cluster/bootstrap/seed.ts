@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { readProtectedFileSync, removeIfThere, writeProtectedFile } from '../../../core/files/index.ts';
+import { readProtectedFileSync, removeIfThere, writeProtectedFile } from '../../../core/base/files/index.ts';
 import type { KeyValue } from '../coordination/index.ts';
 import { snapshotPieces } from '../coordination/state/index.ts';
 

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { MemberChange } from '../consensus/index.ts';
 import type { Coordinator } from '../coordination/index.ts';
 import type { Transport } from '../transport/index.ts';

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
 import type { Delta, VersionVector } from './core/index.ts';
 import type { SharedStateCounters } from './options.ts';
 import type { StateStore } from './storage/index.ts';

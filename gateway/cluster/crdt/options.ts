@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock, HlcClock } from '../../../core/time/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock, HlcClock } from '../../../core/base/time/index.ts';
 import type { ReplicaId } from './core/index.ts';
 import type { SyncMessage, SyncRefusal } from './sync/index.ts';
 

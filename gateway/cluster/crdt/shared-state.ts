@@ -1,9 +1,9 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { randomDigits } from '../../../core/random/index.ts';
-import { delay, repeat, type Timer } from '../../../core/time/index.ts';
-import { nodeLogFs } from '../../../core/wal/index.ts';
+import { ByteReader, ByteWriter } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { randomDigits } from '../../../core/base/random/index.ts';
+import { delay, repeat, type Timer } from '../../../core/base/time/index.ts';
+import { nodeLogFs } from '../../../core/base/wal/index.ts';
 import { Checkpointer } from './checkpointer.ts';
 import { isStorable, readVector, VALUE_BYTES_MAX, writeVector } from './codec/index.ts';
 import {

@@ -1,5 +1,5 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { decodeMessage, encodeMessage, type SyncMessage } from './sync/index.ts';
 
 /** Maximum message size, both compressed and inflated. */

@@ -1,5 +1,5 @@
-import { messageOf } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 
 /** How often a resolved name is looked up again. */
 const REFRESH_MS = 60_000;

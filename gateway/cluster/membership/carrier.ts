@@ -1,6 +1,6 @@
 import type { KeyObject } from 'node:crypto';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type PeerAddress, PeerAddresses } from '../datagram/index.ts';
 import type { Path, SwimMessage } from './core/index.ts';
 import type { DatagramSocket, SocketAddress } from './socket/udp-socket.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, repeat } from '../../../core/base/time/index.ts';
 import { formatAddress, parseAddress } from '../../../core/net/host-port.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, repeat } from '../../../core/time/index.ts';
 import type { MembershipConfig } from './config.ts';
 import { Membership } from './service.ts';
 import type { Connections } from './types.ts';

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import type { ErrorCode } from '../../../core/errors/index.ts';
+import type { ErrorCode } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, COARSE_GRID_MS, type Timer } from '../../../core/base/time/index.ts';
 import type { MembershipStatus } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, COARSE_GRID_MS, type Timer } from '../../../core/time/index.ts';
 import { Carrier } from './carrier.ts';
 import type { MembershipConfig } from './config.ts';
 import { type StateChange, SWIM_DEFAULTS, Swim, type SwimEffect, type SwimEvent, type SwimNote } from './core/index.ts';

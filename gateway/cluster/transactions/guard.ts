@@ -1,5 +1,5 @@
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { CallOptions } from '../../../core/coordination/types.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
 import type { Compare, KeyValue } from '../../../core/protocol/kv-store.ts';
 import { isAbsent, lockKey } from './core/index.ts';
 import type { SiteGroup } from './run.ts';

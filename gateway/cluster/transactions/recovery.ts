@@ -1,7 +1,7 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 import type { KeyValue } from '../../../core/protocol/kv-store.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import {
   beginRecovery,
   decisionKey,

@@ -1,7 +1,7 @@
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { backoffMs, type Clock, delay, type Timer } from '../../../core/base/time/index.ts';
 import type { Coordinator } from '../../../core/coordination/types.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { backoffMs, type Clock, delay, type Timer } from '../../../core/time/index.ts';
 import { type Ask, type Effect, type Event, type Finished, type Step, stepTransaction } from './core/index.ts';
 
 export type SiteGroup = Pick<Coordinator, 'transaction' | 'range' | 'localRevision'>;

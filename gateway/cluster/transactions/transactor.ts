@@ -1,7 +1,7 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Random, randomDigits } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { Compare } from '../../../core/protocol/kv-store.ts';
-import { type Random, randomDigits } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { STATE_LIMITS } from '../coordination/state/index.ts';
 import {
   beginTransaction,

@@ -1,4 +1,4 @@
-import type { BackoffBounds } from '../../../core/time/index.ts';
+import type { BackoffBounds } from '../../../core/base/time/index.ts';
 
 export interface TransportLimits {
   /** Send queue limit per peer; a frame that does not fit is dropped and counted. */

@@ -1,4 +1,4 @@
-import type { HlcClock } from '../../../core/time/index.ts';
+import type { HlcClock } from '../../../core/base/time/index.ts';
 
 /*
  * The transport between gateways. Frames are one-way and may be lost, as Raft expects; streams arrive complete or fail; rpc/

@@ -1,4 +1,5 @@
-import { codeOf } from '../../../core/errors/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import {
   hostOf,
   type InterfaceAddress,
@@ -6,7 +7,6 @@ import {
   reachableHosts,
   withHost,
 } from '../../../core/net/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { SiteGroup } from '../../cluster/transactions/index.ts';
 import { ADDRESSES_PREFIX } from '../desired-config/index.ts';

@@ -1,8 +1,8 @@
 import { dirname } from 'node:path';
 import type { Registry } from 'prom-client';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { recordDamage } from '../../../core/base/files/index.ts';
 import { chunkHash, type Manifest, type Release } from '../../../core/device/artifacts/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { recordDamage } from '../../../core/files/index.ts';
 import { metricsNamed } from '../../../core/net/http/index.ts';
 import type { CopiesReport } from '../../../core/operations/updates.ts';
 import { rendezvousOrder } from '../../../core/protocol/index.ts';

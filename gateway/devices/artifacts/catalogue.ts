@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import {
   artifactVersionSchema,
   checkedManifest,
@@ -7,7 +8,6 @@ import {
   releaseSchema,
 } from '../../../core/device/artifacts/index.ts';
 import { APP_PREFIX } from '../../../core/device/updates/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { isApp } from '../../../core/operations/updates.ts';
 import type { Compare, Coordinator, KeyValue } from '../../cluster/coordination/index.ts';
 import { readCommitted, type SiteGroup, unlocked } from '../../cluster/transactions/index.ts';

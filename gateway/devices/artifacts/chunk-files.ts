@@ -1,7 +1,6 @@
 import { open, readdir, readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { chunkHash } from '../../../core/device/artifacts/index.ts';
-import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
+import { errnoOf, LatticeError } from '../../../core/base/errors/index.ts';
 import {
   assertRoom,
   decryptBytes,
@@ -11,7 +10,8 @@ import {
   makePrivateDirectory,
   removeIfThere,
   syncDirectory,
-} from '../../../core/files/index.ts';
+} from '../../../core/base/files/index.ts';
+import { chunkHash } from '../../../core/device/artifacts/index.ts';
 
 const CHUNK_NAME = /^[0-9a-f]{64}$/;
 

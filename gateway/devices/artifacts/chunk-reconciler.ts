@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, HOUR_MS, repeat, type Timer } from '../../../core/time/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, HOUR_MS, repeat, type Timer } from '../../../core/base/time/index.ts';
 import type { Catalogue } from './catalogue.ts';
 import type { ChunkFiles } from './chunk-files.ts';
 import type { ChunkExchange } from './exchange.ts';

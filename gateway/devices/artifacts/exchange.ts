@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { CHUNK_BYTES, chunkHash, hashSchema } from '../../../core/device/artifacts/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { ARTIFACT_CHANNELS, type PeerId, type Transport } from '../../cluster/transport/index.ts';
 import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
 import type { ChunkFiles } from './chunk-files.ts';

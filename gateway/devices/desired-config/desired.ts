@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { desiredSchema } from '../../../core/operations/desired-state.ts';
 import { isMeshName, isSame, mergePatch } from '../../../core/protocol/index.ts';
 import type { KeyValue } from '../../cluster/coordination/index.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import { type Compare, type Coordinator, follow, type KeyValue } from '../../cluster/coordination/index.ts';
 import { readCommitted, unlocked } from '../../cluster/transactions/index.ts';

@@ -1,3 +1,5 @@
+import { Cache } from '../../../core/base/structures/index.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/base/time/units.ts';
 import { Access, DEVICE_SCOPE, type DeclarationStore, Declarations } from '../../../core/inputs/declarations.ts';
 import { zoneOffsetMs } from '../../../core/inputs/local-time.ts';
 import {
@@ -9,8 +11,6 @@ import {
   type StatedTime,
   type TimeSettler,
 } from '../../../core/protocol/index.ts';
-import { Cache } from '../../../core/structures/index.ts';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/time/units.ts';
 
 /*
  * Compares devices' timestamps with their receive times. One late timestamp proves nothing, since it may be buffered history. But a backlog

@@ -1,12 +1,12 @@
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { recordDamage } from '../../../core/files/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { recordDamage } from '../../../core/base/files/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type DeviceMeta, deviceKey, isProbe, type StateStatus, type Values } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { guessesUnits } from '../../../core/units/assumed.ts';
+import { guessesUnits } from '../../../core/protocol/units/assumed.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { type Place, SharedState, type StateValue, siteName } from '../../cluster/crdt/index.ts';
 import { FormulaBook, MetricSettings, Samples } from '../../metrics/index.ts';

@@ -1,6 +1,6 @@
-import { type Pace, UNKNOWN_PACE } from '../../../core/liveness/index.ts';
-import { interned } from '../../../core/structures/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
+import { interned } from '../../../core/base/structures/index.ts';
+import { MINUTE_MS } from '../../../core/base/time/units.ts';
+import { type Pace, UNKNOWN_PACE } from '../../../core/protocol/liveness/index.ts';
 import type { Arrival, LiveDevice } from '../registry/index.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { promisify } from 'node:util';
 import { deflateRaw } from 'node:zlib';
 import type { Logger } from 'pino';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
 import { packLarge, packMessage, SYNC_BYTES_MAX, type SyncMessage, unpackMessage } from '../../cluster/crdt/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 

@@ -1,6 +1,6 @@
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/base/time/index.ts';
 import type { MetricValue } from '../../../core/protocol/index.ts';
-import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { type BatteryScale, mayBeBattery, nextScale } from '../../series/index.ts';
 import { CHANGE, type LiveDevice } from '../registry/index.ts';
 import { BATTERY_PREFIX, metricLeaf, RAW_PREFIX, SEEN_LEAF, TYPE_PREFIX } from './places.ts';

@@ -6,7 +6,7 @@ import {
   type SilenceLimit,
   sleepMs,
   UNKNOWN_PACE,
-} from '../../../core/liveness/index.ts';
+} from '../../../core/protocol/liveness/index.ts';
 import type { Arrival, DeviceEntry } from '../registry/index.ts';
 import { isClimate, isSampled, maySleep, own, valueKindOf } from '../registry/quantity.ts';
 import { isLate } from './freshness.ts';

@@ -1,10 +1,10 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
+import { type Quota, Quotas, RecentRefusals } from '../../../core/base/structures/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { countWork, isProbe, METRICS, PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { type Quota, Quotas, RecentRefusals } from '../../../core/structures/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { type DeviceDoc, evictionOrder, type PasserBy, passerBy } from './passers-by.ts';
 import { ACCOUNT_LEAF, DEVICES, INPUT_LEAF, metricOf, SEEN_LEAF } from './places.ts';

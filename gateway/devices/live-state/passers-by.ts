@@ -1,4 +1,4 @@
-import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/base/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { hearsPassersBy } from '../registry/passers-by.ts';
 import {

@@ -1,7 +1,7 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { DEVICE_SCOPE, type DeclarationStore, HISTORY_PREFIX } from '../../../core/inputs/index.ts';
 import { countWork, type FeedMessages } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { Place, SharedState, StateValue } from '../../cluster/crdt/index.ts';
 import { DEVICES, metricLeaf, NAMES_LEAF } from './places.ts';
 

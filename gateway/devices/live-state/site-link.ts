@@ -1,8 +1,8 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import type { Logger } from 'pino';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { packMessage, type SyncMessage, siteName, unpackMessage } from '../../cluster/crdt/index.ts';
 import { Assembly } from './assembly.ts';
 import { Transfer } from './transfer.ts';

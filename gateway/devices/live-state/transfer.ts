@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
 
 /** The send window: 192 KiB, well below a broker's 1 MiB link queue. */
 const IN_FLIGHT_MAX = 4;

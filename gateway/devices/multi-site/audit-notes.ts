@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import type { Coordinator, KeyValue } from '../../cluster/coordination/index.ts';
 import type { ChangeOperation } from '../../cluster/transactions/index.ts';

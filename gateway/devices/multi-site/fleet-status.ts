@@ -1,6 +1,6 @@
 import type { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
 import type { FleetStatus, PendingChange } from '../../../core/operations/desired-state.ts';
 import {
   decisionKey,

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { parseAddress } from '../../../core/net/host-port.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { Consensus, ConsensusConfig } from '../../cluster/bootstrap/index.ts';
 import { Sites } from './sites.ts';

@@ -1,10 +1,10 @@
 import type { z } from 'zod';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type BackoffBounds, backoffMs, type Clock, delay } from '../../../core/base/time/index.ts';
 import { type RequestTimes, RequestWindow } from '../../../core/coordination/request-window.ts';
 import type { CallOptions, ReadOptions } from '../../../core/coordination/types.ts';
-import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { KeyRange, KeyValue, Transaction, TransactionResult } from '../../../core/protocol/kv-store.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type BackoffBounds, backoffMs, type Clock, delay } from '../../../core/time/index.ts';
 import { randomId, type SiteGroup } from '../../cluster/transactions/index.ts';
 import type { PeerId, Transport } from '../../cluster/transport/index.ts';
 import type { Method, Rpc } from '../../cluster/transport/rpc/index.ts';

@@ -1,7 +1,7 @@
-import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { backoffMs, type Clock, delay } from '../../../core/base/time/index.ts';
 import type { RolledOut } from '../../../core/operations/desired-state.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { backoffMs, type Clock, delay } from '../../../core/time/index.ts';
 import { type AuditAuthor, type AuditLogOptions, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import type { Compare } from '../../cluster/coordination/index.ts';
 import {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { SiteGroup } from '../../cluster/transactions/index.ts';
 import type { PeerId } from '../../cluster/transport/index.ts';
 import type { Rpc } from '../../cluster/transport/rpc/index.ts';

@@ -1,10 +1,10 @@
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf, otherSiteAdvice } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { FleetStatus, RolledOut } from '../../../core/operations/desired-state.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { Compare, Coordinator } from '../../cluster/coordination/index.ts';
 import {

@@ -1,6 +1,6 @@
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/base/time/index.ts';
 import { type Decoded, meshTopic, TIME_QUALITIES } from '../../../core/protocol/index.ts';
-import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../../series/index.ts';
 import type { DeviceEntry, LiveDevice } from './live-device.ts';
 

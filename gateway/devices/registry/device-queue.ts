@@ -1,4 +1,4 @@
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
 import type { LiveDevice } from './live-device.ts';
 
 /** Each queue's bit in `LiveDevice.queues`. */

@@ -1,4 +1,4 @@
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
 import type { DeviceMeta, NormalReading } from '../../../core/protocol/index.ts';
 import { Column, DeviceRow, FLAGS, liveValue, ReadingBatch, type SeriesTable, type Shape } from '../../series/index.ts';
 import { CHANGE, type DeviceEntry, LiveDevice, type Recall } from './live-device.ts';

@@ -1,3 +1,4 @@
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import {
   type DiscoveryForm,
   discoveryMessages,
@@ -6,7 +7,6 @@ import {
   entityStateTopic,
   type MetricValue,
 } from '../../../core/protocol/index.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
 import { DeviceQueue } from './device-queue.ts';
 import type { DeviceRegistry } from './device-registry.ts';
 import { EntityStates, type EntityStatesOptions } from './entity-states.ts';

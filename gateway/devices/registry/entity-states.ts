@@ -1,5 +1,5 @@
+import { type Clock, OnDemandTimer } from '../../../core/base/time/index.ts';
 import { entityAvailabilityTopic, entityStateTopic } from '../../../core/protocol/index.ts';
-import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import { DeviceQueue } from './device-queue.ts';
 import type { LiveDevice } from './live-device.ts';
 

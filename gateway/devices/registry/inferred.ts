@@ -1,5 +1,5 @@
 import { guessedKindOf, metricOf, statedKindOf } from '../../../core/protocol/index.ts';
-import { guessesUnits, isGuessDoubtful, unitChoices } from '../../../core/units/assumed.ts';
+import { guessesUnits, isGuessDoubtful, unitChoices } from '../../../core/protocol/units/assumed.ts';
 import { isBareBattery } from '../../series/index.ts';
 import type { DeviceEntry } from './live-device.ts';
 import { isInVolts, namedUnit, own, STATED } from './quantity.ts';

@@ -1,4 +1,4 @@
-import { type Clock, type ClockStep, delay, type TimeTrust } from '../../../core/time/index.ts';
+import { type Clock, type ClockStep, delay, type TimeTrust } from '../../../core/base/time/index.ts';
 
 /** Smaller clock steps are ignored, since shifting costs a write for every device. */
 const STEP_MS_MIN = 60_000;

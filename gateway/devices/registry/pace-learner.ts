@@ -1,6 +1,6 @@
-import { learnedLimitMs, NORMAL_GAP_MS_MAX, type Pace, UNKNOWN_PACE } from '../../../core/liveness/limit.ts';
-import { interned } from '../../../core/structures/index.ts';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/time/units.ts';
+import { interned } from '../../../core/base/structures/index.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../core/base/time/units.ts';
+import { learnedLimitMs, NORMAL_GAP_MS_MAX, type Pace, UNKNOWN_PACE } from '../../../core/protocol/liveness/limit.ts';
 
 /** The usual interval is the median of this many gaps. */
 const WINDOW = 31;

@@ -1,4 +1,3 @@
-import type { ValueKind } from '../../../core/liveness/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/device-view.ts';
 import {
   type Converter,
@@ -9,7 +8,8 @@ import {
   rolesOf,
   unitInName,
 } from '../../../core/protocol/index.ts';
-import { markedUnit } from '../../../core/units/index.ts';
+import type { ValueKind } from '../../../core/protocol/liveness/index.ts';
+import { markedUnit } from '../../../core/protocol/units/index.ts';
 import { isBareBattery, nextScale } from '../../series/index.ts';
 
 /* Decides which of a device's fields measure a quantity, such as temperature, from their names, units and roles. */

@@ -1,9 +1,9 @@
-import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/base/errors/index.ts';
+import { delay } from '../../../core/base/time/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
 import { isApp, plainName, type RolloutView } from '../../../core/operations/updates.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { delay } from '../../../core/time/index.ts';
 import type { SiteChange } from '../../cluster/transactions/index.ts';
 import { type Artifacts, gatewayAddresses, planPublish } from '../artifacts/index.ts';
 import type { Sites } from '../multi-site/index.ts';

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import { encodeWanted, trackOf } from '../../../core/device/updates/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import type { FencingToken, Json } from '../../../core/protocol/index.ts';
-import { serial } from '../../../core/structures/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import { claimFence, isHolder } from '../../cluster/coordination/index.ts';
 import type { DeviceChange } from '../desired-config/index.ts';
 import type { Sites } from '../multi-site/index.ts';

@@ -1,5 +1,5 @@
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 import { meshTopic, type ShadowDocument, type ShadowKind } from '../../../core/protocol/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import { SHADOWS } from './records.ts';
 import type { Shadows } from './shadows.ts';

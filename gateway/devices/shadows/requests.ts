@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
-import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, type ErrorCode, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import {
   meshTopic,
   parseMeshTopic,
@@ -8,7 +9,6 @@ import {
   type ShadowKind,
   shadowJson,
 } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { Shadows } from './shadows.ts';
 
 /** Limit on uncommitted desired-state changes; further ones are refused and counted. */

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';

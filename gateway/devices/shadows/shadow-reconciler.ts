@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/base/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Fleet } from '../desired-config/index.ts';

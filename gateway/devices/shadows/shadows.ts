@@ -1,4 +1,5 @@
-import { codeOf, LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, otherSiteAdvice } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import {
   type Json,
   mergePatch,
@@ -6,7 +7,6 @@ import {
   type ShadowRequest,
   type ShadowState,
 } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Desired, Fleet } from '../desired-config/index.ts';

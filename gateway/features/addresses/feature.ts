@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { LOOPBACK } from '../../../core/local-mesh/index.ts';
-import { repeat, type Timer } from '../../../core/time/index.ts';
-import { isTrialFolder } from '../../../core/trial/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { repeat, type Timer } from '../../../core/base/time/index.ts';
+import { LOOPBACK } from '../../../core/site/local-mesh/index.ts';
+import { isTrialFolder } from '../../../core/site/trial/index.ts';
 import { defineFeature, type Finding, type Needs, type Running } from '../../wiring/index.ts';
 import { deviceLabel } from '../alerts/index.ts';
 import {

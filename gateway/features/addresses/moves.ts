@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { SILENCE_MS } from '../../../core/liveness/index.ts';
+import { DAY_MS } from '../../../core/base/time/units.ts';
+import { SILENCE_MS } from '../../../core/protocol/liveness/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { DAY_MS } from '../../../core/time/units.ts';
 import type { SiteNetwork } from '../../wiring/index.ts';
 
 /*

@@ -1,5 +1,5 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { oneLine } from '../../../core/command/output.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { oneLine } from '../../../core/base/command/output.ts';
 import type { RestorePolicy } from '../../collections/index.ts';
 import { ADDRESSES_KEY, addressesSchema } from './moves.ts';
 

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { z } from 'zod';
-import { io } from '../../../core/command/io.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { machineBoot, type StateFile, stateFile } from '../../../core/files/index.ts';
-import { lastNtpSyncMs } from '../../../core/process/index.ts';
-import { aborted, DISAGREEMENT_MS, delay } from '../../../core/time/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { machineBoot, type StateFile, stateFile } from '../../../core/base/files/index.ts';
+import { lastNtpSyncMs } from '../../../core/base/process/index.ts';
+import { aborted, DISAGREEMENT_MS, delay } from '../../../core/base/time/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { type AlertService, downtimeEvents, downtimeOf } from './index.ts';
 

@@ -1,12 +1,12 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { codeOf } from '../../../core/errors/index.ts';
-import { stateFile } from '../../../core/files/index.ts';
-import { consoleOrigin, loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { stateFile } from '../../../core/base/files/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { linkBase } from '../../../core/net/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { consoleOrigin, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { migratedAlertsFile } from '../../../migrations/alerts.ts';
 import { Alerts } from '../../analytics/anomalies/index.ts';
 import { restartLagMs } from '../../devices/live-state/index.ts';

@@ -1,4 +1,4 @@
-import { count } from '../../../core/command/output.ts';
+import { count } from '../../../core/base/command/output.ts';
 import type { RestorePolicy } from '../../collections/index.ts';
 import { PREFIX } from '../notifications/index.ts';
 import { HEARTBEAT_KEY, ruleKey, withoutAcks } from './state/records.ts';

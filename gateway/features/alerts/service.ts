@@ -1,10 +1,12 @@
 import { z } from 'zod';
 import type { Sees } from '../../../core/auth/index.ts';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Output } from '../../../core/gateway-client/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { randomDigits } from '../../../core/base/random/index.ts';
+import { inSlices } from '../../../core/base/structures/index.ts';
+import { minus } from '../../../core/base/time/index.ts';
+import type { Output } from '../../../core/clients/gateway/index.ts';
 import type { TimeRange } from '../../../core/history/index.ts';
-import { isKnownLimit } from '../../../core/liveness/words.ts';
 import {
   type AckResult,
   ALERTS,
@@ -35,10 +37,8 @@ import {
   matchesPattern,
   storedName,
 } from '../../../core/protocol/index.ts';
-import { randomDigits } from '../../../core/random/index.ts';
-import { inSlices } from '../../../core/structures/index.ts';
-import { minus } from '../../../core/time/index.ts';
-import type { UnitSystem } from '../../../core/units/index.ts';
+import { isKnownLimit } from '../../../core/protocol/liveness/words.ts';
+import type { UnitSystem } from '../../../core/protocol/units/index.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';
 import type { Coordinator, Operation } from '../../cluster/coordination/index.ts';
 import { Collections } from '../../collections/index.ts';

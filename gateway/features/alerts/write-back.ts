@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { DAY_MS } from '../../../core/base/time/index.ts';
 import { type AlertRule, alertRuleSchema } from '../../../core/protocol/alerts/alert-rules.ts';
 import { isAmong, silenceTarget } from '../../../core/protocol/alerts/alert-selection.ts';
 import { heartbeatSchema } from '../../../core/protocol/alerts/heartbeat.ts';
 import type { AlertSilenceRequest } from '../../../core/protocol/index.ts';
-import { DAY_MS } from '../../../core/time/index.ts';
 import { placeOf, refuseMasked, writeBack } from '../../api/write-back.ts';
 import { revisionOf } from '../../collections/index.ts';
 import type { Needs } from '../../wiring/index.ts';

@@ -1,7 +1,7 @@
-import type { AuditNotice } from '../../../core/accounts/index.ts';
 import { ADMIN_USERNAME } from '../../../core/auth/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
+import type { AuditNotice } from '../../../core/site/accounts/index.ts';
 import { auditLogOf } from '../../api/index.ts';
 import { type AuditEntry, auditedTransaction, auditLogLines, HEAD_KEY } from '../../cluster/audit-log/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
@@ -16,7 +16,7 @@ const RECENT_MS = 120_000;
 const NEEDS = ['admin', 'broker', 'cluster', 'collections', 'devices'] as const;
 type Given = Needs<(typeof NEEDS)[number]>;
 
-/** On the leader, turns the brokers' and stores' notices (core/accounts/audit-notices.ts) into audit entries, at least once each. */
+/** On the leader, turns the brokers' and stores' notices (core/site/accounts/audit-notices.ts) into audit entries, at least once each. */
 export const auditNotices = defineFeature({ name: 'audit-notices', needs: NEEDS, start });
 
 function start(site: Given): Running {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError, type Part } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { LatticeError, type Part } from '../../../core/base/errors/index.ts';
 import { isMeshName, parseShadowRequest } from '../../../core/protocol/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from '../notifications/index.ts';
 import type { Action } from './core/rule.ts';

@@ -1,4 +1,4 @@
-import { LatticeError, type Part, phrase } from '../../../core/errors/index.ts';
+import { LatticeError, type Part, phrase } from '../../../core/base/errors/index.ts';
 import { DAYS, dailyOf, finalState, runsOf } from '../../../core/protocol/automations/automation-runs.ts';
 import { span } from '../../../core/protocol/wording/automation-text.ts';
 import { checkThreshold, readsField } from '../alerts/core/index.ts';

@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import type { MqttClient } from 'mqtt';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
+import { type Clock, MINUTE_MS, waitAtMost } from '../../../core/base/time/index.ts';
 import type { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import {
@@ -14,8 +16,6 @@ import {
 } from '../../../core/protocol/automations/switch-list.ts';
 import { deviceReplySchema, meshTopic, parseShadowRequest } from '../../../core/protocol/index.ts';
 import { factText } from '../../../core/protocol/wording/automation-text.ts';
-import { serial } from '../../../core/structures/index.ts';
-import { type Clock, MINUTE_MS, waitAtMost } from '../../../core/time/index.ts';
 import { adminAccount } from '../../admin/accounts.ts';
 import type { Shadows } from '../../devices/shadows/index.ts';
 import { decryptDestinations, type Sender } from '../notifications/index.ts';

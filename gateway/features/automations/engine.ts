@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { TokenBucket } from '../../../core/base/structures/index.ts';
+import { type Clock, type ClockStep, delay, type Span, type Timer, waitAtMost } from '../../../core/base/time/index.ts';
 import type { AutomationFault, Obstacle } from '../../../core/protocol/automations/automation-facts.ts';
 import { factText } from '../../../core/protocol/wording/automation-text.ts';
-import { TokenBucket } from '../../../core/structures/index.ts';
-import { type Clock, type ClockStep, delay, type Span, type Timer, waitAtMost } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { type Beat, Election, READY_MS, SILENCE_MS } from '../../latest/index.ts';
 import { Actor, logged, type Round } from './core/actor.ts';

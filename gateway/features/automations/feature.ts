@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '../../../core/errors/index.ts';
-import { stateFile } from '../../../core/files/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { stateFile } from '../../../core/base/files/index.ts';
+import { repeat, systemClock } from '../../../core/base/time/index.ts';
 import { decodeMessage, deviceKey, filterMatches, MESH_ROOT, valuesOf } from '../../../core/protocol/index.ts';
-import { repeat, systemClock } from '../../../core/time/index.ts';
 import { migratedAutomationsFile } from '../../../migrations/automations.ts';
 import { defineFeature, type Needs, type Running, type Switches } from '../../wiring/index.ts';
 import type { ProbeState } from '../alerts/core/index.ts';

@@ -1,4 +1,4 @@
-import { type Span, union } from '../../../core/time/index.ts';
+import { type Span, union } from '../../../core/base/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 
 /**

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { uptime } from 'node:os';
-import { machineBoot } from '../../../core/files/index.ts';
-import { lastNtpSyncMs } from '../../../core/process/index.ts';
-import { type Clock, MINUTE_MS } from '../../../core/time/index.ts';
+import { machineBoot } from '../../../core/base/files/index.ts';
+import { lastNtpSyncMs } from '../../../core/base/process/index.ts';
+import { type Clock, MINUTE_MS } from '../../../core/base/time/index.ts';
 import type { Saved } from './engine.ts';
 
 /*

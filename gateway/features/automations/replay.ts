@@ -1,7 +1,7 @@
+import { nextTurn } from '../../../core/base/structures/index.ts';
+import { DAY_MS } from '../../../core/base/time/units.ts';
 import type { Source } from '../../../core/history/index.ts';
 import type { AutomationPreview } from '../../../core/protocol/automations/automations.ts';
-import { nextTurn } from '../../../core/structures/index.ts';
-import { DAY_MS } from '../../../core/time/units.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { storedSamples } from '../alerts/index.ts';
 import { refuse } from './actions.ts';

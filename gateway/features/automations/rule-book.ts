@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { repeat, type Timer } from '../../../core/time/index.ts';
+import { repeat, type Timer } from '../../../core/base/time/index.ts';
 import type { Act, AuditLogOptions } from '../../cluster/audit-log/index.ts';
 import { type Coordinator, follow } from '../../cluster/coordination/index.ts';
 import { Collection, type Target } from '../../collections/index.ts';

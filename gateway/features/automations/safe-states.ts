@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Logger } from 'pino';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { type Message, onOff } from './core/rule.ts';
 import { Engine, type Saved } from './engine.ts';
 import { Outages } from './outages.ts';

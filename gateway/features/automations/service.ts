@@ -1,15 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { shortWaitWarning } from '../../../core/liveness/words.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import { OVERRIDE_MS_DEFAULT } from '../../../core/protocol/automations/automation-runs.ts';
 import type * as api from '../../../core/protocol/automations/automations.ts';
 import { AUTOMATIONS_MAX, STALE_MS_DEFAULT } from '../../../core/protocol/automations/automations.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
+import { shortWaitWarning } from '../../../core/protocol/liveness/words.ts';
 import { factText, faultsText } from '../../../core/protocol/wording/automation-text.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { clarifiedWhen, hysteresisWarnings, isHeldState, readsField, selectorOf } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { Switching, SwitchMessage } from '../../../core/inputs/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { SWITCHING } from './core/route.ts';

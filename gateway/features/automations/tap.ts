@@ -1,7 +1,7 @@
-import { SILENCE_MS } from '../../../core/liveness/index.ts';
+import { getOrCreate } from '../../../core/base/structures/index.ts';
+import { type Clock, DAY_MS, type Span } from '../../../core/base/time/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../core/structures/index.ts';
-import { type Clock, DAY_MS, type Span } from '../../../core/time/index.ts';
+import { SILENCE_MS } from '../../../core/protocol/liveness/index.ts';
 import type { DeviceEntry, LiveDevice } from '../../devices/registry/index.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import {

@@ -1,9 +1,9 @@
 import { seesSite } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { untilDone } from '../../../core/base/time/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import { boardSchema, visibleBoards } from '../../../core/protocol/boards.ts';
 import { SIMULATOR } from '../../../core/protocol/index.ts';
-import { untilDone } from '../../../core/time/index.ts';
 import { actorOf, adminAccess, assertConsole, type Route, refuseMasked, router, writeBack } from '../../api/index.ts';
 import { defineFeature, importedAmong, type Needs, type Running } from '../../wiring/index.ts';
 import { Boards } from './boards.ts';

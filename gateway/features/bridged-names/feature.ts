@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import {
   BRIDGED_NAMES_ACCOUNT,
   type BridgedName,
@@ -10,7 +11,6 @@ import {
   sourceName,
 } from '../../../core/protocol/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
 import { CLAIMS } from '../../pipeline/ingest/index.ts';

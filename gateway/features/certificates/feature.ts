@@ -1,7 +1,7 @@
-import { certificateExpiryMs, EXPIRY_WARNING_MS } from '../../../core/accounts/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
+import { certificateExpiryMs, EXPIRY_WARNING_MS } from '../../../core/site/accounts/index.ts';
 import { auditedExpiriesMs } from '../../../migrations/certificates.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { auditLogLines } from '../../cluster/audit-log/index.ts';

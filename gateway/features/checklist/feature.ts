@@ -1,6 +1,6 @@
 import { type Checklist, SETTINGS } from '../../../core/operations/settings.ts';
 import { isProbe, SIMULATOR } from '../../../core/protocol/index.ts';
-import type { UnitSystem } from '../../../core/units/index.ts';
+import type { UnitSystem } from '../../../core/protocol/units/index.ts';
 import { adminAccess, router } from '../../api/index.ts';
 import { SITE_SETTINGS } from '../../settings/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';

@@ -1,5 +1,5 @@
 import type { Identity } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { CLIENTS } from '../../../core/operations/clients.ts';
 import { type ClientsQuery, firstClients } from '../../../core/protocol/mqtt/clients.ts';
 import { adminAccess, router } from '../../api/index.ts';

@@ -1,7 +1,7 @@
+import { bulkWork } from '../../../core/base/process/index.ts';
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import { hasRoleIn, type Meter } from '../../../core/history/index.ts';
-import { bulkWork } from '../../../core/process/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
 import { factsOf } from '../../history/index.ts';
 import { keepMsOf } from '../../jobs/rollups/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';

@@ -2,6 +2,8 @@
  * Keeps one counter's stored consumption up to date, in a store that records which time ranges have changed. Progress is saved only after
  * the consumption is written, so that an interrupted update is repeated.
  */
+
+import { DAY_MS, without } from '../../../core/base/time/index.ts';
 import {
   ALL_TIME,
   asTaken,
@@ -16,7 +18,6 @@ import {
   type TimeRange,
   widened,
 } from '../../../core/history/index.ts';
-import { DAY_MS, without } from '../../../core/time/index.ts';
 import type { Survey } from './survey.ts';
 import { AMOUNTS, type Target } from './targets.ts';
 import { type Meter, pagesOf, updateMeter } from './update.ts';

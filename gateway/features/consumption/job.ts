@@ -1,5 +1,6 @@
-import { oneLine } from '../../../core/command/output.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { oneLine } from '../../../core/base/command/output.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import {
   type ConsumptionQuery,
   countersOf,
@@ -8,7 +9,6 @@ import {
   periodsOf,
 } from '../../../core/history/index.ts';
 import { guessedKindOf } from '../../../core/protocol/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import { followMeter, type Turns } from './follow.ts';
 import { type Survey, stopWatching, surveyOf } from './survey.ts';
 import { AMOUNTS, INPUTS, type Tags, type Target, tagsOf } from './targets.ts';

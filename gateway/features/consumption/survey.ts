@@ -1,6 +1,6 @@
-import { codeOf } from '../../../core/errors/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { union } from '../../../core/base/time/index.ts';
 import { ALL_TIME, clipped } from '../../../core/history/index.ts';
-import { union } from '../../../core/time/index.ts';
 import { INPUTS, type Tags, type Target } from './targets.ts';
 
 /** Which devices have the fields that may be counters. It is saved in the store, so that only new readings are searched. */

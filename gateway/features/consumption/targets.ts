@@ -1,6 +1,5 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { influxQlSource, metricsQlSource, type SurveySource, type TimeRange } from '../../../core/history/index.ts';
-import { MEASUREMENTS, type Point, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { bucketStart, DAY_MS, delay } from '../../../core/base/time/index.ts';
 import {
   hasPolicies,
   MetricsQlReader,
@@ -11,8 +10,9 @@ import {
   type StoreDeps,
   type WatchRequest,
   type WatchResponse,
-} from '../../../core/store-client/index.ts';
-import { bucketStart, DAY_MS, delay } from '../../../core/time/index.ts';
+} from '../../../core/clients/store/index.ts';
+import { influxQlSource, metricsQlSource, type SurveySource, type TimeRange } from '../../../core/history/index.ts';
+import { MEASUREMENTS, type Point, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
 import { tagOf } from '../../admin/index.ts';
 import { sourceOf } from '../../edits/index.ts';
 import {

@@ -4,6 +4,7 @@
  * update is repeated.
  */
 import { crc32 } from 'node:zlib';
+import { bucketStart, MINUTE_MS, type Span, union } from '../../../core/base/time/index.ts';
 import {
   ALL_TIME,
   type ConsumptionQuery,
@@ -21,7 +22,6 @@ import {
   type TimeRange,
   widened,
 } from '../../../core/history/index.ts';
-import { bucketStart, MINUTE_MS, type Span, union } from '../../../core/time/index.ts';
 import { AMOUNTS, INPUTS, rounded, type Slots, type Tags, type Target } from './targets.ts';
 
 const PAGE_SLOTS = 2_000;

@@ -1,11 +1,10 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { type AccountEditor, rotateDevices, untilIssue } from '../../../core/accounts/index.ts';
 import { type AccountChange, issuedPassword } from '../../../core/auth/index.ts';
-import { FileReport, openTextFile } from '../../../core/data-files/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Output } from '../../../core/gateway-client/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { chunksOf } from '../../../core/base/structures/index.ts';
+import type { Output } from '../../../core/clients/gateway/index.ts';
+import { FileReport, openTextFile } from '../../../core/inputs/data-files/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
-import { brokerAddresses } from '../../../core/local-mesh/index.ts';
 import { DEVICE_BATCHES, type DeviceLogin, type RowKind } from '../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { BATCH_ROWS_MAX } from '../../../core/protocol/devices/selector.ts';
@@ -16,7 +15,8 @@ import {
   secretText,
   withoutSecrets,
 } from '../../../core/protocol/index.ts';
-import { chunksOf } from '../../../core/structures/index.ts';
+import { type AccountEditor, rotateDevices, untilIssue } from '../../../core/site/accounts/index.ts';
+import { brokerAddresses } from '../../../core/site/local-mesh/index.ts';
 import {
   changeLabels,
   editDevices,

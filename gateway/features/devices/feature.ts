@@ -1,8 +1,8 @@
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
-import { DEVICES_MAX } from '../../../core/process/index.ts';
 import { selects } from '../../../core/protocol/devices/selector.ts';
 import { locationKey } from '../../../core/protocol/locations.ts';
-import { limitsIn } from '../../../core/units/limits.ts';
+import { limitsIn } from '../../../core/protocol/units/limits.ts';
 import { type WritesOfMove, writeLabelPoints } from '../../admin/index.ts';
 import { actorOf } from '../../api/audit.ts';
 import { adminAccess, router } from '../../api/index.ts';

@@ -1,8 +1,8 @@
 import type { Sees } from '../../../core/auth/index.ts';
+import { inSlices } from '../../../core/base/structures/index.ts';
 import type { DeviceFilter, DeviceQuery } from '../../../core/operations/device-view.ts';
 import { factsOfListed, searched, sortedDevices } from '../../../core/protocol/devices/listing.ts';
 import { factOf, locationKey, matchesWhere, SIMULATOR } from '../../../core/protocol/index.ts';
-import { inSlices } from '../../../core/structures/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { batteryOf } from '../alerts/index.ts';
 import { stateReader, withAlerts } from './state.ts';

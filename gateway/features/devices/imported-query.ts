@@ -1,5 +1,5 @@
+import type { Series } from '../../../core/clients/store/query.ts';
 import { isFieldName, isMeshName, MEASUREMENTS, SIMULATED_BOOT } from '../../../core/protocol/index.ts';
-import type { Series } from '../../../core/store-client/query.ts';
 
 /** A device with history that no gateway wrote. */
 export interface ImportedDevice {

@@ -1,6 +1,6 @@
+import { waitAtMost } from '../../../core/base/time/index.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { isProbe } from '../../../core/protocol/index.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
-import { waitAtMost } from '../../../core/time/index.ts';
 import { openSource } from '../../history/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { type ImportedDevice, importedDevices } from './imported-query.ts';

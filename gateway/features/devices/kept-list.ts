@@ -1,7 +1,7 @@
 import type { Sees } from '../../../core/auth/index.ts';
+import type { Timer } from '../../../core/base/time/index.ts';
 import type { DeviceQuery } from '../../../core/operations/device-view.ts';
 import { displayNameOf } from '../../../core/protocol/devices/listing.ts';
-import type { Timer } from '../../../core/time/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { selected } from './filter.ts';
 import type { DeviceView, Row } from './view.ts';

@@ -1,5 +1,5 @@
 import { parentsOf } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { descriptorOf } from '../../../core/inputs/index.ts';
 import type { BatchRow } from '../../../core/operations/device-batches.ts';
 import { deviceId, prefixedName } from '../../../core/protocol/index.ts';

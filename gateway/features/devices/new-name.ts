@@ -1,8 +1,8 @@
-import type { AccountEditor } from '../../../core/accounts/index.ts';
 import { isReservedName } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Output } from '../../../core/gateway-client/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Output } from '../../../core/clients/gateway/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import type { AccountEditor } from '../../../core/site/accounts/index.ts';
 import { editDevices, kindGrants, LABELS } from '../../admin/index.ts';
 import { adminAccess } from '../../api/admin-access.ts';
 import { auditLogOf } from '../../api/audit.ts';

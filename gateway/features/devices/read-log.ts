@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
+import { newKeyPair, type Sealed, unseal } from '../../../core/base/encryption/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { notice, parseLogLine } from '../../../core/device/calls/log-line.ts';
 import type { LogPage } from '../../../core/device/calls/log-page.ts';
 import { LOG_LINES } from '../../../core/device/calls/logs-method.ts';
-import { newKeyPair, type Sealed, unseal } from '../../../core/encryption/index.ts';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
 
 const POLL_MS = 1_000;
 /** A shim without cursors writes each answer to its card. */

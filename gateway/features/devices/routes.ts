@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import type { FastifyInstance } from 'fastify';
-import { assertName } from '../../../core/accounts/index.ts';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/base/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { type DeviceLabels, withoutSecrets } from '../../../core/protocol/index.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
 import {
   callThroughBroker,
   changeLabel,

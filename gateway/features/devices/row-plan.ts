@@ -1,9 +1,9 @@
-import { type AccountEditor, additionOf, assertName } from '../../../core/accounts/index.ts';
 import { type AccountChange, type AccountDirectory, mergeGrants, parentsOf } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
 import type { BatchRow, RowOutcome } from '../../../core/operations/device-batches.ts';
 import { type DeviceSettings, isProbe } from '../../../core/protocol/index.ts';
+import { type AccountEditor, additionOf, assertName } from '../../../core/site/accounts/index.ts';
 import { grantsOfRow, kindOfAccount, withChange } from '../../admin/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 

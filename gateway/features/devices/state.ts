@@ -1,5 +1,5 @@
-import { type Liveness, livenessOf, SILENCE_MS } from '../../../core/liveness/index.ts';
 import type { DEVICE_STATES } from '../../../core/protocol/index.ts';
+import { type Liveness, livenessOf, SILENCE_MS } from '../../../core/protocol/liveness/index.ts';
 import type { DeviceLimits, Presence } from '../../devices/live-state/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import type { Firing } from '../alerts/index.ts';

@@ -1,9 +1,9 @@
 import type { Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { inSlices } from '../../../core/base/structures/index.ts';
+import { delay } from '../../../core/base/time/index.ts';
 import type { DeviceCounts, DeviceTotals } from '../../../core/operations/totals.ts';
 import { factOf, locationKey } from '../../../core/protocol/index.ts';
-import { inSlices } from '../../../core/structures/index.ts';
-import { delay } from '../../../core/time/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import type { Firing } from '../alerts/index.ts';
 import { isTest } from './filter.ts';

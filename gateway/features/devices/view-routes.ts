@@ -1,12 +1,12 @@
 import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import type { Identity } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { urlOf, WARNING_HEADER } from '../../../core/gateway-client/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { inSlices } from '../../../core/base/structures/index.ts';
+import { urlOf, WARNING_HEADER } from '../../../core/clients/gateway/index.ts';
 import { DEVICE_VIEW, type DeviceQuery } from '../../../core/operations/device-view.ts';
 import { DEVICES, TOTAL_HEADER } from '../../../core/operations/devices.ts';
 import { TOTALS } from '../../../core/operations/totals.ts';
-import { inSlices } from '../../../core/structures/index.ts';
 import { notFound } from '../../api/errors.ts';
 import type { Route } from '../../api/router.ts';
 import type { Needs } from '../../wiring/index.ts';

@@ -1,10 +1,10 @@
-import { certificateExpiryMs } from '../../../core/accounts/index.ts';
 import { parentsOf, type Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { filterRecords, inSlices } from '../../../core/base/structures/index.ts';
 import type { Device, DevicePage, DeviceQuery } from '../../../core/operations/device-view.ts';
 import { displayNameOf, type ListedDevice } from '../../../core/protocol/devices/listing.ts';
 import { deviceKey, isProbe, meshTopic, SIMULATOR, withoutSecrets } from '../../../core/protocol/index.ts';
-import { filterRecords, inSlices } from '../../../core/structures/index.ts';
+import { certificateExpiryMs } from '../../../core/site/accounts/index.ts';
 import type { Member, Needs } from '../../wiring/index.ts';
 import { ImportedDevices } from './imported.ts';
 import type { ImportedDevice } from './imported-query.ts';

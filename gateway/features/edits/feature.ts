@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { FastifyInstance } from 'fastify';
-import { type AccountEditor, removeDevice } from '../../../core/accounts/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { OnDemandTimer, type Timer } from '../../../core/base/time/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { deviceKey, type MetricChange, meshTopic, SIMULATOR, shardOf } from '../../../core/protocol/index.ts';
-import { OnDemandTimer, type Timer } from '../../../core/time/index.ts';
+import { type AccountEditor, removeDevice } from '../../../core/site/accounts/index.ts';
 import { editDevices } from '../../admin/index.ts';
 import { adminAccess } from '../../api/index.ts';
 import type { FleetState } from '../../devices/live-state/index.ts';

@@ -1,8 +1,8 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { assertName } from '../../../core/accounts/index.ts';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { LatticeError, otherSiteAdvice } from '../../../core/errors/index.ts';
+import { LatticeError, otherSiteAdvice } from '../../../core/base/errors/index.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
+import { assertName } from '../../../core/site/accounts/index.ts';
 import type { AdminApi } from '../../api/admin-access.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';

@@ -3,6 +3,7 @@
  * the total used. The remainders are the consumption that no submeter measures.
  */
 
+import { DAY_MS } from '../../../core/base/time/index.ts';
 import {
   ancestorsOf,
   type ExportSite,
@@ -14,7 +15,6 @@ import {
   unitFactor,
 } from '../../../core/history/index.ts';
 import type { Balance, Line, Section } from '../../../core/operations/energy.ts';
-import { DAY_MS } from '../../../core/time/index.ts';
 import { costsOf, isBilled, isCredited, isTimed, pricesIn } from './costs.ts';
 import { type Figure, minus, SLACK_MS, sum, total } from './figures.ts';
 import { type Reading, readMeter } from './read.ts';

@@ -1,4 +1,4 @@
-import { LatticeError, phrase } from '../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../core/base/errors/index.ts';
 import { suitsRole, unitsOfRole } from '../../../core/history/energy/candidates.ts';
 import { type Meter, meaningOf, meterMeaningOf } from '../../../core/history/index.ts';
 import { metricOf } from '../../../core/protocol/index.ts';

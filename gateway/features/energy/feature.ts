@@ -1,5 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Quota } from '../../../core/base/structures/index.ts';
 import {
   ancestorsOf,
   type Meter,
@@ -13,7 +14,6 @@ import { quotasOf } from '../../../core/net/http/index.ts';
 import { METERS } from '../../../core/operations/energy.ts';
 import { storedName } from '../../../core/protocol/index.ts';
 import { revisionQuery } from '../../../core/protocol/records.ts';
-import type { Quota } from '../../../core/structures/index.ts';
 import { actorOf, adminAccess, type Route, router, writeBack } from '../../api/index.ts';
 import { assertRevision, revisionOf, withRevision } from '../../collections/index.ts';
 import { factsOf, openSource, storedMetric } from '../../history/index.ts';

@@ -1,3 +1,4 @@
+import { DAY_MS, HOUR_MS } from '../../../core/base/time/index.ts';
 import { STANDBY_KW } from '../../../core/history/consumption/power.ts';
 import type { Charge } from '../../../core/history/costs/prices.ts';
 import {
@@ -14,7 +15,6 @@ import {
   unitFactor,
 } from '../../../core/history/index.ts';
 import { rollupField } from '../../../core/protocol/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import { type Figure, SLACK_MS, total } from './figures.ts';
 import { type Hour, isOnlyAtNight, NEAR_DAYS } from './night.ts';
 import { splitAt, type Window } from './windows.ts';

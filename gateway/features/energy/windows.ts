@@ -1,8 +1,8 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { DAY_MS } from '../../../core/base/time/index.ts';
+import { utcOffsetMs } from '../../../core/base/time/zones.ts';
 import { ALL_TIME, clipped, type Periods, periodsOf, type TimeRange } from '../../../core/history/index.ts';
 import { zonedToUtcMs } from '../../../core/protocol/payload/timestamps.ts';
-import { DAY_MS } from '../../../core/time/index.ts';
-import { utcOffsetMs } from '../../../core/time/zones.ts';
 
 const BARS = { day: '1h', month: '1d', year: '1mo' };
 const DAYS_MAX = 1_100;

@@ -7,9 +7,9 @@ import {
   isVoid,
   tokenIdOf,
 } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { DAY_MS } from '../../../core/base/time/index.ts';
 import type { Revocable } from '../../../core/operations/tokens.ts';
-import { DAY_MS } from '../../../core/time/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import { recordIn } from '../../collections/index.ts';

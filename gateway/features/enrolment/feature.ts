@@ -1,10 +1,10 @@
 import type { FastifyInstance } from 'fastify';
-import { type Audit, addDevice, assertName, rotateDevice } from '../../../core/accounts/index.ts';
 import { type AccountDirectory, mergeGrants } from '../../../core/auth/index.ts';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { ENROLMENT, type WaitingPi } from '../../../core/operations/enrolment.ts';
+import { type Audit, addDevice, assertName, rotateDevice } from '../../../core/site/accounts/index.ts';
 import { changeLabel, editDevices } from '../../admin/index.ts';
 import { auditedRequest, auditLogOf } from '../../api/audit.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';

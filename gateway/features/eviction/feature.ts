@@ -1,8 +1,8 @@
 import type { Registry } from 'prom-client';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import { addCounter } from '../../../core/net/http/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
 import { withBrokers } from '../../admin/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { brokersOf } from '../../config.ts';

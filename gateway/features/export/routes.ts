@@ -1,7 +1,8 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import type { Scope } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { bulkWork } from '../../../core/base/process/index.ts';
 import {
   type ExportEvent,
   type ExportRequest,
@@ -13,7 +14,6 @@ import {
 } from '../../../core/history/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { EXPORT } from '../../../core/operations/export.ts';
-import { bulkWork } from '../../../core/process/index.ts';
 import { describeError } from '../../api/errors.ts';
 import { router } from '../../api/router.ts';
 import { factsOf, openSource, type SiteView } from '../../history/index.ts';

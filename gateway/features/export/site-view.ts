@@ -1,5 +1,5 @@
 import { type Scope, type Sees, seesSite } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { hasRoleIn } from '../../../core/history/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import type { Records, SiteView } from '../../history/index.ts';

@@ -1,5 +1,5 @@
+import type { Clock } from '../../../core/base/time/index.ts';
 import { BODY_BYTES_MAX } from '../../../core/hub/envelope.ts';
-import type { Clock } from '../../../core/time/index.ts';
 
 const BYTES_PER_MS = 2_048;
 const BURST_BYTES = 2 * BODY_BYTES_MAX;

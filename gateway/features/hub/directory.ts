@@ -1,9 +1,9 @@
+import { type Clock, DAY_MS } from '../../../core/base/time/index.ts';
 import { CHECK_HEARTBEATS, type Item } from '../../../core/hub/state.ts';
 import type { HubMember } from '../../../core/operations/hub.ts';
 import type { SiteContacts, SiteDetail, SiteFigures, SiteSummary } from '../../../core/operations/sites.ts';
 import { ALERT_SEVERITIES } from '../../../core/protocol/alerts/alert-selection.ts';
-import { type Clock, DAY_MS } from '../../../core/time/index.ts';
-import type { UnitSystem } from '../../../core/units/index.ts';
+import type { UnitSystem } from '../../../core/protocol/units/index.ts';
 import type { Descriptions } from './eras.ts';
 import type { NodeState, NodeStates } from './node-states.ts';
 import type { PastDescriptions } from './past-descriptions.ts';

@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import type { Quota } from '../../../core/base/structures/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { BODY_BYTES_MAX } from '../../../core/hub/envelope.ts';
 import { HEADER_BYTES } from '../../../core/hub/handshake.ts';
-import type { Quota } from '../../../core/structures/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { Outcome, Sessions } from './sessions.ts';
 
 /** How long an idle connection stays open. It exceeds the time between an idle site's heartbeats, so the site need not reconnect. */

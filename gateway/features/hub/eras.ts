@@ -1,5 +1,5 @@
+import { minus } from '../../../core/base/time/index.ts';
 import { ALL_TIME, clipped, type Era, meaningOf } from '../../../core/history/index.ts';
-import { minus } from '../../../core/time/index.ts';
 import { factsOf, type SiteView } from '../../history/index.ts';
 import { ANY_DEVICE, type Description, type PastDescription } from './past-descriptions.ts';
 import { type Devices, describeDevices } from './site-view.ts';

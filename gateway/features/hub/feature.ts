@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isVoid, tokenIdOf } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { HUB, HUB_KEYS, HUB_MEMBERS, type HubMember, hubMemberSchema } from '../../../core/operations/hub.ts';
 import type { Revocable } from '../../../core/operations/tokens.ts';

@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { allSiteKeys } from '../../../core/auth/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Quotas } from '../../../core/base/structures/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
 import { SECTION, type Section } from '../../../core/hub/sections.ts';
-import type { Quotas } from '../../../core/structures/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { deletionsReceiver } from './deletions/deletions.ts';
 import { serveRequest } from './endpoint.ts';

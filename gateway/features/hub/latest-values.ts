@@ -1,8 +1,8 @@
+import { MetricsQlReader, outputOf, quoteIdentifier } from '../../../core/clients/store/index.ts';
 import type { ExportSite } from '../../../core/history/index.ts';
 import type { Item } from '../../../core/hub/state.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';
 import { MEASUREMENTS, textField } from '../../../core/protocol/index.ts';
-import { MetricsQlReader, outputOf, quoteIdentifier } from '../../../core/store-client/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 
 /*

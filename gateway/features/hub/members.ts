@@ -1,10 +1,10 @@
 import type { z } from 'zod';
 import { isVoid } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
 import type { Greeting } from '../../../core/hub/handshake.ts';
 import { idOf } from '../../../core/hub/token.ts';
 import { HUB_KEYS, HUB_MEMBERS } from '../../../core/operations/hub.ts';
-import { serial } from '../../../core/structures/index.ts';
 import { auditLogOf } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { type Followed, follow } from '../../cluster/coordination/index.ts';

@@ -1,5 +1,6 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import {
   digestOf,
   hashOf,
@@ -11,7 +12,6 @@ import {
 } from '../../../core/hub/state.ts';
 import type { SiteFigures } from '../../../core/operations/sites.ts';
 import { isMeshName } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { migrateSiteItem } from '../../../migrations/hub.ts';
 import type { SharedState, StateValue } from '../../cluster/crdt/index.ts';
 

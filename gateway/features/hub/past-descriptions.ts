@@ -1,5 +1,5 @@
+import { minus, type Span } from '../../../core/base/time/index.ts';
 import { STATE_LIMITS } from '../../../core/hub/state.ts';
-import { minus, type Span } from '../../../core/time/index.ts';
 import type { SharedState } from '../../cluster/crdt/index.ts';
 import type { Branch } from './receiver.ts';
 import type { Devices } from './site-view.ts';

@@ -1,5 +1,5 @@
+import type { Span } from '../../../core/base/time/index.ts';
 import type { HubMember, HubQuota } from '../../../core/operations/hub.ts';
-import type { Span } from '../../../core/time/index.ts';
 import type { Needs, Running } from '../../wiring/index.ts';
 
 export interface Sender {

@@ -1,5 +1,5 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { HUB_KEYS, type HubMember } from '../../../core/operations/hub.ts';
 import { type RestorePolicy, withFields } from '../../collections/index.ts';
 

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { Channel, KeyPair } from '../../../core/hub/cipher.ts';
 import { BODY_BYTES_MAX, packResults, unpackSections } from '../../../core/hub/envelope.ts';
 import { type Greeting, REQUEST, readGreeting, SESSION_GONE, TICKET_BYTES } from '../../../core/hub/handshake.ts';
 import type { Section } from '../../../core/hub/sections.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { Allowance } from './allowance.ts';
 import type { Members } from './members.ts';
 import type { Sender } from './receiver.ts';

@@ -1,6 +1,6 @@
+import { minuteAt } from '../../../core/history/report/index.ts';
 import type { Item } from '../../../core/hub/state.ts';
 import type { SiteSummary } from '../../../core/operations/sites.ts';
-import { minuteAt } from '../../../core/report/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { own } from '../../devices/registry/quantity.ts';
 import type { SiteView } from '../../history/index.ts';

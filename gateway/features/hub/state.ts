@@ -1,11 +1,11 @@
-import { decodeJson } from '../../../core/bytes/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { decodeJson } from '../../../core/base/bytes/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { waitAtMost } from '../../../core/base/time/index.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import { stateSectionSchema, withTime } from '../../../core/hub/state.ts';
 import type { HubMember } from '../../../core/operations/hub.ts';
 import { SITE_HEALTHS, type SiteDetail, type SiteSummary } from '../../../core/operations/sites.ts';
-import { waitAtMost } from '../../../core/time/index.ts';
-import type { UnitSystem } from '../../../core/units/index.ts';
+import type { UnitSystem } from '../../../core/protocol/units/index.ts';
 import { openSource, type SiteView } from '../../history/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { DescriptionChanges } from './description-changes.ts';

@@ -1,4 +1,4 @@
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 
 const PAUSE_FACTOR = 9;
 /**

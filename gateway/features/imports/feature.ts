@@ -1,8 +1,8 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { keepBytesFor } from '../../../core/files/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { keepBytesFor } from '../../../core/base/files/index.ts';
+import { aborted } from '../../../core/base/time/index.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { IMPORT } from '../../../core/operations/adding.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
-import { aborted } from '../../../core/time/index.ts';
 import { auditedRequest, router } from '../../api/index.ts';
 import { defineFeature, importedAmong, type Needs, type Running } from '../../wiring/index.ts';
 import { fullEdits, recentEdits } from '../edits/routes.ts';
@@ -22,7 +22,7 @@ function start(parts: Given): Running {
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
     const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import(
-      '../../../core/store-client/remote.ts'
+      '../../../core/clients/store/remote.ts'
     );
     const { importUpload } = await import('./upload.ts');
     const remote = new StoreRemote(store.url, store.database, store);

@@ -1,13 +1,13 @@
 /* Converts an uploaded file. It posts each batch of lines and waits until that is stored, and then posts the result. */
 import { once } from 'node:events';
 import { parentPort, workerData } from 'node:worker_threads';
-import { FileReport, openTextFile } from '../../../core/data-files/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { lineEditor, underPresentNames } from '../../../core/imports/edited.ts';
 import { readImport } from '../../../core/imports/read.ts';
 import { storedHistory } from '../../../core/imports/stored-history.ts';
 import { atStoredTimes } from '../../../core/imports/stored-times.ts';
-import { type ParsedLine, parseLines } from '../../../core/line-protocol/index.ts';
+import { FileReport, openTextFile } from '../../../core/inputs/data-files/index.ts';
+import { type ParsedLine, parseLines } from '../../../core/inputs/line-protocol/index.ts';
 import type { ImportResult } from '../../../core/operations/adding.ts';
 import type { Upload } from './upload.ts';
 

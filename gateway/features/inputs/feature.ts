@@ -1,6 +1,7 @@
 import type { FastifyRequest } from 'fastify';
 import type { Identity } from '../../../core/auth/index.ts';
-import { oneLine } from '../../../core/command/output.ts';
+import { oneLine } from '../../../core/base/command/output.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import {
   createInputs,
   explainMessage,
@@ -16,7 +17,6 @@ import { INPUTS } from '../../../core/operations/inputs.ts';
 import { INPUT_STATUS } from '../../../core/protocol/device-meta.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { auditedRequest, type Route, router, writeBack } from '../../api/index.ts';
 import type { DeviceEntry } from '../../devices/registry/live-device.ts';
 import { watchOffDelays } from '../../pipeline/ingest/index.ts';

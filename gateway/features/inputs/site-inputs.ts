@@ -1,4 +1,5 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import {
   ADDED_RULES_MAX,
   type AddedRule,
@@ -23,7 +24,6 @@ import {
 import { hasDigest, jsonBytes, sourceOf, withoutSource } from '../../../core/inputs/sources.ts';
 import type { AddRequest, AddResult, InputsView } from '../../../core/operations/inputs.ts';
 import { filterMatches, type InputMessage, type InputsQuery } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { refuseMasked } from '../../api/write-back.ts';
 import { assertRevision, revisionOf } from '../../collections/index.ts';
 import type { FeedClient } from '../../pipeline/feed/index.ts';

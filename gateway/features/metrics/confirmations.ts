@@ -1,9 +1,9 @@
 import { z } from 'zod';
+import { inSlices } from '../../../core/base/structures/index.ts';
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import type { UnknownUnit } from '../../../core/operations/metrics.ts';
 import { deviceKey, isProbe, metricSettingSchema } from '../../../core/protocol/index.ts';
-import { inSlices } from '../../../core/structures/index.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
-import { sentIn, unitChoices } from '../../../core/units/assumed.ts';
+import { sentIn, unitChoices } from '../../../core/protocol/units/assumed.ts';
 import type { Declaration } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { DeviceChange } from '../../metrics/index.ts';

@@ -1,5 +1,5 @@
-import { HOUR_MS } from '../../../core/time/index.ts';
-import { isCurrentDoubtful } from '../../../core/units/assumed.ts';
+import { HOUR_MS } from '../../../core/base/time/index.ts';
+import { isCurrentDoubtful } from '../../../core/protocol/units/assumed.ts';
 import { Column, DeviceRow, FLAGS, Layout, type ReadingBatch, type Shape } from '../../series/index.ts';
 
 /*

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/base/errors/index.ts';
 import { METRIC_SETTINGS, type SetRequest } from '../../../core/operations/metrics.ts';
 import { type AuditParts, auditedRequest } from '../../api/audit.ts';
 import { router } from '../../api/router.ts';

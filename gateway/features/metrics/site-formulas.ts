@@ -1,7 +1,7 @@
-import { duration } from '../../../core/command/output.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { type ExpressionNode, referenceText, respell, type Value } from '../../../core/expression/index.ts';
+import { duration } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { AddRequest, MetricChanged, MetricView } from '../../../core/operations/metrics.ts';
+import { type ExpressionNode, referenceText, respell, type Value } from '../../../core/protocol/expression/index.ts';
 import { decodeMessage, deviceKey, isMetricName, isProbe, meshTopic } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import {

@@ -1,5 +1,5 @@
 import type { Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { HEADER_FIELDS, nearNames } from '../../../core/history/index.ts';
 import { KW_PER_UNIT } from '../../../core/history/meters.ts';
 import type { MetricChanged, MetricView, SetRequest } from '../../../core/operations/metrics.ts';
@@ -15,8 +15,8 @@ import {
   metricOf,
   storedName,
 } from '../../../core/protocol/index.ts';
-import { sentIn } from '../../../core/units/assumed.ts';
-import { markedUnits } from '../../../core/units/index.ts';
+import { sentIn } from '../../../core/protocol/units/assumed.ts';
+import { markedUnits } from '../../../core/protocol/units/index.ts';
 import { assertRevision, revisionOf } from '../../collections/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { MetricSettings } from '../../metrics/index.ts';

@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { assertKeyNotReplaced } from '../../../core/local-mesh/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { NODES, type NodeAdmin } from '../../../core/operations/nodes.ts';
+import { assertKeyNotReplaced } from '../../../core/site/local-mesh/index.ts';
 import { actorOf, adminAccess, auditedRequest, confirmOperator, router } from '../../api/index.ts';
 import { defineFeature, type Needs } from '../../wiring/index.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError, phrase } from '../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../core/base/errors/index.ts';
 import { timeMsOf } from '../../../core/history/index.ts';
 import { NOTES, type Note, noteSchema } from '../../../core/operations/notes.ts';
 import { actorOf, type Route, router, writeBack } from '../../api/index.ts';

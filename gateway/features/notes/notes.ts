@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { NOTES, type Note, noteSchema } from '../../../core/operations/notes.ts';
 import { Collection, type CollectionDeps, type Declaration } from '../../collections/index.ts';
 

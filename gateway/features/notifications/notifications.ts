@@ -1,4 +1,4 @@
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
 import type { AlertTestResult } from '../../../core/protocol/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import type { AuditAuthor } from '../../cluster/audit-log/index.ts';

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
-import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/base/errors/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { alertContactSchema } from '../../../core/protocol/alerts/alert-rules.ts';
 import { servicesViewSchema } from '../../../core/protocol/alerts/contact-services.ts';

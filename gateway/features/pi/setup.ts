@@ -1,3 +1,4 @@
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
 import {
   CHANGES_MAX,
@@ -7,7 +8,6 @@ import {
   type SetupReport,
   signedChangesIn,
 } from '../../../core/device/setup/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { PI, type PiInstaller, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import type { Route } from '../../api/router.ts';

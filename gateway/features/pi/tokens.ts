@@ -9,9 +9,9 @@ import {
   isVoid,
   tokenIdOf,
 } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, HOUR_MS } from '../../../core/base/time/index.ts';
 import type { Revocable } from '../../../core/operations/tokens.ts';
-import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
 import { issuedPassword } from '../../../core/auth/index.ts';
-import { duration, oneLine } from '../../../core/command/output.ts';
+import { duration, oneLine } from '../../../core/base/command/output.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { CallServer, MemoryCallRecords } from '../../../core/device/calls/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Point, Poll, Poller, Polling, ScheduledJob, Scheduler } from '../../../core/polling/index.ts';
+import type { Point, Poll, Poller, Polling, ScheduledJob, Scheduler } from '../../../core/inputs/polling/index.ts';
 import type { PollState } from '../../../core/protocol/index.ts';
 import { BrokerLink, type LinkOptions } from './link.ts';
 import { methodsOf } from './methods.ts';

@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { POLLING } from '../../../core/operations/adding.ts';
 import { adminAccess, router } from '../../api/index.ts';

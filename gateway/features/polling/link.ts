@@ -1,7 +1,7 @@
 import type { MqttClient } from 'mqtt';
+import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
 import type { BrokerConnector, FailoverConnection } from '../../../core/net/mqtt/index.ts';
 import { meshTopic, type TopicKind } from '../../../core/protocol/index.ts';
-import { type Clock, waitAtMost } from '../../../core/time/index.ts';
 
 /**
  * Limit on unacknowledged messages; further ones are published with QoS 0. A broker with a failing disk stops acknowledging, but still

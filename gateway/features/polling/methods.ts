@@ -1,9 +1,9 @@
 import { z } from 'zod';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type Method, method } from '../../../core/device/calls/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Point, ScheduledJob } from '../../../core/polling/index.ts';
+import type { Point, ScheduledJob } from '../../../core/inputs/polling/index.ts';
 import { type DeviceCommand, isSameText } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 
 /** A command that has waited this long for its endpoint is dropped, even if its caller would wait longer. */
 const WAIT_MS_MAX = 10_000;

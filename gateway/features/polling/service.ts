@@ -1,9 +1,9 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { type Poll, type Polling, parsePolling, Scheduler } from '../../../core/polling/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { repeat, type Timer } from '../../../core/base/time/index.ts';
+import { type Poll, type Polling, parsePolling, Scheduler } from '../../../core/inputs/polling/index.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { repeat, type Timer } from '../../../core/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { type Beat, Election, SILENCE_MS } from '../../latest/index.ts';
 import { type Assignment, type Host, PolledDevice } from './device.ts';

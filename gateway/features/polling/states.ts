@@ -1,4 +1,4 @@
-import { decodePoll, type Point, type Poll, stateEncoder } from '../../../core/polling/index.ts';
+import { decodePoll, type Point, type Poll, stateEncoder } from '../../../core/inputs/polling/index.ts';
 import { valuesOf } from '../../../core/protocol/index.ts';
 
 /** Makes a polled device's `state` messages, so that no field keeps a value that the device has stopped giving. */

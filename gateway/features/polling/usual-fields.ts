@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Poll } from '../../../core/polling/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Poll } from '../../../core/inputs/polling/index.ts';
 import { PAYLOAD_LIMITS } from '../../../core/protocol/index.ts';
 
 /** Matches generic fields, such as `status` or `uptime`, which error responses have too and which therefore are no measurements. */

@@ -1,4 +1,4 @@
-import { invalidField, LatticeError } from '../../../core/errors/index.ts';
+import { invalidField, LatticeError } from '../../../core/base/errors/index.ts';
 import { keptUnit, NO_UNIT, pricesAround, withDefaults } from '../../../core/history/costs/prices.ts';
 import {
   hasRoleIn,

@@ -1,5 +1,5 @@
 import type { Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { namesIn, type Price, priceId, priceText } from '../../../core/history/index.ts';
 import { PRICES } from '../../../core/operations/prices.ts';
 import { storedName } from '../../../core/protocol/index.ts';

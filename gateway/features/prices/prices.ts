@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { namesIn, type Price, priceId, withDevices } from '../../../core/history/index.ts';
 import { PRICES, priceSchema } from '../../../core/operations/prices.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';

@@ -1,8 +1,8 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { stateFile } from '../../../core/files/index.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
-import { DAY_MS } from '../../../core/time/units.ts';
+import { stateFile } from '../../../core/base/files/index.ts';
+import { DAY_MS } from '../../../core/base/time/units.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { type DiskHistory, diskHistorySchema, fullInDays, withSample } from './forecast.ts';
 

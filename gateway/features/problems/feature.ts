@@ -1,6 +1,6 @@
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
 import { defineFeature } from '../../wiring/index.ts';
 import { CHECK_MS, DiskWatch, ExpiryCount, Notifier, Survey, SuspectCheck } from './index.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DAY_MS } from '../../../core/time/units.ts';
+import { DAY_MS } from '../../../core/base/time/units.ts';
 
 const WEEK_DAYS = 7;
 const SAMPLES_MAX = 3 * WEEK_DAYS + 1;

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import { fullText } from '../../../core/operations/settings.text.ts';
 import { type Problem, verdictOf } from '../../../core/protocol/verdict.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';

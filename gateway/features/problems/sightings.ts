@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
-import { oneLine } from '../../../core/command/output.ts';
-import { withoutUrls } from '../../../core/errors/index.ts';
+import { oneLine } from '../../../core/base/command/output.ts';
+import { withoutUrls } from '../../../core/base/errors/index.ts';
 import type { AutomationFault } from '../../../core/protocol/automations/automation-facts.ts';
 import { metricLabel } from '../../../core/protocol/index.ts';
 import type { Subject } from '../../../core/protocol/status/finding.ts';

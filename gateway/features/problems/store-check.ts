@@ -1,14 +1,14 @@
-import { messageOf } from '../../../core/errors/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
-import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { storeShortfall } from '../../../core/protocol/verdict.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
 import {
   COUNT_DELETED,
   createReader,
   HttpClient,
   outputOf,
   readStoreDamage,
-} from '../../../core/store-client/index.ts';
+} from '../../../core/clients/store/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { storeShortfall } from '../../../core/protocol/verdict.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { countStore } from '../../api/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { readStoreGap } from '../../../core/local-mesh/index.ts';
 import { gatewayStatusSchema, meshAccount, meshDelivery } from '../../../core/protocol/index.ts';
 import { brokerHealthSchema } from '../../../core/protocol/status/health.ts';
 import type { SiteFacts } from '../../../core/protocol/verdict.ts';
+import { readStoreGap } from '../../../core/site/local-mesh/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
 import { holdsFloatingAddress, type Needs } from '../../wiring/index.ts';

@@ -1,7 +1,7 @@
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { Timer } from '../../../core/base/time/index.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { suspectsOf } from '../../../core/protocol/status/delivery.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
-import type { Timer } from '../../../core/time/index.ts';
 import { countStore, withDeleted } from '../../api/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import type { Survey } from './survey.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DAY_MS, HOUR_MS } from '../../../core/time/units.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/base/time/units.ts';
 
 /*
  * Decides when to notify the contact that a problem has begun or ended. A problem begins once enough checks have seen it, and ends once

@@ -1,10 +1,10 @@
 import { Readable } from 'node:stream';
 import type { FastifyInstance } from 'fastify';
 import type { Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { waitAtMost } from '../../../core/base/time/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
-import { waitAtMost } from '../../../core/time/index.ts';
 import { router } from '../../api/index.ts';
 import { defineFeature, type Needs } from '../../wiring/index.ts';
 

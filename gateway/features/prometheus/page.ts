@@ -1,6 +1,6 @@
 import type { Sees } from '../../../core/auth/index.ts';
+import { nextTurn } from '../../../core/base/structures/index.ts';
 import { type DeviceLabel, guessedKindOf, isRising, statedKindOf } from '../../../core/protocol/index.ts';
-import { nextTurn } from '../../../core/structures/index.ts';
 import type { DeviceLimits } from '../../devices/live-state/index.ts';
 import { asExported, type DeviceEntry } from '../../devices/registry/index.ts';
 import { type Family, familyOf } from './names.ts';

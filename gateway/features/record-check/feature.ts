@@ -1,5 +1,5 @@
+import { repeat } from '../../../core/base/time/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { repeat } from '../../../core/time/index.ts';
 import type { Collection } from '../../collections/index.ts';
 import { defineFeature, type Finding } from '../../wiring/index.ts';
 

@@ -1,15 +1,15 @@
 import { hash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { writeFileAtomic } from '../../../core/files/index.ts';
-import { readSecrets } from '../../../core/local-mesh/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { writeFileAtomic } from '../../../core/base/files/index.ts';
+import { delay, HOUR_MS, type Timer, waitAtMost } from '../../../core/base/time/index.ts';
 import { HUB_KEYS, type HubMember } from '../../../core/operations/hub.ts';
 import type { Board } from '../../../core/protocol/boards.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { delay, HOUR_MS, type Timer, waitAtMost } from '../../../core/time/index.ts';
+import { readSecrets } from '../../../core/site/local-mesh/index.ts';
 import { follow, type KeyValue } from '../../cluster/coordination/index.ts';
 import { withFields } from '../../collections/index.ts';
 import {

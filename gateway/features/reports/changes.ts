@@ -1,8 +1,8 @@
 import { ALL_TIME, matchesPattern, type TimeRange, timeRangeOf } from '../../../core/history/index.ts';
+import { type LogEntry, minuteAt } from '../../../core/history/report/index.ts';
 import type { DeleteRequest } from '../../../core/operations/edits.ts';
 import type { MetricChange } from '../../../core/protocol/index.ts';
-import { type LogEntry, minuteAt } from '../../../core/report/index.ts';
-import type { DisplayUnit } from '../../../core/units/index.ts';
+import type { DisplayUnit } from '../../../core/protocol/units/index.ts';
 import type { AuditEntry } from '../../cluster/audit-log/index.ts';
 import type { Subject } from '../../history/index.ts';
 

@@ -1,7 +1,7 @@
+import { DAY_MS } from '../../../core/base/time/units.ts';
 import { type FieldRange, type Source, summariesOf } from '../../../core/history/index.ts';
-import type { Day } from '../../../core/report/types.ts';
-import { DAY_MS } from '../../../core/time/units.ts';
-import type { Conversion } from '../../../core/units/index.ts';
+import type { Day } from '../../../core/history/report/types.ts';
+import type { Conversion } from '../../../core/protocol/units/index.ts';
 
 /** Whether a stored value is a failed probe's, given the last one that was not. */
 export type IsError = (value: number, trusted?: number) => boolean;

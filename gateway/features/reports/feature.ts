@@ -1,8 +1,8 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../../core/history/report/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { reportFileName, reportHtml, reportSummary, reportTitle } from '../../../core/report/index.ts';
 import { actorOf, auditLogOf, router, writeBack } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';
 import { type Job, JobRunner } from '../../jobs/scheduler/index.ts';

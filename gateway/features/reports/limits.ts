@@ -1,10 +1,10 @@
+import { minus, type Span, union } from '../../../core/base/time/index.ts';
 import { clipped, type TimeRange } from '../../../core/history/index.ts';
+import { type Limit, type LogEntry, SIDES } from '../../../core/history/report/index.ts';
 import type { Recorded } from '../../../core/hub/records.ts';
 import { isTargeted } from '../../../core/protocol/alerts/alert-selection.ts';
 import { type DeviceFacts, parseTerm } from '../../../core/protocol/index.ts';
-import { type Limit, type LogEntry, SIDES } from '../../../core/report/index.ts';
-import { minus, type Span, union } from '../../../core/time/index.ts';
-import type { DisplayUnit } from '../../../core/units/index.ts';
+import type { DisplayUnit } from '../../../core/protocol/units/index.ts';
 import { selectorOfText } from '../../../migrations/alerts.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import type { Records } from '../../history/index.ts';

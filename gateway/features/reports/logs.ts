@@ -1,6 +1,6 @@
+import type { Span } from '../../../core/base/time/index.ts';
 import { ALL_TIME } from '../../../core/history/index.ts';
-import { type Log, type LogEntry, minuteAt } from '../../../core/report/index.ts';
-import type { Span } from '../../../core/time/index.ts';
+import { type Log, type LogEntry, minuteAt } from '../../../core/history/report/index.ts';
 import type { DeviceNames, Edit } from '../../edits/index.ts';
 import type { DeviceMonth, Records } from '../../history/index.ts';
 

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { addMonths, monthAt } from '../../../core/history/report/index.ts';
 import { REPORTS, type ReportMail } from '../../../core/operations/reports.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { addMonths, monthAt } from '../../../core/report/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';
 import { retrying } from '../../cluster/coordination/index.ts';
 import {

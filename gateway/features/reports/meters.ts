@@ -1,7 +1,7 @@
+import { addMonths, type MeterSection } from '../../../core/history/report/index.ts';
 import type { ReportRequest } from '../../../core/operations/reports.ts';
+import { displayUnit } from '../../../core/protocol/units/index.ts';
 import { metricLabel } from '../../../core/protocol/wording/words.ts';
-import { addMonths, type MeterSection } from '../../../core/report/index.ts';
-import { displayUnit } from '../../../core/units/index.ts';
 import type { SiteView } from '../../history/index.ts';
 import { eventsOf } from '../export/routes.ts';
 

@@ -1,5 +1,6 @@
 import type { Scope, Sees } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { union } from '../../../core/base/time/index.ts';
 import {
   clipped,
   counterOf,
@@ -11,13 +12,12 @@ import {
   type TimeRange,
   timeRangeOf,
 } from '../../../core/history/index.ts';
+import { addMonths, type Limit, monthAt, type Report } from '../../../core/history/report/index.ts';
 import type { ReportRequest } from '../../../core/operations/reports.ts';
 import { amountAs, amountOf } from '../../../core/protocol/amounts.ts';
 import { isRawField, rolesOf, storedName } from '../../../core/protocol/index.ts';
+import { displayUnit, markedUnit } from '../../../core/protocol/units/index.ts';
 import { metricLabel } from '../../../core/protocol/wording/words.ts';
-import { addMonths, type Limit, monthAt, type Report } from '../../../core/report/index.ts';
-import { union } from '../../../core/time/index.ts';
-import { displayUnit, markedUnit } from '../../../core/units/index.ts';
 import { factsOf, openSource, type Records, type SiteView } from '../../history/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { isErrorValue, measuredBy } from '../alerts/core/index.ts';

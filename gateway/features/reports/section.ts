@@ -1,3 +1,4 @@
+import { HOUR_MS, MINUTE_MS } from '../../../core/base/time/units.ts';
 import {
   ALL_TIME,
   eachStretch,
@@ -9,10 +10,9 @@ import {
   summariesOf,
   type TimeRange,
 } from '../../../core/history/index.ts';
-import { minuteAt } from '../../../core/report/calendar.ts';
-import type { Band, CheckedLimit, Day, Excursion, Limit, Section } from '../../../core/report/types.ts';
-import { HOUR_MS, MINUTE_MS } from '../../../core/time/units.ts';
-import type { Conversion } from '../../../core/units/index.ts';
+import { minuteAt } from '../../../core/history/report/calendar.ts';
+import type { Band, CheckedLimit, Day, Excursion, Limit, Section } from '../../../core/history/report/types.ts';
+import type { Conversion } from '../../../core/protocol/units/index.ts';
 import { type IsError, withoutErrors } from './error-values.ts';
 
 /** Enough for a month of readings every 10 s. With more readings, limits are checked against one-minute summaries. */

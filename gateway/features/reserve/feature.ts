@@ -1,8 +1,8 @@
-import { assertRoom, keepBytesFor } from '../../../core/files/index.ts';
+import { assertRoom, keepBytesFor } from '../../../core/base/files/index.ts';
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
 import { defineFeature } from '../../wiring/index.ts';
 
 /** The operations by which an operator frees disk space. They need some free space first, since a quorum of nodes must save them. */
@@ -26,7 +26,7 @@ export const reserve = defineFeature({
       app.addHook('preHandler', async ({ routeOptions }) => {
         const { operation } = routeOptions.config;
         if (!FREEING.has(operation) && !COPYING.has(operation)) return;
-        const { askSpace, remotesOf } = await import('../../../core/store-client/remote.ts');
+        const { askSpace, remotesOf } = await import('../../../core/clients/store/remote.ts');
         if (FREEING.has(operation)) await askSpace(remotesOf(store), 'POST');
         else
           for (const [id, freeBytes] of await askSpace(remotesOf(store), 'GET'))

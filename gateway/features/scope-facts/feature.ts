@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { FACTS_ACCOUNT, isDeviceDeny, type ScopeFacts } from '../../../core/auth/index.ts';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { delay, OnDemandTimer } from '../../../core/base/time/index.ts';
 import { HUB_MEMBERS } from '../../../core/operations/hub.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { delay, OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';

@@ -1,5 +1,5 @@
+import { quoteIdentifier as quoted } from '../../../core/clients/store/index.ts';
 import { MEASUREMENTS, rollupField } from '../../../core/protocol/index.ts';
-import { quoteIdentifier as quoted } from '../../../core/store-client/index.ts';
 import type { Sensor } from './sensors.ts';
 
 /**

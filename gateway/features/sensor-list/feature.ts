@@ -1,5 +1,5 @@
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
 import { openSource } from '../../history/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
 import { pricesIn } from '../prices/prices.ts';

@@ -1,6 +1,6 @@
+import type { OutputDescriptor } from '../../../core/clients/store/index.ts';
 import type { Tariff } from '../../../core/history/index.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
-import type { OutputDescriptor } from '../../../core/store-client/index.ts';
 import { clausesOf, startOf } from './clauses.ts';
 import type { Sensor } from './sensors.ts';
 

@@ -1,7 +1,7 @@
+import type { Span } from '../../../core/base/time/index.ts';
 import type { Era } from '../../../core/history/index.ts';
 import { intendedScale } from '../../../core/history/index.ts';
 import { type DeviceLabel, fnv1a, metricOf } from '../../../core/protocol/index.ts';
-import type { Span } from '../../../core/time/index.ts';
 import { tagOf } from '../../admin/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { isHeldState, own, quantityOf } from '../../devices/registry/quantity.ts';

@@ -1,11 +1,11 @@
 import { hash } from 'node:crypto';
 import type { Logger } from 'pino';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { inSlices } from '../../../core/base/structures/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
+import type { OutputDescriptor } from '../../../core/clients/store/index.ts';
 import { ALL_TIME, type Calibration, type Source, type Tariff } from '../../../core/history/index.ts';
 import { type DeviceLabel, isFieldName, isMeshName } from '../../../core/protocol/index.ts';
-import type { OutputDescriptor } from '../../../core/store-client/index.ts';
-import { inSlices } from '../../../core/structures/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
 import { isHeldState } from '../../devices/registry/quantity.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';

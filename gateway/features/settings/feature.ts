@@ -1,6 +1,8 @@
 import { statfs } from 'node:fs/promises';
 import type { ZodError } from 'zod';
-import { LatticeError, schemaFacts } from '../../../core/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/base/errors/index.ts';
+import { DAY_MS, OnDemandTimer } from '../../../core/base/time/index.ts';
+import { createReader, hasPolicies, outputOf } from '../../../core/clients/store/index.ts';
 import { SETTING_LABELS } from '../../../core/operations/settings.text.ts';
 import {
   type NodeUsage,
@@ -10,8 +12,6 @@ import {
   type SettingsView,
 } from '../../../core/operations/settings.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { createReader, hasPolicies, outputOf } from '../../../core/store-client/index.ts';
-import { DAY_MS, OnDemandTimer } from '../../../core/time/index.ts';
 import { VERSION } from '../../../core/version.ts';
 import { actorOf, adminAccess, auditLogOf, type Route, router, writeBack } from '../../api/index.ts';
 import { othersIn, sharedRefusal } from '../../outputs/index.ts';

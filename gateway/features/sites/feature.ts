@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
 import { seesSite } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { addGauge } from '../../../core/net/http/index.ts';
 import { SITE_HEALTHS, SITES, type SiteSummary } from '../../../core/operations/sites.ts';
 import { router } from '../../api/index.ts';

@@ -1,8 +1,8 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { AccountEditor } from '../../../core/accounts/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
 import { SSO, SSO_CALLBACK_PATH, type SsoSettings, type SsoView } from '../../../core/operations/sso.ts';
-import { serial } from '../../../core/structures/index.ts';
+import type { AccountEditor } from '../../../core/site/accounts/index.ts';
 import { editDevices } from '../../admin/index.ts';
 import { actorOf, adminAccess, auditedRequest, refuseMasked, router, writeBack } from '../../api/index.ts';
 import type { Act } from '../../cluster/audit-log/index.ts';

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import type { AccountEditor } from '../../../core/accounts/index.ts';
 import { sameAccess, scopeSchema, unmatchableHash } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { SSO_ROLES, type SsoSettings } from '../../../core/operations/sso.ts';
+import type { AccountEditor } from '../../../core/site/accounts/index.ts';
 
 /*
  * A person who logs in through the provider gets an ordinary account without a usable password. The account is found by issuer and subject,

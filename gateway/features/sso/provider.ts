@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import * as oidc from 'openid-client';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import type { SsoSettings } from '../../../core/operations/sso.ts';
 import { groupsOf, hasOverage, needsUserInfo } from './claims.ts';

@@ -1,6 +1,6 @@
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { SsoLogin } from '../../../core/operations/sso.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { Person } from './people.ts';
 
 const PEOPLE_MAX = 20;

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import { LOGIN_LINK_USER } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { unreachableText } from '../../../core/operations/tokens.text.ts';
 import { type Revocable, TOKENS, type TokenList } from '../../../core/operations/tokens.ts';
 import { actorOf, adminAccess, router } from '../../api/index.ts';

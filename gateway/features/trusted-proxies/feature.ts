@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { OnDemandTimer } from '../../../core/base/time/index.ts';
 import { PROXIES_ACCOUNT } from '../../../core/net/http/index.ts';
-import { OnDemandTimer } from '../../../core/time/index.ts';
 import { changeAccount } from '../../admin/index.ts';
 import { brokersOf } from '../../config.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';

@@ -1,8 +1,8 @@
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { keepBytesFor } from '../../../core/base/files/index.ts';
 import { ARTIFACT_VERSION_MAX } from '../../../core/device/artifacts/index.ts';
 import { APP_TRACK, FIRMWARE_TRACK, parseWanted, updateReportSchema } from '../../../core/device/updates/index.ts';
-import { keepBytesFor } from '../../../core/files/index.ts';
 import { hostPort } from '../../../core/net/index.ts';
 import { isApp, ROLLOUTS } from '../../../core/operations/updates.ts';
 import type { ShadowState } from '../../../core/protocol/index.ts';

@@ -1,7 +1,7 @@
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { parseBasicAuth, type SiteKeyRing } from '../../../core/auth/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { CHUNK_BYTES, checkedManifest } from '../../../core/device/artifacts/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
 import { ARTIFACTS, isApp, ROLLOUTS } from '../../../core/operations/updates.ts';
 import { releaseFor } from '../../admin/index.ts';
 import { type Route, requireOperator, router } from '../../api/router.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { allSiteKeys, decryptSecret, encryptSecret } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
 import { HubClient } from '../../../core/hub/client.ts';
 import { type Credential, credentialOf, credentialSchema, parseToken } from '../../../core/hub/token.ts';

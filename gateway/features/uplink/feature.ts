@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { timeRangeOf } from '../../../core/history/index.ts';
 import { HUB, HUB_KEYS, type UplinkStatus } from '../../../core/operations/hub.ts';
 import { HUB_HISTORY } from '../../../core/operations/hub-history.ts';

@@ -1,11 +1,11 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { backoffMs, type Clock, delay, waitAtMost } from '../../../core/base/time/index.ts';
 import type { HubClient } from '../../../core/hub/client.ts';
 import { RequestTimeout } from '../../../core/hub/connection.ts';
 import { SECTIONS_BYTES_MAX } from '../../../core/hub/sections.ts';
 import type { UplinkStatus } from '../../../core/operations/hub.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { backoffMs, type Clock, delay, waitAtMost } from '../../../core/time/index.ts';
 import type { Finding } from '../../wiring/index.ts';
 import type { Claimant } from './identity/claimant.ts';
 import { BATCH_BYTES, Pace } from './pace.ts';

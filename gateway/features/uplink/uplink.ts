@@ -1,8 +1,8 @@
+import { outputOf } from '../../../core/clients/store/index.ts';
 import { HubClient } from '../../../core/hub/client.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import type { Credential } from '../../../core/hub/token.ts';
 import type { UplinkStatus } from '../../../core/operations/hub.ts';
-import { outputOf } from '../../../core/store-client/index.ts';
 import { historyDocOf, PLAN } from './history/doc.ts';
 import type { HistorySource } from './history/source.ts';
 import { historySources } from './history/source.ts';

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { mergeSessions, type SessionEntry, sessionListSchema } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { Coordinator, KeyValue } from '../../cluster/coordination/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 

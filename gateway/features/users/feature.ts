@@ -1,8 +1,8 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import type { AccountEditor, Audit } from '../../../core/accounts/index.ts';
 import * as auth from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
+import type { AccountEditor, Audit } from '../../../core/site/accounts/index.ts';
 import {
   auditedGrants,
   changeAcl,

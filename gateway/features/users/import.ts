@@ -1,9 +1,9 @@
-import type { AccountEditor, Audit } from '../../../core/accounts/index.ts';
 import { type Grants, isReservedName } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Output } from '../../../core/gateway-client/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { chunksOf } from '../../../core/base/structures/index.ts';
+import type { Output } from '../../../core/clients/gateway/index.ts';
 import type { USERS } from '../../../core/operations/users.ts';
-import { chunksOf } from '../../../core/structures/index.ts';
+import type { AccountEditor, Audit } from '../../../core/site/accounts/index.ts';
 
 /** The ACL that Mosquitto gives every user when it has no `acl_file`. */
 const UNRESTRICTED: Grants = { publish: ['#'], subscribe: ['#', '$SYS/broker/#'], deny: [] };

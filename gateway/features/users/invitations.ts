@@ -8,10 +8,10 @@ import {
   isVoid,
   tokenIdOf,
 } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, DAY_MS } from '../../../core/base/time/index.ts';
 import type { Revocable } from '../../../core/operations/tokens.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
-import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import type { ReadOptions } from '../../cluster/coordination/index.ts';
 import { type Collection, type Declaration, movedScope, scopeRefs } from '../../collections/index.ts';
 

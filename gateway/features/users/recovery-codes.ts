@@ -1,8 +1,8 @@
 import { hash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { Collection, Declaration } from '../../collections/index.ts';
 
 /** Crockford's base 32, which is made to be typed from paper. A code has 120 random bits. */

@@ -1,7 +1,7 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import { referencesOf } from '../../../core/expression/index.ts';
-import type { Output } from '../../../core/gateway-client/index.ts';
+import type { Output } from '../../../core/clients/gateway/index.ts';
 import type { USES } from '../../../core/operations/uses.ts';
+import { referencesOf } from '../../../core/protocol/expression/index.ts';
 import { deviceKey, isProbe, isSameText, matchesPattern } from '../../../core/protocol/index.ts';
 import { type Ref, scopeRefs } from '../../collections/index.ts';
 import { importedAmong, type Needs } from '../../wiring/index.ts';

@@ -1,5 +1,5 @@
+import { serial } from '../../../core/base/structures/index.ts';
 import { USES } from '../../../core/operations/uses.ts';
-import { serial } from '../../../core/structures/index.ts';
 import { actorOf, adminAccess, type Route, router } from '../../api/index.ts';
 import { defineFeature, importedAmong, type Needs } from '../../wiring/index.ts';
 import { findUses, namesOf } from './dependents.ts';

@@ -1,10 +1,10 @@
 import { type AccountDirectory, changedRecord, scopeViewOf } from '../../../core/auth/index.ts';
-import { LatticeError, phrase } from '../../../core/errors/index.ts';
-import type { Output } from '../../../core/gateway-client/index.ts';
+import { LatticeError, phrase } from '../../../core/base/errors/index.ts';
+import { delay } from '../../../core/base/time/index.ts';
+import type { Output } from '../../../core/clients/gateway/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import { renameSchema, USES } from '../../../core/operations/uses.ts';
 import { locationKey, matchesWhere, parseTerm } from '../../../core/protocol/index.ts';
-import { delay } from '../../../core/time/index.ts';
 import { changeAccount, editDevices, LABELS } from '../../admin/index.ts';
 import { adminAccess } from '../../api/index.ts';
 import { movedScope, type NameChange } from '../../collections/index.ts';

@@ -1,8 +1,8 @@
 import { readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { findKeyNote } from '../../../core/files/index.ts';
-import { keepBytesOf } from '../../../core/local-mesh/index.ts';
-import { DAY_MS } from '../../../core/time/index.ts';
+import { findKeyNote } from '../../../core/base/files/index.ts';
+import { DAY_MS } from '../../../core/base/time/index.ts';
+import { keepBytesOf } from '../../../core/site/local-mesh/index.ts';
 
 /* A site without a schedule of its own makes daily snapshots in its data folder. They give way to its readings. */
 export const AUTOMATIC_FOLDER = join('backups', 'automatic');

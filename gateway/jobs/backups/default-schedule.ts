@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
+import { type Clock, HOUR_MS } from '../../../core/base/time/index.ts';
 import { BACKUP_DEFAULTS } from '../../../core/operations/settings.text.ts';
-import { type Clock, HOUR_MS } from '../../../core/time/index.ts';
 import { AUTOMATIC_FOLDER, evictAutomatic, isAutomatic } from './automatic.ts';
 import type { BackupRecords } from './records.ts';
 import type { Setting } from './setting.ts';

@@ -1,9 +1,9 @@
 import { join, normalize } from 'node:path';
 import { encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, DAY_MS } from '../../../core/base/time/index.ts';
 import { addressOf, isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import type { BackupsChange } from '../../../core/operations/backups.ts';
-import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import { AUTOMATIC_FOLDER, isAutomatic } from './automatic.ts';
 import { lacksDrive } from './drives.ts';
 import { checkFolder } from './files.ts';

@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { access, constants, realpath, stat, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
-import { isSameDisk } from '../../../core/files/index.ts';
+import { errnoOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { isSameDisk } from '../../../core/base/files/index.ts';
 import type { Drive } from '../../../core/operations/backups.ts';
 
 const NETWORK = /^(nfs4?|cifs|smb3|ceph|9p|virtiofs|fuse\.(sshfs|rclone|s3fs|glusterfs))$/;

@@ -1,8 +1,8 @@
 import { readdir, realpath, rename, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join, sep } from 'node:path';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../core/files/index.ts';
-import { guardSpace } from '../../../core/local-mesh/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { makePrivateDirectory, removeIfThere, syncDirectory } from '../../../core/base/files/index.ts';
+import { guardSpace } from '../../../core/site/local-mesh/index.ts';
 import { AUTOMATIC_FOLDER, isAutomatic } from './automatic.ts';
 import type { Run, WriteBackup } from './command.ts';
 import { guardDrive, isMountPoint, isOffDisk, isUnmounted, whyUnwritable } from './drives.ts';

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import type { SiteKeyRing } from '../../../core/auth/index.ts';
-import { findKeyNote } from '../../../core/files/index.ts';
+import { findKeyNote } from '../../../core/base/files/index.ts';
+import { type Clock, DAY_MS } from '../../../core/base/time/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import type { BackupsView } from '../../../core/operations/backups.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { type Clock, DAY_MS } from '../../../core/time/index.ts';
 import { isAutomatic } from './automatic.ts';
 import { idOf, kindOf, type Owner, recoveryKeysOf, type Setting, secretsOf } from './setting.ts';
 

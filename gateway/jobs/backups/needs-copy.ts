@@ -1,7 +1,7 @@
-import { messageOf } from '../../../core/errors/index.ts';
-import { demoCreatedMs } from '../../../core/local-mesh/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, DAY_MS } from '../../../core/base/time/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { type Clock, DAY_MS } from '../../../core/time/index.ts';
+import { demoCreatedMs } from '../../../core/site/local-mesh/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 
 const MONTH_MS = 30 * DAY_MS;

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { posix } from 'node:path';
 import querystring from 'node:querystring';
 import { promisify } from 'node:util';
-import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
+import { errnoOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import { fingerprintOf, HOST_KEY_MARK } from './recovery.ts';
 

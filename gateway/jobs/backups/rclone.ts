@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { EncryptionKey } from '../../../core/files/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { EncryptionKey } from '../../../core/base/files/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
 import { assertBucket, failureOf, newerFolders, rcloneConfig, scanHostKeys } from './rclone-config.ts';
 
 /*

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { shellQuote } from '../../../core/command/shell-quote.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { EncryptionKey } from '../../../core/files/index.ts';
+import { shellQuote } from '../../../core/base/command/shell-quote.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { EncryptionKey } from '../../../core/base/files/index.ts';
 import { addressOf, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import type { RecoverySheet } from '../../../core/operations/backups.ts';
 

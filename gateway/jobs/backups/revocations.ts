@@ -1,8 +1,8 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { z } from 'zod';
 import { accountRecordSchema, allSiteKeys, keyIdOf } from '../../../core/auth/index.ts';
-import { decryptBytes, type EncryptionKey, encryptBytes } from '../../../core/files/index.ts';
-import { secretsSchema } from '../../../core/local-mesh/index.ts';
+import { decryptBytes, type EncryptionKey, encryptBytes } from '../../../core/base/files/index.ts';
+import { secretsSchema } from '../../../core/site/local-mesh/index.ts';
 
 /*
  * A site keeps the present state of its logins beside its backups, in one small file that it replaces at every change. A restore takes

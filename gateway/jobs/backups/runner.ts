@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { factsOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { factsOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { HOUR_MS, type Timer } from '../../../core/base/time/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import type { Backups, BackupsView } from '../../../core/operations/backups.ts';
-import { HOUR_MS, type Timer } from '../../../core/time/index.ts';
 import { cronSchedule, isCronExpression, type Schedule } from '../scheduler/index.ts';
 import { AUTOMATIC_FOLDER, isAutomatic } from './automatic.ts';
 import type { Run, WriteBackup } from './command.ts';

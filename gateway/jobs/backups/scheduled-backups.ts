@@ -1,7 +1,9 @@
 import { realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { messageOf } from '../../../core/errors/index.ts';
-import { type EncryptionKey, findKeyNote, keyFor } from '../../../core/files/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { type EncryptionKey, findKeyNote, keyFor } from '../../../core/base/files/index.ts';
+import { type Random, randomDigits } from '../../../core/base/random/index.ts';
+import type { Timer } from '../../../core/base/time/index.ts';
 import { isRemoteAddress, parseAddress, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import type {
   BackupsChange,
@@ -12,8 +14,6 @@ import type {
 } from '../../../core/operations/backups.ts';
 import { BACKUP_DEFAULTS } from '../../../core/operations/settings.text.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
-import { type Random, randomDigits } from '../../../core/random/index.ts';
-import type { Timer } from '../../../core/time/index.ts';
 import { type Coordinator, type Followed, follow } from '../../cluster/coordination/index.ts';
 import { AUTOMATIC_FOLDER, isAutomatic } from './automatic.ts';
 import { defaultSetting, type Here, TEND_MS, tendAutomatic } from './default-schedule.ts';

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { allSiteKeys, decryptSecret, encryptSecret, type SiteKeyRing } from '../../../core/auth/index.ts';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { addressOf, isRemoteAddress, type RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import { type Backups, backupsSchema } from '../../../core/operations/backups.ts';
 import type { KeyValue } from '../../cluster/coordination/index.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { type Span, union } from '../../../core/base/time/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
-import { type Span, union } from '../../../core/time/index.ts';
 import { type CallOptions, type Coordinator, fencedTransaction, isHolder } from '../../cluster/coordination/index.ts';
 import type { LevelName } from './levels.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DAY_MS } from '../../../core/time/units.ts';
+import { DAY_MS } from '../../../core/base/time/units.ts';
 import type { LevelName } from './levels.ts';
 
 const days = z.number().min(1).max(36_500);

@@ -1,5 +1,5 @@
+import { MINUTE_MS } from '../../../core/base/time/units.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
 
 /**
  * A rollup resolution: minutes or hours. Each has its own retention policy, so that it can be kept for a different time.

@@ -1,4 +1,4 @@
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
 import {
   bucketStart,
   type Clock,
@@ -9,7 +9,7 @@ import {
   type Span,
   union,
   without,
-} from '../../../core/time/index.ts';
+} from '../../../core/base/time/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { type FencedStore, type Policy, readPolicies } from '../../outputs/index.ts';
 import type { JobContext } from '../scheduler/index.ts';

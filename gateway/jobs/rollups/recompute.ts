@@ -1,4 +1,4 @@
-import { inBuckets, type Span } from '../../../core/time/index.ts';
+import { inBuckets, type Span } from '../../../core/base/time/index.ts';
 import type { RepairSide, TimeSeriesStore } from '../../outputs/index.ts';
 import { LEVELS } from './levels.ts';
 import { bucketsStatement, fieldsStatement, metricsIn, pointsOf } from './statements.ts';

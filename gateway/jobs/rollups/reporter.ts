@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { type Clock, repeat, type Timer } from '../../../core/time/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { addTouched } from './book.ts';
 import type { TouchedMinutes } from './touched.ts';

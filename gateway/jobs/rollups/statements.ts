@@ -1,4 +1,5 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Span } from '../../../core/base/time/index.ts';
 import {
   isRawField,
   type MetricValue,
@@ -7,7 +8,6 @@ import {
   type RollupPart,
   rollupField,
 } from '../../../core/protocol/index.ts';
-import type { Span } from '../../../core/time/index.ts';
 import { type QuerySeries, quoteIdentifier } from '../../outputs/index.ts';
 import { type Level, MEASUREMENT } from './levels.ts';
 

@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import type { RollupOutcome } from '../../../core/store-client/index.ts';
-import { serial } from '../../../core/structures/index.ts';
-import { DAY_MS, delay, HOUR_MS, type Span, type TimeTrust } from '../../../core/time/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
+import { DAY_MS, delay, HOUR_MS, type Span, type TimeTrust } from '../../../core/base/time/index.ts';
+import type { RollupOutcome } from '../../../core/clients/store/index.ts';
 import { retentionInJobRecord } from '../../../migrations/store.ts';
 import { type Coordinator, fencedTransaction } from '../../cluster/coordination/index.ts';
 import {

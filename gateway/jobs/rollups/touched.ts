@@ -1,4 +1,4 @@
-import { bucketStart, MINUTE_MS, type Span, union } from '../../../core/time/index.ts';
+import { bucketStart, MINUTE_MS, type Span, union } from '../../../core/base/time/index.ts';
 
 /** Minutes collected before they are merged into spans. */
 const RECENT_MAX = 4_096;

@@ -1,4 +1,4 @@
-import { AuditVerifier, auditLogError, type Trust, type Verdict } from '../../../core/audit/verify.ts';
+import { AuditVerifier, auditLogError, type Trust, type Verdict } from '../../../core/auth/audit/verify.ts';
 import { auditLogLines } from '../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import type { Job } from './types.ts';

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import type { JobsView } from '../../../core/protocol/index.ts';
 import { type JobRecord, jobRecordSchema } from '../../../core/protocol/index.ts';
 import type { CallOptions, Coordinator, KeyValue } from '../../cluster/coordination/index.ts';

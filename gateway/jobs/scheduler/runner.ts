@@ -1,11 +1,11 @@
 import type { Logger } from 'pino';
 import type { Registry } from 'prom-client';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { aborted, type Clock, delay } from '../../../core/base/time/index.ts';
 import { addCounter, addGauge } from '../../../core/net/http/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { aborted, type Clock, delay } from '../../../core/time/index.ts';
 import { type Coordinator, claimFence, retrying } from '../../cluster/coordination/index.ts';
 import { cronSchedule, type Schedule } from './schedule.ts';
 import { ScheduledJob } from './scheduled-job.ts';

@@ -1,5 +1,5 @@
 import { createTask, validate } from 'node-cron';
-import { systemClock, type Timer } from '../../../core/time/index.ts';
+import { systemClock, type Timer } from '../../../core/base/time/index.ts';
 
 export interface Schedule {
   /** The next due time on the wall clock. */

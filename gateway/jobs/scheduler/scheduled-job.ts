@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, OnDemandTimer, type Timer } from '../../../core/base/time/index.ts';
 import type { FencingToken, JobRecord } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, OnDemandTimer, type Timer } from '../../../core/time/index.ts';
 import { type Coordinator, fencedTransaction, retrying } from '../../cluster/coordination/index.ts';
 import { jobKey, jobRecordIn } from './record.ts';
 import type { Schedule } from './schedule.ts';

@@ -1,6 +1,6 @@
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, DAY_MS, HOUR_MS } from '../../../core/base/time/index.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
-import { type Clock, DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import { repair, type StorePair } from '../../outputs/index.ts';
 import type { Job, JobContext } from './types.ts';
 

@@ -1,11 +1,11 @@
-import { MEASUREMENTS, TIME_QUALITIES, textField } from '../../../core/protocol/index.ts';
 import {
   type LocalStore,
   ROW_HEAD,
   type RowDeclaration,
   type RowField,
   type RowWrite,
-} from '../../../core/store-client/index.ts';
+} from '../../../core/clients/store/index.ts';
+import { MEASUREMENTS, TIME_QUALITIES, textField } from '../../../core/protocol/index.ts';
 import { Column, Layout, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 import { TS_MS_MAX } from '../line-protocol/index.ts';
 

@@ -1,16 +1,6 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import {
-  ERASE_PATH,
-  type EraseRequest,
-  type EraseResponse,
-  eraseResponseSchema,
-  MOVE_PATH,
-  type MoveStep,
-  type MoveStepRequest,
-  moveStepSchema,
-} from '../../../core/history/index.ts';
-import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Clock, Span } from '../../../core/base/time/index.ts';
 import {
   type Answer,
   authorizationOf,
@@ -38,8 +28,18 @@ import {
   type WatchResponse,
   type WriteDeferral,
   watchResponseSchema,
-} from '../../../core/store-client/index.ts';
-import type { Clock, Span } from '../../../core/time/index.ts';
+} from '../../../core/clients/store/index.ts';
+import {
+  ERASE_PATH,
+  type EraseRequest,
+  type EraseResponse,
+  eraseResponseSchema,
+  MOVE_PATH,
+  type MoveStep,
+  type MoveStepRequest,
+  moveStepSchema,
+} from '../../../core/history/index.ts';
+import { FENCE_HEADER, type FencingToken, formatFence, type Point } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
 import { exactSeries } from '../exact-series.ts';

@@ -1,12 +1,12 @@
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Point } from '../../../core/protocol/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import {
   type Answer,
   HttpClient,
   type StoreConfig,
   type StoreDeps,
   withDeadline,
-} from '../../../core/store-client/index.ts';
+} from '../../../core/clients/store/index.ts';
+import type { Point } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
 import {

@@ -1,14 +1,14 @@
 import { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Point } from '../../../core/protocol/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import {
   type Answer,
   HttpClient,
   outputOf,
   type StoreConfig,
   type StoreDeps,
-} from '../../../core/store-client/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+} from '../../../core/clients/store/index.ts';
+import type { Point } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';
 import {

@@ -1,4 +1,4 @@
-import type { PointFault } from '../../../core/line-protocol/encode.ts';
+import type { PointFault } from '../../../core/inputs/line-protocol/encode.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import type { RejectedPoint, WriteResult } from '../types.ts';

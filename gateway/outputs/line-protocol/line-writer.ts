@@ -1,5 +1,5 @@
-import { ByteWriter } from '../../../core/bytes/index.ts';
-import { encodePoint, type PointFault } from '../../../core/line-protocol/encode.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
+import { encodePoint, type PointFault } from '../../../core/inputs/line-protocol/encode.ts';
 import { type Point, ReadingPoint } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { Lines } from './lines.ts';

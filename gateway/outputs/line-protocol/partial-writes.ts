@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import type { Answer, HttpClient } from '../../../core/store-client/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import type { Answer, HttpClient } from '../../../core/clients/store/index.ts';
 import { cleanReason, rejectsPoints } from '../error-body.ts';
 import type { RejectedPoint } from '../types.ts';
 import type { Lines } from './lines.ts';

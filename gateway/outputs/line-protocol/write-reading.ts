@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../../core/bytes/index.ts';
+import type { ByteWriter } from '../../../core/base/bytes/index.ts';
 import { MEASUREMENTS, TIME_QUALITIES, textField } from '../../../core/protocol/index.ts';
 import { Column, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 

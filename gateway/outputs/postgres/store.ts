@@ -1,12 +1,12 @@
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { Point } from '../../../core/protocol/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import {
   type PostgresUrl,
   parsePostgresUrl,
   type StoreConfig,
   type StoreDeps,
   withoutLogin,
-} from '../../../core/store-client/index.ts';
+} from '../../../core/clients/store/index.ts';
+import type { Point } from '../../../core/protocol/index.ts';
 import type { HistoryEditor, QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 import type { Connections, Session } from './connections.ts';
 import { editorOf } from './editor.ts';

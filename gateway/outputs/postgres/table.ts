@@ -1,5 +1,5 @@
 import type { Client } from 'pg';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 
 export const TABLE = 'lattice_readings';
 export const KEY = ['device', 'time', 'ns', 'metric', 'site'];

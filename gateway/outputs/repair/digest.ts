@@ -1,5 +1,5 @@
+import { quoteIdentifier, quoteLiteral } from '../../../core/clients/store/index.ts';
 import { isView, type Point, ROLLUP_LEVELS, rollupField } from '../../../core/protocol/index.ts';
-import { quoteIdentifier, quoteLiteral } from '../../../core/store-client/index.ts';
 import type { ExactSeries } from './side.ts';
 
 export interface RepairField {

@@ -1,7 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
-import { type FencingToken, isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
-import { equalSpans, type StoreDays } from '../../../core/store-client/index.ts';
 import {
   bucketStart,
   type Clock,
@@ -12,7 +10,9 @@ import {
   minus,
   type Span,
   union,
-} from '../../../core/time/index.ts';
+} from '../../../core/base/time/index.ts';
+import { equalSpans, type StoreDays } from '../../../core/clients/store/index.ts';
+import { type FencingToken, isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import type { QuerySeries, TimeSeriesStore } from '../types.ts';
 import {
   absentFrom,

@@ -1,12 +1,12 @@
-import type { FencingToken, Point } from '../../../core/protocol/index.ts';
+import type { Span } from '../../../core/base/time/index.ts';
 import type {
   ScanPage,
   ScanRequest,
   StoreDays,
   WatchRequest,
   WatchResponse,
-} from '../../../core/store-client/index.ts';
-import type { Span } from '../../../core/time/index.ts';
+} from '../../../core/clients/store/index.ts';
+import type { FencingToken, Point } from '../../../core/protocol/index.ts';
 import type { FencedWriteOptions, TimeSeriesStore, WriteResult } from '../types.ts';
 
 /** A source or target of repair: an embedded store or InfluxDB. */

@@ -1,5 +1,5 @@
+import type { StoreConfig, StoreDeps } from '../../../core/clients/store/index.ts';
 import { type Point, ReadingPoint } from '../../../core/protocol/index.ts';
-import type { StoreConfig, StoreDeps } from '../../../core/store-client/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { LineProtocolStore } from '../line-protocol-client/store.ts';
 import type { RejectedPoint, Rewrites, WriteResult } from '../types.ts';

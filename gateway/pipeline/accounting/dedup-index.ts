@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DEVICES_MAX } from '../../../core/process/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
 import { deviceKey, SHARD_COUNT, shardOf } from '../../../core/protocol/index.ts';
 import { BootDedupIndex, bootFatesSchema, bootSnapshotSchema } from './boot-dedup-index.ts';
 import { addTo, type DedupTotals, lostIn, missingIn, noTotals, totalsSchema } from './totals.ts';

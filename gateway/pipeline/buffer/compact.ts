@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteReader, ByteWriter } from '../../../core/base/bytes/index.ts';
 import { type Gap, type MetricValue, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import { Column, FLAGS, Layout, NONE, type ReadingBatch, type Shape } from '../../series/index.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { FREE_BYTES_MIN } from '../../../core/files/index.ts';
-import type { LogOptions } from '../../../core/wal/index.ts';
+import { FREE_BYTES_MIN } from '../../../core/base/files/index.ts';
+import type { LogOptions } from '../../../core/base/wal/index.ts';
 
 const MIB = 1024 * 1024;
 /** The buffer has at least this many segments, so that trimming one drops only a small part of it. */

@@ -1,4 +1,4 @@
-import { type RecordRun, runBytes } from '../../../core/wal/index.ts';
+import { type RecordRun, runBytes } from '../../../core/base/wal/index.ts';
 import { ReadingBatch } from '../../series/index.ts';
 import type { Readable } from './record.ts';
 import { emptySlice, type Slice, type Span } from './slice.ts';

@@ -1,6 +1,6 @@
-import { release } from '../../../core/bytes/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
-import { type DurableLog, type RecordRun, runBytes, Waiters } from '../../../core/wal/index.ts';
+import { release } from '../../../core/base/bytes/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
+import { type DurableLog, type RecordRun, runBytes, Waiters } from '../../../core/base/wal/index.ts';
 import { type Block, RecentRecords } from './recent.ts';
 
 export interface RecordBufferOptions {

@@ -1,6 +1,7 @@
 import { z } from 'zod';
-import { asBuffer, ByteWriter, tryParseJson } from '../../../core/bytes/index.ts';
-import { unknownJsonKind } from '../../../core/files/index.ts';
+import { asBuffer, ByteWriter, tryParseJson } from '../../../core/base/bytes/index.ts';
+import { unknownJsonKind } from '../../../core/base/files/index.ts';
+import type { RecordRun } from '../../../core/base/wal/index.ts';
 import {
   type Gap,
   gapSchema,
@@ -12,7 +13,6 @@ import {
   type StampedReading,
   TIME_QUALITIES,
 } from '../../../core/protocol/index.ts';
-import type { RecordRun } from '../../../core/wal/index.ts';
 import { DeviceRow, ReadingBatch } from '../../series/index.ts';
 import {
   decodeGap,

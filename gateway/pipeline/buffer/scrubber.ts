@@ -1,5 +1,5 @@
-import { type Clock, delay } from '../../../core/time/index.ts';
-import type { DurableLog, LogGap } from '../../../core/wal/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
+import type { DurableLog, LogGap } from '../../../core/base/wal/index.ts';
 
 const STEP_MS = 1_000;
 const ROUND_MS_MIN = 60 * 60_000;

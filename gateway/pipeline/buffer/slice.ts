@@ -1,4 +1,4 @@
-import type { LogRecord } from '../../../core/wal/index.ts';
+import type { LogRecord } from '../../../core/base/wal/index.ts';
 import { ReadingBatch, type SeriesTable } from '../../series/index.ts';
 import { type BufferRecord, decodeRecord } from './record.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { loadMirrored, type MirrorOptions, versioned, writeMirrored } from '../../../core/files/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { loadMirrored, type MirrorOptions, versioned, writeMirrored } from '../../../core/base/files/index.ts';
 import { spansSchema } from '../../jobs/rollups/index.ts';
 import { type DedupIndex, dedupSnapshotSchema, deliverySnapshotSchema } from '../accounting/index.ts';
 import { progressBelow, replicationProgressSchema } from '../replication/index.ts';

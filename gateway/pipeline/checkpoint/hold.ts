@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Clock } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import type { DurableLog } from '../../../core/base/wal/index.ts';
 
 /** A callback of the uplink, which sends buffered records to the hub. Saves its progress, and resolves with the first position it needs. */
 type Reader = () => Promise<number>;

@@ -1,8 +1,8 @@
 import { dirname } from 'node:path';
 import type { Logger } from 'pino';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { recordDamage } from '../../../core/files/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { recordDamage } from '../../../core/base/files/index.ts';
+import type { DurableLog } from '../../../core/base/wal/index.ts';
 import { TouchedMinutes } from '../../jobs/rollups/index.ts';
 import { DedupIndex, Delivery, isReadable, Tally } from '../accounting/index.ts';
 import { type BufferRecord, decodeRecord, isCounted } from '../buffer/index.ts';

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
-import { errnoOf } from '../../../core/errors/index.ts';
+import { errnoOf } from '../../../core/base/errors/index.ts';
 
 const BYTES_MIN = 16 * 1024;
 

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { inSlices, serial } from '../../../core/structures/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { inSlices, serial } from '../../../core/base/structures/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import { type GatewayProgress, saveProgress } from './file.ts';
 import type { BufferHold } from './hold.ts';

@@ -1,10 +1,10 @@
 import { dirname } from 'node:path';
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { jsonFields, recordDamage, unknownJsonKind } from '../../../core/files/index.ts';
-import { Quota } from '../../../core/structures/index.ts';
-import { type Clock, DAY_MS } from '../../../core/time/index.ts';
-import { type DurableLog, openLog } from '../../../core/wal/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { jsonFields, recordDamage, unknownJsonKind } from '../../../core/base/files/index.ts';
+import { Quota } from '../../../core/base/structures/index.ts';
+import { type Clock, DAY_MS } from '../../../core/base/time/index.ts';
+import { type DurableLog, openLog } from '../../../core/base/wal/index.ts';
 import { IntervalSet } from '../accounting/index.ts';
 import { decodeRecord, type Readable, recordText, unknownRecordFormat } from '../buffer/index.ts';
 

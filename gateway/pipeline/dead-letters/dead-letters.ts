@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { ERROR_CODES, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { ERROR_CODES, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { deadLetter, meshTopic, parseMeshTopic, parseMetricTopic } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import { type Readable, recordText } from '../buffer/index.ts';
 
 export interface DeadLettersOptions {

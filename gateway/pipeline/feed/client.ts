@@ -1,4 +1,5 @@
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { LocalFeed } from '../../../core/net/mqtt/index.ts';
 import {
   decodeFeedResponse,
@@ -6,7 +7,6 @@ import {
   type FeedRequest,
   type FeedResult,
 } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 
 type WithoutId<T> = T extends unknown ? Omit<T, 'id'> : never;
 

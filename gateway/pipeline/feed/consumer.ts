@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
+import { delay, waitAtMost } from '../../../core/base/time/index.ts';
 import { tipOf } from '../../../core/protocol/index.ts';
-import { delay, waitAtMost } from '../../../core/time/index.ts';
 import { journalId, type Stretch } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import type { FeedClient } from './client.ts';

@@ -1,4 +1,4 @@
-import { ERROR_CODES } from '../../../core/errors/index.ts';
+import { ERROR_CODES } from '../../../core/base/errors/index.ts';
 import type { FeedResult, FeedShardState } from '../../../core/protocol/index.ts';
 import { followLineage, type Journal } from '../accounting/index.ts';
 import { type FeedState, type Fetch, OriginReader, type OriginReaderOptions } from './origin-reader.ts';

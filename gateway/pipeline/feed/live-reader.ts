@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import { RuleHistory, ruleSpansSchema } from '../../../core/inputs/index.ts';
 import type { FeedResult } from '../../../core/protocol/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import type { Delivery, Journal } from '../accounting/index.ts';
 import type { LiveIntake, SlowMessages } from '../ingest/index.ts';
 import type { FeedClient } from './client.ts';

@@ -1,4 +1,6 @@
-import { codeOf, ERROR_CODES, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, ERROR_CODES, messageOf } from '../../../core/base/errors/index.ts';
+import { TokenBucket } from '../../../core/base/structures/index.ts';
+import { delay } from '../../../core/base/time/index.ts';
 import {
   AWAITED_PER_SECOND,
   deviceKey,
@@ -8,8 +10,6 @@ import {
   parseMeshTopic,
   tipOf,
 } from '../../../core/protocol/index.ts';
-import { TokenBucket } from '../../../core/structures/index.ts';
-import { delay } from '../../../core/time/index.ts';
 import { followLineage, type Journal, type Partition, type Stretch } from '../accounting/index.ts';
 import type { Readable, RecordBuffer } from '../buffer/index.ts';
 import type { Intake, ShardProgress } from '../ingest/index.ts';

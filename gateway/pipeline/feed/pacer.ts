@@ -1,5 +1,5 @@
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { FeedMessages } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 
 /**
  * The target size of the fetches between two pauses: enough to amortize their fsyncs, but too little for the broker to throttle

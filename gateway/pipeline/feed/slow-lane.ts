@@ -1,6 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Logger } from 'pino';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, delay, repeat, type Timer } from '../../../core/base/time/index.ts';
 import {
   createInputRouter,
   forAddedRules,
@@ -10,7 +11,6 @@ import {
   sourceOf,
 } from '../../../core/inputs/index.ts';
 import { type FeedMessage, FeedMessages, SHARD_COUNT, WORK_PER_MS } from '../../../core/protocol/index.ts';
-import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
 import type { Stretch } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import type { Fetched, Intake, ShardProgress, SlowMessages } from '../ingest/index.ts';

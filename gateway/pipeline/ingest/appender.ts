@@ -1,5 +1,5 @@
-import { type Clock, delay, type Timer } from '../../../core/time/index.ts';
-import type { RecordRun } from '../../../core/wal/index.ts';
+import { type Clock, delay, type Timer } from '../../../core/base/time/index.ts';
+import type { RecordRun } from '../../../core/base/wal/index.ts';
 import { FLAGS, type ReadingBatch } from '../../series/index.ts';
 import { type DedupIndex, type Tally, takeReading } from '../accounting/index.ts';
 import {

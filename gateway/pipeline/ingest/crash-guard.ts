@@ -1,5 +1,5 @@
 import { closeSync, constants, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 
 /** A message is rejected after this many crashes. A single crash may be a SIGKILL that had nothing to do with it. */
 const CRASHES_MAX = 2;

@@ -1,4 +1,4 @@
-import type { LatticeError } from '../../../core/errors/index.ts';
+import type { LatticeError } from '../../../core/base/errors/index.ts';
 import type { RuledMessage } from '../../../core/inputs/index.ts';
 import type {
   BrokerHealth,

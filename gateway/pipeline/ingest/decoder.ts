@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { DISAGREEMENT_MS } from '../../../core/base/time/index.ts';
 import { NO_RULES, RuleHistory } from '../../../core/inputs/index.ts';
 import {
   countWork,
@@ -9,7 +10,6 @@ import {
   type InputMessage,
   UNDATED,
 } from '../../../core/protocol/index.ts';
-import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
 import { DeviceClocks } from '../../devices/live-state/device-clocks.ts';
 import { FLAGS, NONE, type Shape } from '../../series/index.ts';
 import { type EditFilter, NO_EDITS } from '../edit-filter.ts';

@@ -1,5 +1,5 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import {
   assertPayloadSize,
   type ClockEra,

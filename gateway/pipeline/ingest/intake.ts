@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type InputDecoder, parseShardTopic } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import { FLAGS, NONE, ReadingBatch, type Shape } from '../../series/index.ts';

@@ -1,12 +1,12 @@
 import type { IClientOptions, MqttClient } from 'mqtt';
 import type { Logger } from 'pino';
-import { asBuffer } from '../../../core/bytes/index.ts';
+import { asBuffer } from '../../../core/base/bytes/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import { type ConnectionEnd, connectError, isTurnedAway, Roaming } from '../../../core/device/link/index.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
 import { type BrokerConnector, type LocalFeed, localFeedOf, readPublishes } from '../../../core/net/mqtt/index.ts';
 import { BROKERS_TOPIC } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import { Subscriptions } from './subscriptions.ts';
 
 /** Limit on messages that are waiting for a disk sync. */

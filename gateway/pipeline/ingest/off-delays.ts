@@ -1,6 +1,6 @@
+import { type Clock, OnDemandTimer } from '../../../core/base/time/index.ts';
 import { isExpired, OFF_TIMERS, type OffTimer } from '../../../core/inputs/index.ts';
 import { offDelayTopic, shardOf } from '../../../core/protocol/index.ts';
-import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
 import type { SharedStore } from '../../devices/live-state/index.ts';
 
 const CHECK_MS = 500;

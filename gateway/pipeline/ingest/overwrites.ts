@@ -1,6 +1,6 @@
+import type { Clock } from '../../../core/base/time/index.ts';
 import { digestOf } from '../../../core/history/index.ts';
 import { MEASUREMENTS, ReadingPoint } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { ReadingBatch, Shape } from '../../series/index.ts';
 import { stampOf } from './stamps.ts';

@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { cachedHealth, gapSchema, healthSchema, linkGapSchema, type MeshTopic } from '../../../core/protocol/index.ts';
 import type { Readable } from '../buffer/index.ts';
 import type { Arrival } from './decoder-types.ts';

@@ -1,6 +1,6 @@
 import type { MqttClient } from 'mqtt';
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { SHARD_COUNT, shardTopic } from '../../../core/protocol/index.ts';
 
 export interface SubscriptionsOptions {

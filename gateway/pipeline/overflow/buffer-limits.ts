@@ -1,7 +1,7 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { DEVICES_MAX } from '../../../core/process/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
-import type { DurableLog, LogRecord } from '../../../core/wal/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
+import type { DurableLog, LogRecord } from '../../../core/base/wal/index.ts';
 import type { DedupIndex, Tally } from '../accounting/index.ts';
 import { type BufferRecord, decodeRecord, encodeRecord, isCounted, type RecordBuffer } from '../buffer/index.ts';
 import type { Intake } from '../ingest/index.ts';

@@ -1,4 +1,4 @@
-import { RecentPercentiles } from '../../../core/structures/index.ts';
+import { RecentPercentiles } from '../../../core/base/structures/index.ts';
 
 /** Percentiles of the latencies, in ms, of the current and the previous period. Each call of `rotate` starts a new period. */
 export class RecentLatency extends RecentPercentiles {

@@ -1,4 +1,4 @@
-import { TokenBucket } from '../../../core/structures/index.ts';
+import { TokenBucket } from '../../../core/base/structures/index.ts';
 
 export interface PacerOptions {
   /** The initial and minimum rate, in records per second. */

@@ -1,4 +1,4 @@
-import { waitAtMost } from '../../../core/time/index.ts';
+import { waitAtMost } from '../../../core/base/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { ReadingBatch, Shape } from '../../series/index.ts';
 import type { BufferRecord, Slice } from '../buffer/index.ts';

@@ -1,4 +1,4 @@
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import type { Rewrites, TimeSeriesStore } from '../../outputs/index.ts';
 
 const AGAIN_MS = 30_000;

@@ -1,6 +1,6 @@
-import { DEVICES_MAX } from '../../../core/process/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { DEVICES_MAX } from '../../../core/base/process/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import type { TimeSeriesStore, Volatility } from '../../outputs/index.ts';
 import { SeriesTable, type Shape } from '../../series/index.ts';
 import { decodeSlice, type Readable, type RecordBuffer, recordsOf, type Slice, type Span } from '../buffer/index.ts';

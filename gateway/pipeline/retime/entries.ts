@@ -1,7 +1,7 @@
-import { ByteReader, type ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteReader, type ByteWriter } from '../../../core/base/bytes/index.ts';
+import { DISAGREEMENT_MS, PLAUSIBLE_SINCE_MS } from '../../../core/base/time/index.ts';
+import type { RecordRun } from '../../../core/base/wal/index.ts';
 import type { ClockEra, StampedReading } from '../../../core/protocol/index.ts';
-import { DISAGREEMENT_MS, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
-import type { RecordRun } from '../../../core/wal/index.ts';
 import { decodeRecord } from '../buffer/index.ts';
 
 /** A record whose timestamp depends on a broker's clock during one era (the period between two clock steps). */

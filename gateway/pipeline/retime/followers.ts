@@ -1,5 +1,5 @@
+import { DISAGREEMENT_MS } from '../../../core/base/time/index.ts';
 import type { ClockEra, StampedReading } from '../../../core/protocol/index.ts';
-import { DISAGREEMENT_MS } from '../../../core/time/index.ts';
 import type { Entry } from './entries.ts';
 
 const bootOf = ({ site, device, boot }: StampedReading): string => `${site}/${device}/${boot}`;

@@ -1,6 +1,6 @@
-import { ByteWriter } from '../../../core/bytes/index.ts';
+import { ByteWriter } from '../../../core/base/bytes/index.ts';
+import type { RecordRun } from '../../../core/base/wal/index.ts';
 import { type ClockEra, READING_LIMITS, TIME_QUALITIES } from '../../../core/protocol/index.ts';
-import type { RecordRun } from '../../../core/wal/index.ts';
 import { FLAGS, NONE, type ReadingBatch, type Shape } from '../../series/index.ts';
 import { encodeRecords } from '../buffer/index.ts';
 import { isOnEarlierClock, isProvisional, KINDS, writeReadingEntry, writeRefusedEntry } from './entries.ts';

@@ -1,3 +1,4 @@
+import { type Clock, PLAUSIBLE_SINCE_MS } from '../../../core/base/time/index.ts';
 import {
   type ClockEra,
   deviceKey,
@@ -5,7 +6,6 @@ import {
   ReadingPoint,
   type StampedReading,
 } from '../../../core/protocol/index.ts';
-import { type Clock, PLAUSIBLE_SINCE_MS } from '../../../core/time/index.ts';
 import type { TimeSeriesStore } from '../../outputs/index.ts';
 import type { EditFilter } from '../edit-filter.ts';
 import { type Deleter, removePoints, type SeriesTimes } from './remove-points.ts';

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { z } from 'zod';
-import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../../../core/bytes/index.ts';
-import { unknownJsonKind } from '../../../core/files/index.ts';
+import { asBuffer, ByteReader, ByteWriter, tryParseJson } from '../../../core/base/bytes/index.ts';
+import { unknownJsonKind } from '../../../core/base/files/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import { type DurableLog, openLog } from '../../../core/base/wal/index.ts';
 import { type ClockEra, clockEraSchema } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { type DurableLog, openLog } from '../../../core/wal/index.ts';
 import { type Entry, readEntries } from './entries.ts';
 
 /*

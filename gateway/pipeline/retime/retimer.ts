@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { type Clock, delay, type Span } from '../../../core/base/time/index.ts';
 import { type ClockEra, type FeedResult, previousEraTag, type StampedReading } from '../../../core/protocol/index.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
-import { type Clock, delay, type Span } from '../../../core/time/index.ts';
 import type { Delivery } from '../accounting/index.ts';
 import type { RecordBuffer } from '../buffer/index.ts';
 import type { DeadLetterStore } from '../dead-letters/index.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 
 const CHANNEL = 'disk-handover';

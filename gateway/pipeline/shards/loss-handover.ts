@@ -1,5 +1,5 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
-import { type Clock, OnDemandTimer } from '../../../core/time/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import { type Clock, OnDemandTimer } from '../../../core/base/time/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { type Delivery, lostJournalSchema } from '../accounting/index.ts';
 

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import { encodeShardMap, type ShardMap, shardMapSchema } from '../../../core/protocol/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import type { ShardService } from './shard-service.ts';

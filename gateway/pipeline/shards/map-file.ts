@@ -1,5 +1,5 @@
-import { errnoOf } from '../../../core/errors/index.ts';
-import { loadMirrored, writeMirrored } from '../../../core/files/index.ts';
+import { errnoOf } from '../../../core/base/errors/index.ts';
+import { loadMirrored, writeMirrored } from '../../../core/base/files/index.ts';
 import { decodeShardMap, encodeShardMap, type ShardMap } from '../../../core/protocol/index.ts';
 
 /* The last applied shard map. A restarted gateway uses it until it gets a newer one, which lets it ingest without a quorum. */

@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, delay, repeat, type Timer } from '../../../core/base/time/index.ts';
 import { encodeShardMap, type FencingToken, type ShardMap } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
 import { type AuditAuthor, auditedTransaction } from '../../cluster/audit-log/index.ts';
 import { type Coordinator, claimFence, follow, isHolder } from '../../cluster/coordination/index.ts';
 import { type Balance, movedShards, NEW_BALANCE, nextMap, updateBalances } from './core/index.ts';

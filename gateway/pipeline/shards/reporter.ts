@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { codeOf } from '../../../core/errors/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, delay, repeat, type Timer } from '../../../core/time/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, delay, repeat, type Timer } from '../../../core/base/time/index.ts';
 import type { Coordinator } from '../../cluster/coordination/index.ts';
 import { isLight, type LoadReport, type ShardReport } from './core/index.ts';
 import { reportKey } from './keys.ts';

@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import type { ShardEntry, ShardMap, ShardsStatus, ShardsView } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { serial } from '../../../core/structures/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
 import { type Coordinator, follow } from '../../cluster/coordination/index.ts';
 import type { LoadReport } from './core/index.ts';
 import type { Handovers } from './disk-handover.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { decodeShardMap, SHARD_WEIGHT_MAX, type ShardMap } from '../../../core/protocol/index.ts';
 import type { Coordinator, KeyValue, ReadOptions } from '../../cluster/coordination/index.ts';
 import { decodeReport, type ShardReport } from './core/index.ts';

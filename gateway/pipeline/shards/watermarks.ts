@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
 import type { Transport } from '../../cluster/transport/index.ts';
 import { type DedupIndex, deviceFatesSchema, type Journals } from '../accounting/index.ts';

@@ -1,7 +1,7 @@
-import { ERROR_CODES } from '../../../core/errors/index.ts';
+import { ERROR_CODES } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import { clip } from '../../../core/inputs/trace/index.ts';
 import type { Sighting, StampedReading, TraceHop } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { clip } from '../../../core/trace/index.ts';
 import type { Readable, Span } from '../buffer/index.ts';
 import type { DecodedMessage } from '../ingest/index.ts';
 import type { TargetStatus } from '../replication/index.ts';

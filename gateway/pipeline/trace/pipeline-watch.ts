@@ -1,4 +1,13 @@
-import { ERROR_CODES } from '../../../core/errors/index.ts';
+import { ERROR_CODES } from '../../../core/base/errors/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
+import {
+  clip,
+  type DeviceMatcher,
+  RejectionLog,
+  type Subject,
+  type Trace,
+  Traces,
+} from '../../../core/inputs/trace/index.ts';
 import {
   deviceKey,
   type Inquiry,
@@ -8,8 +17,6 @@ import {
   TRACE_LIMITS,
   type TraceHop,
 } from '../../../core/protocol/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
-import { clip, type DeviceMatcher, RejectionLog, type Subject, type Trace, Traces } from '../../../core/trace/index.ts';
 import type { Readable, Span } from '../buffer/index.ts';
 import type { Arrival, DecodedMessage, IntakeObserver, Refusal } from '../ingest/index.ts';
 import type { RejectedRecord, TargetStatus } from '../replication/index.ts';

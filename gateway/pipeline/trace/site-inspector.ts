@@ -1,6 +1,8 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type UnreadList, unreadListSchema } from '../../../core/inputs/index.ts';
 import {
   type BrokerFindings,
@@ -11,8 +13,6 @@ import {
   TRACE_LIMITS,
   type TraceView,
 } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { Consensus } from '../../cluster/bootstrap/index.ts';
 import { defineMethod, Rpc } from '../../cluster/transport/rpc/index.ts';
 import type { FeedClient } from '../feed/index.ts';

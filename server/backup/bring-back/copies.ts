@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { codeOf } from '../../../core/errors/index.ts';
-import { type EncryptionKey, writeProtectedFile } from '../../../core/files/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { type EncryptionKey, writeProtectedFile } from '../../../core/base/files/index.ts';
 import { readCheckpoint } from '../../../gateway/cluster/crdt/index.ts';
 import { finishedEdits } from '../../../gateway/edits/index.ts';
 import { describeFrame, type Engine, encodeFrame, framesIn, restoreFiles } from '../../../store/engine/index.ts';

@@ -1,8 +1,8 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { encodePoint } from '../../../core/line-protocol/encode.ts';
-import { compareBytes, formatSeriesKey } from '../../../core/line-protocol/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { quoteIdentifier as quoted, quoteLiteral } from '../../../core/clients/store/index.ts';
+import { encodePoint } from '../../../core/inputs/line-protocol/encode.ts';
+import { compareBytes, formatSeriesKey } from '../../../core/inputs/line-protocol/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { quoteIdentifier as quoted, quoteLiteral } from '../../../core/store-client/index.ts';
 import { pointsOf, type RepairSide, readPolicies } from '../../../gateway/outputs/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import type { Place } from '../../../store/group/member.ts';

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { bucketStart, HOUR_MS } from '../../../core/base/time/index.ts';
 import {
   ALL_TIME,
   applyEdits,
@@ -21,7 +22,6 @@ import {
   type RollupLevel,
   rollupField,
 } from '../../../core/protocol/index.ts';
-import { bucketStart, HOUR_MS } from '../../../core/time/index.ts';
 import { DEFAULT_POLICY, type Hole } from '../../../store/engine/index.ts';
 import type { Place as StorePlace } from '../../../store/group/member.ts';
 import { type Copy, type CopyOptions, copiesIn, partName } from './copies.ts';

@@ -1,9 +1,9 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { mkdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { lockDirectory, makePrivateDirectory, syncDirectory } from '../../../core/files/index.ts';
-import { RESTORE_FOLDER } from '../../../core/local-mesh/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { lockDirectory, makePrivateDirectory, syncDirectory } from '../../../core/base/files/index.ts';
+import { RESTORE_FOLDER } from '../../../core/site/local-mesh/index.ts';
 
 /** Whether an entry of a data folder is site data, as opposed to a lock file, `lost+found`, or a restore or set-aside folder. */
 export const belongsToSite = (name: string): boolean =>

@@ -1,12 +1,12 @@
-import { MEASUREMENTS } from '../../../core/protocol/index.ts';
+import { DAY_MS, systemClock } from '../../../core/base/time/index.ts';
 import {
   createReader,
   type EngineReader,
   MetricsQlReader,
   quoteLiteral,
   type StoreConfig,
-} from '../../../core/store-client/index.ts';
-import { DAY_MS, systemClock } from '../../../core/time/index.ts';
+} from '../../../core/clients/store/index.ts';
+import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { type Restored, UNKNOWN_BOOT } from '../../../gateway/pipeline/accounting/index.ts';
 
 /** Only a device's newest rows are read, so that the cost does not grow with its history. */

@@ -5,7 +5,9 @@ import { stringify } from 'yaml';
 import { brokerConfigSchema } from '../../../broker/config/config.ts';
 import { decodeRecord } from '../../../broker/persistence/state/index.ts';
 import { openBrokerData } from '../../../broker/wiring/broker-data.ts';
-import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../../../core/files/index.ts';
+import { makePrivateDirectory, writeFileAtomic, writeProtectedFile } from '../../../core/base/files/index.ts';
+import { systemRandom } from '../../../core/base/random/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import {
   coordinatorIn,
   loadSecrets,
@@ -19,10 +21,8 @@ import {
   saveCounts,
   saveEngines,
   withNewNamespace,
-} from '../../../core/local-mesh/index.ts';
-import { systemRandom } from '../../../core/random/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { TRIAL_FILE, TRIAL_NOTICE } from '../../../core/trial/index.ts';
+} from '../../../core/site/local-mesh/index.ts';
+import { TRIAL_FILE, TRIAL_NOTICE } from '../../../core/site/trial/index.ts';
 import { lossMark } from '../../../gateway/cluster/audit-log/index.ts';
 import { writeSeed } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';

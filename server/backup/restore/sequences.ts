@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { printWarning } from '../../../core/data-files/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import { loadSettings, readSiteName, siteEngines } from '../../../core/local-mesh/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { loadSettings, readSiteName, siteEngines } from '../../../core/site/local-mesh/index.ts';
 import { DedupIndex, IntervalSet } from '../../../gateway/pipeline/accounting/index.ts';
 import { seedProgress } from '../../../gateway/pipeline/checkpoint/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';

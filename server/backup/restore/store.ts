@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Engine, openEngine } from '../../../store/engine/index.ts';
 import { Completeness } from '../../../store/group/completeness.ts';

@@ -1,6 +1,6 @@
-import { io } from '../../../core/command/io.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { type EncryptionKey, missingKey, wrongKey } from '../../../core/files/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { type EncryptionKey, missingKey, wrongKey } from '../../../core/base/files/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import { prefixOf } from '../../../gateway/jobs/backups/index.ts';
 import type { Manifest } from './manifest.ts';

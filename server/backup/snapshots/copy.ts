@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
-import type { Progress } from '../../../core/command/progress.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { EncryptionKey } from '../../../core/files/index.ts';
+import type { Progress } from '../../../core/base/command/progress.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { EncryptionKey } from '../../../core/base/files/index.ts';
 import { framesIn, type SnapshotSource } from '../../../store/engine/index.ts';
 import type { StoreListing } from '../../../store/http/snapshot.ts';
 import type { BackupRecord } from '../archive.ts';

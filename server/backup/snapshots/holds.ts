@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../../core/time/units.ts';
+import { DAY_MS } from '../../../core/base/time/units.ts';
 import { isDamaged } from './copy.ts';
 import type { Manifest } from './manifest.ts';
 

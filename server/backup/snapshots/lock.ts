@@ -1,9 +1,9 @@
 import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { machineBoot, mayBeAlive, mayBeSameBoot, startOf } from '../../../core/files/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { machineBoot, mayBeAlive, mayBeSameBoot, startOf } from '../../../core/base/files/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { Target } from './target.ts';
 
 /**

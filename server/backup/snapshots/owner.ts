@@ -1,5 +1,5 @@
 import { constants, open, readdir, readlink } from 'node:fs/promises';
-import type { Owner } from '../../../core/files/index.ts';
+import type { Owner } from '../../../core/base/files/index.ts';
 import { isRevocationFile } from '../../../gateway/jobs/backups/index.ts';
 
 /**

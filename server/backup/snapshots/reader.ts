@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises';
-import { type Progress, progressOf } from '../../../core/command/progress.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { EncryptionKey } from '../../../core/files/index.ts';
-import { partOf } from '../../../core/store-client/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { type Progress, progressOf } from '../../../core/base/command/progress.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { EncryptionKey } from '../../../core/base/files/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { partOf } from '../../../core/clients/store/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Engine, mergeStore, openEngine, restoreFiles, type Series } from '../../../store/engine/index.ts';
 import { Completeness } from '../../../store/group/completeness.ts';

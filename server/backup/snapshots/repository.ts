@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { LatticeError, unsupportedFormat } from '../../../core/errors/index.ts';
-import { CIPHER_OVERHEAD_BYTES, type EncryptionKey } from '../../../core/files/index.ts';
+import { LatticeError, unsupportedFormat } from '../../../core/base/errors/index.ts';
+import { CIPHER_OVERHEAD_BYTES, type EncryptionKey } from '../../../core/base/files/index.ts';
 import { prefixOf } from '../../../gateway/jobs/backups/index.ts';
 import { MANIFEST_VERSION, type Manifest, manifestSchema, type Ref, refsOf } from './manifest.ts';
 import type { Target } from './target.ts';

@@ -1,5 +1,4 @@
 import { decodeRecord, encodeRecord } from '../../../broker/persistence/state/index.ts';
-import { issuedSinceIn } from '../../../core/accounts/index.ts';
 import {
   type AccountRecord,
   accountTopic,
@@ -9,7 +8,10 @@ import {
   escapeUsername,
   mergeRecords,
 } from '../../../core/auth/index.ts';
-import type { EncryptionKey } from '../../../core/files/index.ts';
+import type { EncryptionKey } from '../../../core/base/files/index.ts';
+import type { RestoredLogins } from '../../../core/operations/recovery.ts';
+import { meshTopic, parseMeshTopic } from '../../../core/protocol/index.ts';
+import { issuedSinceIn } from '../../../core/site/accounts/index.ts';
 import {
   BUILT_IN_USERS,
   type MeshSecrets,
@@ -18,9 +20,7 @@ import {
   secretsSchema,
   updateKeys,
   withLaterUsers,
-} from '../../../core/local-mesh/index.ts';
-import type { RestoredLogins } from '../../../core/operations/recovery.ts';
-import { meshTopic, parseMeshTopic } from '../../../core/protocol/index.ts';
+} from '../../../core/site/local-mesh/index.ts';
 import type { KeyValue } from '../../../gateway/cluster/coordination/index.ts';
 import { grantsIn, withoutGrants } from '../../../gateway/features/recovery/revocations.ts';
 import { restored } from '../../../gateway/features/restore.ts';

@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto';
 import { hostname } from 'node:os';
-import { progressOf } from '../../../core/command/progress.ts';
-import { codeOf, LatticeError, messageOf } from '../../../core/errors/index.ts';
-import type { EncryptionKey } from '../../../core/files/index.ts';
+import { progressOf } from '../../../core/base/command/progress.ts';
+import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import type { EncryptionKey } from '../../../core/base/files/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { SnapshotReport } from '../../../core/operations/backups.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { BackupRecord } from '../archive.ts';
 import { copyState, copyStores, type SourceStore } from './copy.ts';
 import { heldOf, idOf, lastCopies } from './holds.ts';

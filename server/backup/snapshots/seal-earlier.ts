@@ -1,6 +1,6 @@
 import { allSiteKeys } from '../../../core/auth/index.ts';
-import { messageOf } from '../../../core/errors/index.ts';
-import type { EncryptionKey } from '../../../core/files/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
+import type { EncryptionKey } from '../../../core/base/files/index.ts';
 import { copyState } from './copy.ts';
 import { idOf } from './holds.ts';
 import { MANIFEST_VERSION, type Manifest } from './manifest.ts';

@@ -1,7 +1,7 @@
 import { access, constants, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { Header } from 'tar/core';
-import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
+import { errnoOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { bytesOnMedium } from '../medium.ts';
 import { keysIn } from './repository.ts';
 import type { Target } from './target.ts';

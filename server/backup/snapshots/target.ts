@@ -1,8 +1,8 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { errnoOf, LatticeError } from '../../../core/errors/index.ts';
-import { type Owner, removeIfThere, writeFileAtomic } from '../../../core/files/index.ts';
-import type { SpaceGuard } from '../../../core/local-mesh/index.ts';
+import { errnoOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { type Owner, removeIfThere, writeFileAtomic } from '../../../core/base/files/index.ts';
+import type { SpaceGuard } from '../../../core/site/local-mesh/index.ts';
 import { bytesOnMedium } from '../medium.ts';
 
 const REMOTE_FOLDER = /^lattice-[0-9a-f]{8,}$/;

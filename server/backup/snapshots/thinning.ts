@@ -1,4 +1,4 @@
-import { DAY_MS } from '../../../core/time/units.ts';
+import { DAY_MS } from '../../../core/base/time/units.ts';
 
 const PERIODS = [
   { count: 7, ms: DAY_MS },

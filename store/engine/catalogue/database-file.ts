@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { crc32 } from 'node:zlib';
-import { correctBit } from '../../../core/bytes/index.ts';
-import { LatticeError, messageOf, unsupportedFormat } from '../../../core/errors/index.ts';
+import { correctBit } from '../../../core/base/bytes/index.ts';
+import { LatticeError, messageOf, unsupportedFormat } from '../../../core/base/errors/index.ts';
 import {
   checkFileFormat,
   encryptBytes,
@@ -10,7 +10,7 @@ import {
   isRefusedData,
   keyFor,
   unknownVersion,
-} from '../../../core/files/index.ts';
+} from '../../../core/base/files/index.ts';
 import type { FieldType } from '../types.ts';
 import { type CatalogueCopy, readCopy, renewCopy, restoreCopy } from './copy.ts';
 import { hasImageCopy, openImage, readImage, writeImage } from './encrypted-image.ts';

@@ -11,14 +11,14 @@ import {
 } from 'node:fs';
 import { dirname } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import {
   decryptBytes,
   type EncryptionKey,
   encryptBytes,
   isEncrypted,
   isRefusedData,
-} from '../../../core/files/index.ts';
+} from '../../../core/base/files/index.ts';
 
 /*
  * SQLite cannot encrypt its file, so an encrypted catalogue is opened in memory. After each change its whole image is written to

@@ -1,4 +1,4 @@
-import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/index.ts';
+import { parseSeriesKey, type SeriesKey } from '../../../core/inputs/line-protocol/index.ts';
 import type { HeadTable } from '../head/index.ts';
 import type { Deletion } from '../read/index.ts';
 import type { RollupBacklog } from '../rollup-backlog.ts';

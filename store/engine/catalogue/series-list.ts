@@ -1,4 +1,4 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import type { Series } from '../types.ts';
 
 const logs = new WeakMap<readonly Series[], readonly Series[]>();

@@ -1,7 +1,7 @@
-import { parseSeriesKey, type SeriesKey } from '../../../core/line-protocol/index.ts';
+import { DAY_MS, inBuckets, type Span, union } from '../../../core/base/time/index.ts';
+import type { WatchRequest } from '../../../core/clients/store/index.ts';
+import { parseSeriesKey, type SeriesKey } from '../../../core/inputs/line-protocol/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
-import type { WatchRequest } from '../../../core/store-client/index.ts';
-import { DAY_MS, inBuckets, type Span, union } from '../../../core/time/index.ts';
 import { ERA_S } from '../era.ts';
 import type { Change } from '../journal/record.ts';
 import { ALL_TIME, type RollupBacklog } from '../rollup-backlog.ts';

@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
-import { correctBit } from '../../../core/bytes/index.ts';
-import { type EncryptionKey, KEY_ID_BYTES, keyFor } from '../../../core/files/index.ts';
+import { correctBit } from '../../../core/base/bytes/index.ts';
+import { type EncryptionKey, KEY_ID_BYTES, keyFor } from '../../../core/base/files/index.ts';
 import { Chunk } from '../codec/index.ts';
 import { unknownFileVersion } from './format.ts';
 import { ENCRYPTED_FRAME_MAGIC, Entries, FOOTER_BYTES, FRAME_MAGIC, HEADER_BYTES } from './frame.ts';

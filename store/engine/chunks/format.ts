@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync } from 'node:fs';
-import { unsupportedFormat } from '../../../core/errors/index.ts';
-import { KEY_ID_BYTES, keyFor, onlyFormatErrors, requireKey, unknownVersion } from '../../../core/files/index.ts';
+import { unsupportedFormat } from '../../../core/base/errors/index.ts';
+import { KEY_ID_BYTES, keyFor, onlyFormatErrors, requireKey, unknownVersion } from '../../../core/base/files/index.ts';
 import { ENCRYPTED_FILE_VERSION, ENCRYPTED_FRAME_MAGIC, FILE_VERSION, FOOTER_BYTES, HEADER_BYTES } from './frame.ts';
 import { readIndexCopy } from './index-copy.ts';
 import { readAt, readFooter, readFrame } from './read-frames.ts';

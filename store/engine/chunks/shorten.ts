@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, fsyncSync, ftruncateSync, openSync, writeSync } from 'node:fs';
-import { keyFor } from '../../../core/files/index.ts';
+import { keyFor } from '../../../core/base/files/index.ts';
 import type { ChunkFile } from './file.ts';
 import { encodeFooter, HEADER_BYTES } from './frame.ts';
 import { syncIndexCopy } from './index-copy.ts';

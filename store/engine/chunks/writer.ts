@@ -1,7 +1,7 @@
 import { closeSync, fdatasyncSync, fsyncSync, openSync, rmSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { CIPHER_OVERHEAD_BYTES, type EncryptionKey, KEY_ID_BYTES, keyFor } from '../../../core/files/index.ts';
+import { CIPHER_OVERHEAD_BYTES, type EncryptionKey, KEY_ID_BYTES, keyFor } from '../../../core/base/files/index.ts';
 import { SectionWriter, writeChunk } from '../codec/index.ts';
 import { ColumnBuilder, type Run } from '../columns.ts';
 import { ENCRYPTED_FRAME_MAGIC, encodeFooter, encodeHeader, FRAME_MAGIC, HEADER_BYTES } from './frame.ts';

@@ -1,6 +1,6 @@
+import { bucketStart, HOUR_MS, inBuckets, minus, type Span, union } from '../../../core/base/time/index.ts';
+import type { SettledLosses } from '../../../core/clients/store/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import type { SettledLosses } from '../../../core/store-client/index.ts';
-import { bucketStart, HOUR_MS, inBuckets, minus, type Span, union } from '../../../core/time/index.ts';
 import type { DatabaseRecord, MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import type { Compactor } from '../compactor.ts';

@@ -2,8 +2,9 @@
  * Rollups and stored consumption are derived from the readings. When either side is damaged, the derived data of that time is no longer
  * trusted, and is computed again. Its own damaged chunks are a loss only if they were the last copy, as after the readings have expired.
  */
+
+import type { Span } from '../../../core/base/time/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import type { Span } from '../../../core/time/index.ts';
 import type { DatabaseRecord } from '../catalogue/index.ts';
 import type { Run } from '../columns.ts';
 import { toEraTime } from '../era.ts';

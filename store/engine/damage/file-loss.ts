@@ -1,4 +1,4 @@
-import type { Span } from '../../../core/time/index.ts';
+import type { Span } from '../../../core/base/time/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';
 import { toTimeNs } from '../era.ts';

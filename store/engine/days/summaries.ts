@@ -1,11 +1,11 @@
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { crc32, gunzipSync, gzipSync } from 'node:zlib';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../../core/files/index.ts';
-import type { DaySummary, StoreDays } from '../../../core/store-client/index.ts';
-import { serial } from '../../../core/structures/index.ts';
-import { DAY_MS, type Span, union } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../../core/base/files/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
+import { DAY_MS, type Span, union } from '../../../core/base/time/index.ts';
+import type { DaySummary, StoreDays } from '../../../core/clients/store/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import { toTimeNs } from '../era.ts';
 import { readingsBehind } from '../horizon.ts';

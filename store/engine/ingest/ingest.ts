@@ -1,13 +1,13 @@
 import { isUtf8 } from 'node:buffer';
+import { escapeName } from '../../../core/clients/store/index.ts';
 import {
   canonicalKey,
   type LineSink,
   newLine,
   type ParsedLine,
   parseLineAt,
-} from '../../../core/line-protocol/index.ts';
+} from '../../../core/inputs/line-protocol/index.ts';
 import { isView, textField } from '../../../core/protocol/index.ts';
-import { escapeName } from '../../../core/store-client/index.ts';
 import type { BodyRows } from '../body-rows.ts';
 import type { Layout } from '../catalogue/index.ts';
 import {

@@ -1,4 +1,4 @@
-import type { ParsedLine } from '../../../core/line-protocol/index.ts';
+import type { ParsedLine } from '../../../core/inputs/line-protocol/index.ts';
 import { MEASUREMENTS, textField } from '../../../core/protocol/index.ts';
 import type { MeasurementRecord } from '../catalogue/index.ts';
 import type { Field, FieldType } from '../types.ts';

@@ -1,5 +1,5 @@
-import { canonicalKey } from '../../../core/line-protocol/index.ts';
-import { ROW_HEAD, type RowField } from '../../../core/store-client/index.ts';
+import { ROW_HEAD, type RowField } from '../../../core/clients/store/index.ts';
+import { canonicalKey } from '../../../core/inputs/line-protocol/index.ts';
 import type { BodyRows, RowLayout, RowShape } from '../body-rows.ts';
 import { type Catalogue, type MeasurementRecord, noteWrite } from '../catalogue/index.ts';
 import { ERA_S } from '../era.ts';

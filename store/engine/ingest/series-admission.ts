@@ -1,4 +1,4 @@
-import { HOUR_MS } from '../../../core/time/index.ts';
+import { HOUR_MS } from '../../../core/base/time/index.ts';
 
 export interface SeriesLimits {
   seriesMax: number;

@@ -1,7 +1,7 @@
-import { unsupportedFormat } from '../../../core/errors/index.ts';
-import { jsonFields, unknownKind } from '../../../core/files/index.ts';
+import { unsupportedFormat } from '../../../core/base/errors/index.ts';
+import { jsonFields, unknownKind } from '../../../core/base/files/index.ts';
+import type { Span } from '../../../core/base/time/index.ts';
 import type { FencingToken } from '../../../core/protocol/index.ts';
-import type { Span } from '../../../core/time/index.ts';
 import type { StoredBacklog } from '../rollup-backlog.ts';
 import type { StoredWatch, WriteRequest } from '../types.ts';
 

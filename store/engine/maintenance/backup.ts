@@ -11,7 +11,7 @@ import {
   statSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { assertRoom, keyFor } from '../../../core/files/index.ts';
+import { assertRoom, keyFor } from '../../../core/base/files/index.ts';
 import { readCopy, restoreCopy } from '../catalogue/copy.ts';
 import { readCatalogue, readPlainCatalogue } from '../catalogue/database-file.ts';
 import { type BackupJob, chunkPath, type JobResult } from './jobs.ts';

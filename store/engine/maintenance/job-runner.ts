@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { serial } from '../../../core/structures/index.ts';
-import type { Clock, Timer } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
+import type { Clock, Timer } from '../../../core/base/time/index.ts';
 import type { Job, JobResult } from './jobs.ts';
 import type { Answer } from './thread.ts';
 

@@ -1,5 +1,5 @@
 import { type MessagePort, parentPort } from 'node:worker_threads';
-import { errnoOf, messageOf } from '../../../core/errors/index.ts';
+import { errnoOf, messageOf } from '../../../core/base/errors/index.ts';
 import { collectDroppedTables } from '../head/index.ts';
 import type { Job, JobResult, SealJob } from './jobs.ts';
 import { perform } from './perform.ts';

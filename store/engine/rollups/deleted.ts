@@ -1,5 +1,5 @@
+import type { Span } from '../../../core/base/time/index.ts';
 import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../../core/protocol/index.ts';
-import type { Span } from '../../../core/time/index.ts';
 import type { MeasurementRecord } from '../catalogue/index.ts';
 import { toTimeNs } from '../era.ts';
 import type { Points } from '../points.ts';

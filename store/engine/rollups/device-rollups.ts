@@ -1,4 +1,6 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { bucketStart, type Span } from '../../../core/base/time/index.ts';
+import { escapeName } from '../../../core/clients/store/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import {
   MEASUREMENTS,
   ROLLUP_BUCKET_MS,
@@ -7,8 +9,6 @@ import {
   type RollupLevel,
   rollupField,
 } from '../../../core/protocol/index.ts';
-import { escapeName } from '../../../core/store-client/index.ts';
-import { bucketStart, type Span } from '../../../core/time/index.ts';
 import type { Database, Measurement, Progress, Series } from '../types.ts';
 import {
   addRun,

@@ -1,4 +1,4 @@
-import type { Span } from '../../../core/time/index.ts';
+import type { Span } from '../../../core/base/time/index.ts';
 import type { Column, Run } from '../columns.ts';
 import { toTimeNs } from '../era.ts';
 import { mergeRuns } from '../read/index.ts';

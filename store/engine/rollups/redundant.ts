@@ -1,5 +1,5 @@
-import type { ParsedLine } from '../../../core/line-protocol/index.ts';
-import { bucketStart, HOUR_MS, type Span } from '../../../core/time/index.ts';
+import { bucketStart, HOUR_MS, type Span } from '../../../core/base/time/index.ts';
+import type { ParsedLine } from '../../../core/inputs/line-protocol/index.ts';
 import type { Run } from '../columns.ts';
 import { toEraTime } from '../era.ts';
 import { between } from '../read/index.ts';

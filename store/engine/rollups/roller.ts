@@ -1,7 +1,5 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
-import type { RollupOutcome, RollupRequest } from '../../../core/store-client/index.ts';
-import { serial } from '../../../core/structures/serial.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { serial } from '../../../core/base/structures/serial.ts';
 import {
   bucketStart,
   type Clock,
@@ -11,7 +9,9 @@ import {
   type Span,
   union,
   without,
-} from '../../../core/time/index.ts';
+} from '../../../core/base/time/index.ts';
+import type { RollupOutcome, RollupRequest } from '../../../core/clients/store/index.ts';
+import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import type { DatabaseRecord, PolicyRecord } from '../catalogue/index.ts';
 import { hasRollups, keepMsOf, noteExpired } from '../horizon.ts';
 import { ALL_TIME, type StoredBacklog } from '../rollup-backlog.ts';

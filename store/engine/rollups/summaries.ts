@@ -1,5 +1,5 @@
+import type { Span } from '../../../core/base/time/index.ts';
 import { ROLLUP_PARTS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
-import type { Span } from '../../../core/time/index.ts';
 import type { Run } from '../columns.ts';
 import { ERA_S } from '../era.ts';
 import type { Field, Measurement, Series } from '../types.ts';

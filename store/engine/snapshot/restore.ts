@@ -1,7 +1,7 @@
 import { utimes } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { makePrivateDirectory, writeProtectedFile } from '../../../core/files/index.ts';
+import { makePrivateDirectory, writeProtectedFile } from '../../../core/base/files/index.ts';
 import { changeCatalogue } from '../catalogue/index.ts';
 import { ChunkFileWriter } from '../chunks/index.ts';
 import { besideOf, markDamaged, tryWrite } from '../chunks/index-copy.ts';

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
-import { release } from '../../../core/bytes/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { release } from '../../../core/base/bytes/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import type { Engine } from '../../engine/index.ts';
 import { BUSY } from '../body-budget.ts';
 import type { WriteAnswer } from '../errors.ts';

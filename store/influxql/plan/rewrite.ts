@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import type { CallExpr, DataType, Dimension, Expr, RefExpr, SelectField, SelectStatement } from '../ast.ts';
 import { fieldName } from './names.ts';
 import { print } from './print.ts';

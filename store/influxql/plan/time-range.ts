@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { BinaryExpr, CompareOp, Expr } from '../ast.ts';
 import { zoneOffsetNs } from '../time-zone.ts';
 import { print } from './print.ts';

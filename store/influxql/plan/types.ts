@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { Measurement } from '../../engine/index.ts';
 import type { BinaryExpr, CallExpr, DataType, Expr, MeasurementSource, RefExpr, Source } from '../ast.ts';
 import { isMath } from '../math.ts';

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import type { Measurement, Series } from '../../engine/index.ts';
 import type { Expr, MeasurementSource, SelectStatement } from '../ast.ts';
 import { computedOf } from '../computed.ts';

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import type { FieldValue } from '../../engine/index.ts';
 import type { Accumulator, Origin, Outcome } from '../functions/index.ts';
 import type { Reader } from '../reader.ts';

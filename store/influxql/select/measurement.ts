@@ -1,4 +1,4 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import type { Field, Measurement, ScanRange, Series } from '../../engine/index.ts';
 import type { MeasurementSource, Page } from '../ast.ts';
 import { refsOf } from '../expression.ts';

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import type { FieldValue } from '../../engine/index.ts';
 import type { Kind } from '../operators.ts';
 import type { ResultValue } from '../result.ts';

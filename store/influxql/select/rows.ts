@@ -1,5 +1,5 @@
 import { RE2JS } from 're2js';
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import type { CallExpr, Expr, RefExpr, SelectStatement, Source } from '../ast.ts';
 import { type Compiled, compile } from '../expression.ts';
 import { castTo, type Kind } from '../operators.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { Measurement, ScanRow } from '../../engine/index.ts';
 import type { RefExpr, Source } from '../ast.ts';
 import { type Accumulator, takesKind } from '../functions/index.ts';

@@ -1,4 +1,4 @@
-import { compareBytes } from '../../../core/line-protocol/index.ts';
+import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 
 /** The tags that distinguish points at one level of a query. Equal ids mean equal tags. */
 export interface Tags {

@@ -1,4 +1,4 @@
-import type { Span } from '../../../core/time/index.ts';
+import type { Span } from '../../../core/base/time/index.ts';
 import type { Measurement, Rollup } from '../../engine/index.ts';
 import type { Grid } from './grid.ts';
 import type { VectorCall } from './vector-fold.ts';

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../core/base/bytes/index.ts';
+import type { Span } from '../../../core/base/time/index.ts';
 import type { Tariff } from '../../../core/history/index.ts';
 import { metricOf } from '../../../core/protocol/index.ts';
-import type { Span } from '../../../core/time/index.ts';
 import type { Series } from '../../engine/index.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';
 import type { Stored } from './stored.ts';

@@ -1,6 +1,6 @@
-import { formatSeriesKey } from '../../../core/line-protocol/index.ts';
+import { inSlices } from '../../../core/base/structures/index.ts';
+import { formatSeriesKey } from '../../../core/inputs/line-protocol/index.ts';
 import { VIEWS } from '../../../core/protocol/index.ts';
-import { inSlices } from '../../../core/structures/index.ts';
 import type { Series } from '../../engine/index.ts';
 import type { Reader } from '../reader.ts';
 import { BYTES } from '../sizes.ts';

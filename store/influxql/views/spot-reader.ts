@@ -1,6 +1,6 @@
+import { HOUR_MS } from '../../../core/base/time/units.ts';
 import type { SpotReader } from '../../../core/history/index.ts';
 import { MEASUREMENTS, ROLLUP_LEVELS, rollupField } from '../../../core/protocol/index.ts';
-import { HOUR_MS } from '../../../core/time/units.ts';
 import { type Levels, measurementAt, type ViewContext } from './catalogue.ts';
 import { plainFacts } from './sensor-list.ts';
 import { Stored } from './stored.ts';

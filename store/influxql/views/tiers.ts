@@ -4,9 +4,9 @@
  * compared: the level with the lower count is incomplete.
  */
 
+import { bucketStart, minus, type Span } from '../../../core/base/time/index.ts';
+import { HOUR_MS } from '../../../core/base/time/units.ts';
 import { ROLLUP_BUCKET_MS, type RollupLevel, rollupField } from '../../../core/protocol/index.ts';
-import { bucketStart, minus, type Span } from '../../../core/time/index.ts';
-import { HOUR_MS } from '../../../core/time/units.ts';
 import { asRemote } from '../remote.ts';
 import { rangeWithin } from '../select/index.ts';
 import { type FoldRange, type Grid, matchedHours } from '../vector/index.ts';

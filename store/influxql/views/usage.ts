@@ -1,6 +1,6 @@
+import { MINUTE_MS } from '../../../core/base/time/units.ts';
 import { billOf, type Price, periodsOf, pricesOf, QUARTER_MS, SpotPrices } from '../../../core/history/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
 import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
 import type { Aggregation, Computed } from '../computed.ts';
 import { TIME_MAX_NS, TIME_MIN_NS } from '../plan/index.ts';

@@ -1,5 +1,5 @@
+import { HOUR_MS } from '../../../core/base/time/units.ts';
 import { ROLLUP_BUCKET_MS, type RollupPart, rollupField } from '../../../core/protocol/index.ts';
-import { HOUR_MS } from '../../../core/time/units.ts';
 import type { Field, ScanRange, ScanRow } from '../../engine/index.ts';
 import { type Aggregation, type Computed, ExpiredError } from '../computed.ts';
 import { withReader } from '../reader.ts';

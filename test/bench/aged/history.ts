@@ -3,8 +3,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import mqtt from 'mqtt';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 
 export const DAY_S = 86_400;
 export const BUSINESS = { meters: 10, sensors: 30, stepS: 10 };

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { readSiteAuthority, renewServerCertificate } from '../../../core/tls/index.ts';
+import { readSiteAuthority, renewServerCertificate } from '../../../core/net/tls/index.ts';
 import type { Goal, MetricKey } from './figures.ts';
 import { latticeSide, latticeWithIdlePeer } from './lattice.ts';
 import type { LoadSpec } from './load/spec.ts';

@@ -1,6 +1,6 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';
 import type { Case, Contender } from './cases.ts';
 import type { Sample } from './figures.ts';

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { eventually } from '../../../cli/clients/eventually.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { readWallClock, type WallReading } from '../../../gateway/clock-sync/reference/wall-clock.ts';
 import { Chronyd } from '../../gateway/clock-sync/reference/chronyd.ts';
 import { freePorts } from '../../support/free-port.ts';

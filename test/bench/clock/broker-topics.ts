@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
 import { loginPassword } from '../../../core/auth/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { BrokerConnector } from '../../../core/net/mqtt/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { TimeTopics } from '../../../gateway/clock-sync/index.ts';
 import { GatewayTopics } from '../../../gateway/clock-sync/time-topics.ts';
 import { MeshClient } from '../../../gateway/pipeline/ingest/index.ts';

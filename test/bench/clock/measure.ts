@@ -1,6 +1,6 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { startBroker } from './broker.ts';
 import type { PathCase } from './cases.ts';
 import { type ClockError, errorsOf } from './errors.ts';

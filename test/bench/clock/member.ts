@@ -1,6 +1,6 @@
 import { pino } from 'pino';
-import { seededRandom, systemRandom } from '../../../core/random/index.ts';
-import { delay, repeat } from '../../../core/time/index.ts';
+import { seededRandom, systemRandom } from '../../../core/base/random/index.ts';
+import { delay, repeat } from '../../../core/base/time/index.ts';
 import { ClockService, clockConfigSchema, type TimeTopics } from '../../../gateway/clock-sync/index.ts';
 import { NtpServer } from '../../../gateway/clock-sync/ntp/index.ts';
 import { TcpTransport } from '../../../gateway/cluster/transport/index.ts';

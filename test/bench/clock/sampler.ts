@@ -1,4 +1,4 @@
-import { SLEW_DEFAULTS } from '../../../core/clock-sync/mesh-time/index.ts';
+import { SLEW_DEFAULTS } from '../../../core/device/clock-sync/mesh-time/index.ts';
 import type { MeshReading } from '../../../gateway/clock-sync/index.ts';
 import { type ClockFaults, SAMPLE_MS, type Sample } from './member-spec.ts';
 

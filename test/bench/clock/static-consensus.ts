@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';

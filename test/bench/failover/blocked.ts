@@ -1,5 +1,5 @@
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 
 /**
  * Blocks the event loop half of the time, for random durations, until the signal aborts. It sleeps rather than spins, so that

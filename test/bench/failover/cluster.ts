@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { eventually } from '../../../cli/clients/eventually.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { PEER_PATH } from '../../support/peers.ts';
 import { endWithParent } from '../processes.ts';
 import type { KvClient, MemberStatus } from './client.ts';

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { GroupNode } from '../../../gateway/cluster/consensus/index.ts';
 import type { Coordinator } from '../../../gateway/cluster/coordination/index.ts';
 

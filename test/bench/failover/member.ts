@@ -1,6 +1,6 @@
 import { pino } from 'pino';
-import { systemRandom } from '../../../core/random/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemRandom } from '../../../core/base/random/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { GroupNode, STEADY_TICK_MS } from '../../../gateway/cluster/consensus/index.ts';
 import { GroupMachine } from '../../../gateway/cluster/coordination/drivers/log/index.ts';
 import { RaftCoordinator } from '../../../gateway/cluster/coordination/drivers/raft/index.ts';

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Random } from '../../../core/random/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { KvClient } from './client.ts';
 import { Cluster } from './cluster.ts';
 import { firstWriteMs } from './outage.ts';

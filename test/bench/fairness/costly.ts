@@ -2,8 +2,8 @@
 import { connect } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import {
   type CostlyMessage,
   deviceList,

@@ -1,8 +1,8 @@
 import { connect } from 'node:net';
 import { connect as connectTls, createSecureContext } from 'node:tls';
 import { generate } from 'mqtt-packet';
-import { SITE } from '../../../core/local-mesh/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
+import { SITE } from '../../../core/site/local-mesh/index.ts';
 import { PacketScanner } from '../broker/load/scanner.ts';
 import type { Target } from './logins.ts';
 

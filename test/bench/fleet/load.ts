@@ -1,6 +1,6 @@
 import { generate } from 'mqtt-packet';
-import { SITE } from '../../../core/local-mesh/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
+import { SITE } from '../../../core/site/local-mesh/index.ts';
 import { Connection } from '../broker/load/connection.ts';
 import type { Side } from '../ingest/side.ts';
 import { frameOf } from './codec.ts';

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { connectAsync } from 'mqtt';
-import { SITE } from '../../../core/local-mesh/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { systemClock as clock, delay } from '../../../core/base/time/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
-import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { SITE } from '../../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { cpuMs } from '../broker/proc.ts';
 import { writtenBytes } from '../disk.ts';
 import { percentile, rounded } from '../figures.ts';

@@ -1,7 +1,7 @@
 import { eventually } from '../../../cli/clients/eventually.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { type Endpoints, SITE } from '../../../core/local-mesh/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { METRIC_SETTINGS, type MetricView } from '../../../core/operations/metrics.ts';
+import { type Endpoints, SITE } from '../../../core/site/local-mesh/index.ts';
 
 const CALIBRATIONS = 1_000;
 const FORMULAS = 100;

@@ -1,6 +1,6 @@
 import { eventually } from '../../../cli/clients/eventually.ts';
+import { systemClock as clock, delay } from '../../../core/base/time/index.ts';
 import type { AlertNotification } from '../../../core/protocol/index.ts';
-import { systemClock as clock, delay } from '../../../core/time/index.ts';
 import { titleOf } from '../../../gateway/features/notifications/channels/title.ts';
 import { freePort } from '../../support/free-port.ts';
 import { WebhookReceiver } from '../../support/webhook.ts';

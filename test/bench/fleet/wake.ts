@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { systemClock as clock, delay } from '../../../core/time/index.ts';
+import { systemClock as clock, delay } from '../../../core/base/time/index.ts';
 import { cpuMs } from '../broker/proc.ts';
 import { writtenBytes } from '../disk.ts';
 import { median, percentile, rounded } from '../figures.ts';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { SITE } from '../../../core/local-mesh/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import { SITE } from '../../../core/site/local-mesh/index.ts';
 import { cpuMs } from '../broker/proc.ts';
 import { writtenBytes } from '../disk.ts';
 import { rounded } from '../figures.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually } from '../../../cli/clients/eventually.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { ENTRY } from '../../support/mesh.ts';
 import { Namespace } from '../../support/namespaces.ts';
 import { figureOf, type OwnFigure } from '../tell.ts';

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import mqtt from 'mqtt';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { buildGenerator } from '../../../device-sim/generators/generator.ts';
 import { DEFAULT_METRICS } from '../../../device-sim/generators/metrics.ts';
 

@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { eventually } from '../../../cli/clients/eventually.ts';
-import { type Endpoints, trustEndpoints } from '../../../core/local-mesh/index.ts';
+import { type Endpoints, trustEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { isRunning, TestMesh } from '../../support/mesh.ts';
 import { endWithParent } from '../processes.ts';
 import type { Side } from './side.ts';

@@ -1,7 +1,7 @@
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertRuleRequest } from '../../../core/protocol/index.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import { type Figure, median, rounded } from '../figures.ts';
 
 const COST_PERCENT_MAX = 5;

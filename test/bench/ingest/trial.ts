@@ -1,5 +1,5 @@
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { percentile, rounded } from '../figures.ts';
 import type { Generator } from './generator.ts';
 import { nanoseconds, Observer, type Sighting } from './observer.ts';

@@ -1,9 +1,9 @@
 import { connectAsync } from 'mqtt';
 import { eventually } from '../../../cli/clients/eventually.ts';
-import { SITE } from '../../../core/local-mesh/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { encodeReading, meshTopic } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { SITE } from '../../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import type { Side } from './side.ts';
 
 /** A generous startup timeout: Node-RED loads all its nodes at startup, and gateways must find each other. */

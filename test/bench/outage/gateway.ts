@@ -1,9 +1,9 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import pino from 'pino';
-import { systemRandom } from '../../../core/random/index.ts';
-import { delay, systemClock } from '../../../core/time/index.ts';
-import { openLog } from '../../../core/wal/index.ts';
+import { systemRandom } from '../../../core/base/random/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
+import { openLog } from '../../../core/base/wal/index.ts';
 import { gatewayConfigSchema } from '../../../gateway/config.ts';
 import { createStore } from '../../../gateway/outputs/index.ts';
 import { encodeRecord, logOptionsOf } from '../../../gateway/pipeline/buffer/index.ts';

@@ -1,6 +1,6 @@
 import { gatewayShards, gatewayStatus } from '../../../cli/clients/gateway-api.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
 import { type ShardsView, shardOf } from '../../../core/protocol/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 import { processOf } from '../../support/process-of.ts';
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { delay, systemClock } from '../../../core/time/index.ts';
+import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { ROOT, run } from '../../support/mesh.ts';
 import { childrenCpuMs, cpuMs } from '../broker/proc.ts';
 import { startLattice } from '../ingest/lattice.ts';

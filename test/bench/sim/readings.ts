@@ -1,6 +1,6 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
-import { HOUR_MS } from '../../../core/time/index.ts';
+import { HOUR_MS } from '../../../core/base/time/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import type { Site } from './cost.ts';
 
 const METRICS = ['temperature', 'humidity', 'co2', 'battery'];

@@ -1,8 +1,8 @@
 /** A process with one gateway's shared state, connected to its peers and controlled over IPC. */
 import { createHash } from 'node:crypto';
 import pino from 'pino';
-import { systemRandom } from '../../../core/random/index.ts';
-import { HlcClock, systemClock } from '../../../core/time/index.ts';
+import { systemRandom } from '../../../core/base/random/index.ts';
+import { HlcClock, systemClock } from '../../../core/base/time/index.ts';
 import { SharedState } from '../../../gateway/cluster/crdt/index.ts';
 import { TcpTransport } from '../../../gateway/cluster/transport/index.ts';
 import { GatewayLink } from '../../../gateway/devices/live-state/gateway-link.ts';

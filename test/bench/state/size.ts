@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pino from 'pino';
-import { systemRandom } from '../../../core/random/index.ts';
-import { HlcClock, systemClock } from '../../../core/time/index.ts';
+import { systemRandom } from '../../../core/base/random/index.ts';
+import { HlcClock, systemClock } from '../../../core/base/time/index.ts';
 import { SharedState } from '../../../gateway/cluster/crdt/index.ts';
 import { percentile } from '../figures.ts';
 

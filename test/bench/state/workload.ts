@@ -1,4 +1,4 @@
-import { type Random, seededRandom } from '../../../core/random/index.ts';
+import { type Random, seededRandom } from '../../../core/base/random/index.ts';
 
 export const DEVICES = 1_000;
 export const FIELDS = ['temperature', 'humidity', 'co2', 'battery', 'rssi', 'pressure', 'light', 'uptime'] as const;

@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { eraFile } from '../../../broker/clock-eras/index.ts';
+import { type Clock, HOUR_MS, StepLog, systemClock, VirtualClock } from '../../../core/base/time/index.ts';
 import { FIRST_RECEIVED } from '../../../core/protocol/index.ts';
-import { type Clock, HOUR_MS, StepLog, systemClock, VirtualClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';
 import { freePort, freePorts } from '../../support/free-port.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ClockEras } from '../../../broker/clock-eras/index.ts';
-import { chronySyncMs } from '../../../core/process/ntp-status.ts';
+import { chronySyncMs } from '../../../core/base/process/ntp-status.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { type StepCause, StepLog, type TimeDoubt, VirtualClock } from '../../../core/base/time/index.ts';
 import type { ClockEra } from '../../../core/protocol/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { type StepCause, StepLog, type TimeDoubt, VirtualClock } from '../../../core/time/index.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -3,10 +3,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BatchSource, FederatedMessage, FederationPort, RetainedEntry } from '../../../broker/federation/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { type DurableLog, openLog } from '../../../core/base/wal/index.ts';
 import { filterMatches, shardOfTopic, shardTopic } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { type DurableLog, openLog } from '../../../core/wal/index.ts';
 
 interface StoredMessage extends Omit<FederatedMessage, 'payload'> {
   /** Latin-1, so that arbitrary bytes round-trip. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { firstOf } from '../../support/tier.ts';
 import type { FakeBroker } from './fake-broker.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { newBench, pair } from './mesh.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { SEED } from '../../support/seed.ts';
 import { sweep } from '../../support/tier.ts';

@@ -7,8 +7,8 @@ import {
   type LinkFederation,
   type LinkLimits,
 } from '../../../broker/federation/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FaultProxy } from '../../support/fault-proxy.ts';
 import { SteppedClock } from '../../support/stepped-clock.ts';

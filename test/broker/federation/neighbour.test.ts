@@ -9,8 +9,8 @@ import {
   type Frame,
   FrameReader,
 } from '../../../broker/federation/wire/index.ts';
-import type { LatticeError } from '../../../core/errors/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import type { LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 
 /** Two production Neighbours joined by an in-memory link on a virtual clock. */
 function joined({ delayMs = 10, creditBytes = 10_000, queueBytesMax = 5_000 } = {}) {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { delay } from '../../../core/time/index.ts';
+import { delay } from '../../../core/base/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { SteppedClock } from '../../support/stepped-clock.ts';
 import { at, drained, federate, interestKnown, keptLog, linked, linkOf, newBench, pair, portOf } from './mesh.ts';

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import type { Neighbour } from '../../../broker/federation/neighbour.ts';
 import { RetainedSync, type RetainedSyncOptions } from '../../../broker/federation/retained-sync.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 
 test('a prefetch is repeated if the journal refused its entries', async () => {
   const mergeRetained = vi.fn().mockRejectedValueOnce(new Error('no second copy')).mockResolvedValue(1);

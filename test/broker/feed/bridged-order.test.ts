@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { BridgedOrder } from '../../../broker/feed/bridged-order.ts';
 import { receiveTimeWriter } from '../../../broker/properties/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { FIRST_RECEIVED } from '../../../core/protocol/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
 
 const START_MS = 1_800_000_000_000;
 

@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { FeedBacklog, GATEWAY_SILENCE_MS, ingestCost } from '../../../broker/feed/backlog.ts';
 import { FairIntake, type IntakeShare } from '../../../broker/feed/fair-intake.ts';
 import { FeedState } from '../../../broker/persistence/state/feed-state.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { FeedMessage } from '../../../core/protocol/index.ts';
 import { FeedMessages } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 
 const STEP_MS = 100;
 /** Rate of an unthrottled publish loop. */

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { fullStatus, statusText } from '../../../cli/offline/status/status.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { type FloodSpec, startFlood } from '../../bench/fairness/flood.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { brokerConfigSchema } from '../../../broker/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { FEED_REQUEST_TOPIC, shardOf } from '../../../core/protocol/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { accountWriter } from '../support/accounts.ts';

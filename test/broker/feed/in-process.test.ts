@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type { MqttClient } from 'mqtt';
 import { describe, expect, it, vi } from 'vitest';
+import { systemClock } from '../../../core/base/time/index.ts';
 import {
   connectBroker,
   type LocalFeed,
@@ -10,7 +11,6 @@ import {
   routeOverChannel,
 } from '../../../core/net/mqtt/index.ts';
 import { type FeedMessage, type FeedRequest, SHARD_COUNT, shardOf } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { cleanup, connect, credentials, startBroker, startChain, type TestBroker } from '../support/harness.ts';
 import { MemoryLog } from '../support/memory-log.ts';

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connectAsync } from 'mqtt';
 import { expect, onTestFinished, test } from 'vitest';
 import { fullStatus } from '../../../cli/offline/status/status.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';
 

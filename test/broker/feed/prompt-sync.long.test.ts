@@ -1,11 +1,11 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { PromptSync } from '../../../broker/feed/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { systemClock, VirtualClock } from '../../../core/base/time/index.ts';
+import { openLog } from '../../../core/base/wal/index.ts';
 import { AWAITED_PER_SECOND, shardOf } from '../../../core/protocol/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { systemClock, VirtualClock } from '../../../core/time/index.ts';
-import { openLog } from '../../../core/wal/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { cleanup, credentials, OPERATOR, startBroker } from '../support/harness.ts';
 import { PacketClient, publishPacket } from '../support/packet-client.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { FeedRecorder, type FeedRecorderOptions } from '../../../broker/feed/recorder.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { createInputRouter, inputsSchema } from '../../../core/inputs/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 
 it("takes only zigbee2mqtt's topic, or its alias, for a list of devices", () => {
   const routeOf = createInputRouter(inputsSchema.parse({ aliases: { barn: 'zigbee2mqtt' } }));

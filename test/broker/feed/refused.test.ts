@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { RefusedRecords } from '../../../broker/feed/index.ts';
 import { encodeRecord } from '../../../broker/persistence/state/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 
 function setUp() {
   const clock = new VirtualClock();

@@ -1,8 +1,8 @@
 import { generate } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { findingsOf } from '../../../cli/offline/status/findings.ts';
+import { delay, systemClock, VirtualClock } from '../../../core/base/time/index.ts';
 import { type BrokerHealth, brokerHealthSchema, type FeedMessage } from '../../../core/protocol/index.ts';
-import { delay, systemClock, VirtualClock } from '../../../core/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { connect, startBroker, startChain, type TestClient } from '../support/harness.ts';
 import { Consumer, stateTopic } from './consumer.ts';

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
 import { Balancer } from '../../../broker/load-balancing/balancer.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type BrokerList, HEALTH_INTERVAL_MS } from '../../../core/protocol/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { brokerHealth } from '../../dashboards/support/mesh.ts';
 
 it('publishes address changes immediately and throttles weight changes', async () => {

@@ -1,6 +1,6 @@
+import { type Random, seededRandom } from '../../../core/base/random/index.ts';
+import { type Clock, systemClock } from '../../../core/base/time/index.ts';
 import { ConnectGate, DeviceLink } from '../../../core/device/link/index.ts';
-import { type Random, seededRandom } from '../../../core/random/index.ts';
-import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { freePorts } from '../../support/free-port.ts';
 import { cleanup, connect, credentials, SITE, type TestClient } from '../support/harness.ts';
 

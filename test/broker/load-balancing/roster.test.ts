@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type HealthMessage, Roster } from '../../../broker/load-balancing/roster.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type BrokerHealth, HEALTH_INTERVAL_MS } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { brokerHealth } from '../../dashboards/support/mesh.ts';
 
 function setUp() {

@@ -3,14 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { DeviceWatch } from '../../../broker/monitoring/tracing/device-watch.ts';
 import { loginNamesIn } from '../../../broker/mqtt/server/listeners.ts';
 import { AccountDirectory } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import {
   type BrokerFindings,
   FEED_REQUEST_TOPIC,
   FEED_RESPONSE_TOPIC,
   type Inquiry,
 } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { FeedClient } from '../../../gateway/pipeline/feed/index.ts';
 import { accountWriter, removeDevice } from '../support/accounts.ts';
 import { cleanup, connect, credentials, OPERATOR as LOGIN, startBroker } from '../support/harness.ts';

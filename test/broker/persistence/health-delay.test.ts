@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { openStore } from '../support/store.ts';
 
 it('holds health reports until the next write or a short delay, and keeps their order', async () => {

@@ -3,7 +3,7 @@ import { appendFile, cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
-import { acknowledgeDamage, damageProblems } from '../../../core/files/index.ts';
+import { acknowledgeDamage, damageProblems } from '../../../core/base/files/index.ts';
 import { eventually as within } from '../../support/eventually.ts';
 import { firstOf } from '../../support/tier.ts';
 import { connect, credentials, type TestBroker } from '../support/harness.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Claims } from '../../../broker/session-migration/index.ts';
-import { codeOf } from '../../../core/errors/index.ts';
-import { type Random, seededRandom } from '../../../core/random/index.ts';
-import { HlcClock, VirtualClock } from '../../../core/time/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { type Random, seededRandom } from '../../../core/base/random/index.ts';
+import { HlcClock, VirtualClock } from '../../../core/base/time/index.ts';
 import { ShiftedClock } from '../../support/shifted-clock.ts';
 import { cases } from '../../support/tier.ts';
 import { FakeNetwork } from './fake-network.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type BrokerRecord, decodeRecord, encodeRecord } from '../../../broker/persistence/state/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { type DurableLog, type LogOptions, openLog } from '../../../core/wal/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { type DurableLog, type LogOptions, openLog } from '../../../core/base/wal/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { connect, OPERATOR, startBroker } from '../support/harness.ts';
 

@@ -1,6 +1,6 @@
 import type { Cluster, LinkFederation } from '../../../broker/federation/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 
 export interface NetworkFaults {
   delayMsMax: number;

@@ -1,7 +1,7 @@
 import type { IClientOptions } from 'mqtt';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { SteppedClock } from '../../support/stepped-clock.ts';
 import { connect, startBroker, type TestBroker, type TestClient } from '../support/harness.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type BrokerRecord, clientIdOf, encodeRecord, sessionKey } from '../../../broker/persistence/state/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { openLog } from '../../../core/wal/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { openLog } from '../../../core/base/wal/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { removeDevice } from '../support/accounts.ts';
 import { startLinked } from '../support/federated.ts';

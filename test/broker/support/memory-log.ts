@@ -1,5 +1,12 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { AppendWaiter, DurableLog, LogCursor, LogGap, LogRecord, RecordRun } from '../../../core/wal/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type {
+  AppendWaiter,
+  DurableLog,
+  LogCursor,
+  LogGap,
+  LogRecord,
+  RecordRun,
+} from '../../../core/base/wal/index.ts';
 import { appendEach } from '../../support/append-each.ts';
 
 /** An in-memory log. hold() delays syncs until release(), and `failWith` makes appends fail. */

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import type { ChildMessage } from '../../../core/process/index.ts';
+import type { ChildMessage } from '../../../core/base/process/index.ts';
 import { ENTRY } from '../../support/mesh.ts';
 import { withSnapshot } from '../../support/startup-snapshot.ts';
 import { cleanup, testConfig } from './harness.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import { BrokerStore, type StoreOptions } from '../../../broker/persistence/journal/index.ts';
-import { HlcClock, systemClock } from '../../../core/time/index.ts';
-import type { DurableLog } from '../../../core/wal/index.ts';
+import { HlcClock, systemClock } from '../../../core/base/time/index.ts';
+import type { DurableLog } from '../../../core/base/wal/index.ts';
 import { MemoryLog } from './memory-log.ts';
 
 export const BOUNDS = {

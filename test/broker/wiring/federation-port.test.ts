@@ -4,8 +4,8 @@ import type { ShareRouter } from '../../../broker/mqtt/shared-subscriptions/inde
 import type { BrokerStore } from '../../../broker/persistence/journal/index.ts';
 import { BATCH_MESSAGES_MAX, type Session } from '../../../broker/persistence/state/index.ts';
 import { BrokerFederationPort } from '../../../broker/wiring/federation-port.ts';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { MemoryLog } from '../support/memory-log.ts';
 import { openStore } from '../support/store.ts';
 

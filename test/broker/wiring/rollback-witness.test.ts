@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createRollbackWitness } from '../../../broker/wiring/rollback-witness.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { newFolder } from '../support/store.ts';
 
 /** Starts a rollback witness as a starting broker would, with a fake journal that ends at `nextPosition`. */

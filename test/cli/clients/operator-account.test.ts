@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { connectClient } from '../../../cli/clients/mqtt.ts';
-import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadSecrets, saveEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { CONNACK, CONNECT_TYPE, type FakeBroker, fakeBroker } from '../support/fake-broker.ts';
 
 let data: string;

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { readSecrets } from '../../../core/local-mesh/index.ts';
-import { HOUR_MS } from '../../../core/time/units.ts';
+import { HOUR_MS } from '../../../core/base/time/units.ts';
+import { readSecrets } from '../../../core/site/local-mesh/index.ts';
 import { TestCommand } from '../../support/in-process/command.ts';
 import { startSite } from '../../support/in-process/index.ts';
 

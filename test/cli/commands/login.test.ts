@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { followsContext } from '../../../cli/commands/login/command.ts';
 import { createProgram } from '../../../cli/program.ts';
-import { remoteEndpoints, siteDescriptionSchema } from '../../../core/local-mesh/index.ts';
+import { remoteEndpoints, siteDescriptionSchema } from '../../../core/site/local-mesh/index.ts';
 import { REMOTE_COMMANDS } from '../../support/remote-commands.ts';
 
 function remoteCommands({ commands }: Command, path = ''): string[] {

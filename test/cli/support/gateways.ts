@@ -4,8 +4,8 @@ import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { saveEndpoints } from '../../../core/local-mesh/index.ts';
 import { type GatewayStatus, PROTOCOL_HEADER, PROTOCOL_VERSION, sumAccounts } from '../../../core/protocol/index.ts';
+import { saveEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { clusterStatus } from '../../support/cluster-status.ts';
 
 /** The headers of a gateway's response. */

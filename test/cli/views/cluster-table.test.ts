@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { bestConsensusStatus, consensusText, consensusWarnings } from '../../../cli/views/cluster-table.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { nodeLogFs } from '../../../core/base/wal/index.ts';
 import type { ConsensusStatus } from '../../../core/protocol/index.ts';
 import { consensusCauseOf } from '../../../core/protocol/status/consensus-status.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { nodeLogFs } from '../../../core/wal/index.ts';
 import { markRolledBack, openRaftStorage } from '../../../gateway/cluster/consensus/storage/index.ts';
 
 type Member = ConsensusStatus['members'][number];

@@ -1,4 +1,4 @@
-import { codeOf, type ErrorCode } from '../../../core/errors/index.ts';
+import { codeOf, type ErrorCode } from '../../../core/base/errors/index.ts';
 import type { Coordinator, KeyRange, WatchBatch } from '../../../gateway/cluster/coordination/index.ts';
 import { elapse } from '../../support/fast-clock.ts';
 

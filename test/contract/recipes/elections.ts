@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { codeOf } from '../../../core/errors/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
 import { Election, type Leader } from '../../../gateway/cluster/coordination/index.ts';
 import { altered, type RecipeBench, TTL_MS } from './recipe-bench.ts';
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { Fence, type TokenStore } from './fence.ts';
 
 class Disk implements TokenStore {

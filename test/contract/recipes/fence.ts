@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import { serial } from '../../../core/structures/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { serial } from '../../../core/base/structures/index.ts';
 
 const WAITING_MAX_DEFAULT = 1_000;
 

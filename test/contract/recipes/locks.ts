@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type HeldLock, Lock, lockPrefix, type Session } from '../../../gateway/cluster/coordination/index.ts';
 import { Fence, type TokenStore } from './fence.ts';
 import { altered, type RecipeBench, TTL_MS } from './recipe-bench.ts';

@@ -1,5 +1,5 @@
-import { seededRandom } from '../../../core/random/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { type Coordinator, type RecipeDeps, Session } from '../../../gateway/cluster/coordination/index.ts';
 import { Bench, type CoordinatorCluster } from '../coordinator/bench.ts';
 

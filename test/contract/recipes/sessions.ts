@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { codeOf } from '../../../core/errors/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { altered, type RecipeBench, TTL_MS } from './recipe-bench.ts';
 
 export function sessionsContract(bench: RecipeBench): void {

@@ -10,7 +10,7 @@ import {
   issuedPassword,
   releasePassword,
 } from '../../../core/auth/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 
 const KEY = 'a site key of some length';
 const TOPIC = accountTopic('home', 'grafana');

@@ -7,7 +7,7 @@ import {
   type LoginResult,
   loginPassword,
 } from '../../../core/auth/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 
 const SITE_KEY = 'a site key of some length';
 const OPERATOR = { outcome: 'known', identity: { username: 'operator', role: 'operator' } };

@@ -1,5 +1,4 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { followAccounts } from '../../../core/accounts/index.ts';
 import {
   Authenticator,
   accountKeyOf,
@@ -12,8 +11,9 @@ import {
   ownLogin,
   storeCredentials,
 } from '../../../core/auth/index.ts';
-import { meshConfigs, planMesh } from '../../../core/local-mesh/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
+import { followAccounts } from '../../../core/site/accounts/index.ts';
+import { meshConfigs, planMesh } from '../../../core/site/local-mesh/index.ts';
 import { accountWriter } from '../../broker/support/accounts.ts';
 import { connect, SITE_KEY, startBroker } from '../../broker/support/harness.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LoginThrottle, networkOf } from '../../../core/auth/login-throttle.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 
 function setUp() {
   const clock = new VirtualClock();

@@ -14,8 +14,8 @@ import {
   verifyDelegation,
   visibility,
 } from '../../../core/auth/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 
 const scope = { locations: ['Greenhouse'], devices: ['*-1'] };
 const passwordHash = 'scrypt$hash';

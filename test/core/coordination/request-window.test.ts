@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { RequestWindow } from '../../../core/coordination/request-window.ts';
-import { codeOf } from '../../../core/errors/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 
 const SIZE_MAX = 4;
 const TIMES = { timeoutMs: 500 };

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type Coordinator, Session } from '../../../gateway/cluster/coordination/index.ts';
 
 test('a session whose lease grant was slow, as during an election, is renewed in time', async () => {

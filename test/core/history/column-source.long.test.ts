@@ -1,8 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
+import {
+  createReader,
+  type EngineReader,
+  type ReadScan,
+  storeTargetSchema,
+} from '../../../core/clients/store/index.ts';
 import { ALL_TIME, exportMeans, influxQlSource, periodsOf, type Source } from '../../../core/history/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { createReader, type EngineReader, type ReadScan, storeTargetSchema } from '../../../core/store-client/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
 import { chartMeans } from '../../../dashboards/console/feed/chart-means.ts';
 import { startGroup } from '../../store/group/stores.ts';
 import { PASSWORD, sendLines, startEmbedded, type TestServer, USERNAME } from '../../store/servers.ts';

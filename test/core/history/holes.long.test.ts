@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { bucketStart, systemClock as clock } from '../../../core/base/time/index.ts';
+import { readBuckets, storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { InfluxQlReader } from '../../../core/clients/store/influxql-reader.ts';
 import { ALL_TIME, daysOf, hasExpired, influxQlSource, summariesOf } from '../../../core/history/index.ts';
-import { readBuckets, storeTargetSchema } from '../../../core/store-client/index.ts';
-import { InfluxQlReader } from '../../../core/store-client/influxql-reader.ts';
-import { bucketStart, systemClock as clock } from '../../../core/time/index.ts';
 import { ask, PASSWORD, sendLines, startEmbedded, type TestServer, USERNAME } from '../../store/servers.ts';
 import { collect } from './collect.ts';
 import { DAY_MS, HOUR_MS, START_MS } from './consumption/site.ts';

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { csvEncoder, type ExportRow, ndjsonEncoder, readEvents } from '../../../core/history/index.ts';
 import { csvCell, csvDialect } from '../../../core/history/text-formats.ts';
 import { cases } from '../../support/tier.ts';
-import { read as readCsv } from '../data-files/read.ts';
+import { read as readCsv } from '../inputs/data-files/read.ts';
 import { collect } from './collect.ts';
 
 const csvOf = (rows: (string | number)[][]): string =>

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { Connection, RequestTimeout } from '../../../core/hub/connection.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 
 it('keeps one socket, and probes it only after an idle one was dropped silently', async () => {
   const clock = new VirtualClock();

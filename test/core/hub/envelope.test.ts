@@ -1,7 +1,7 @@
 import { brotliCompressSync, constants } from 'node:zlib';
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { BODY_BYTES_MAX, packSections, unpackSections } from '../../../core/hub/envelope.ts';
-import { seededRandom } from '../../../core/random/index.ts';
 
 it('reads back each form, and uses Brotli only where that is smaller', () => {
   const random = seededRandom(1);

@@ -1,10 +1,10 @@
 import { deflateRawSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../core/errors/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { BATCH_LIMITS, decodePoints, encodePoints } from '../../../core/hub/points.ts';
 import { encodeReceipt, ReadingsEncoder } from '../../../core/hub/readings.ts';
 import { isMeshName, type Point } from '../../../core/protocol/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
 import { deviceAtHub } from '../../../gateway/features/uplink/device-name.ts';
 import { SEED } from '../../support/seed.ts';
 

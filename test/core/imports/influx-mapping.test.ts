@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { FileReport } from '../../../core/data-files/index.ts';
 import { hasForeignLines, InfluxMapping } from '../../../core/imports/influx-mapping.ts';
+import { FileReport } from '../../../core/inputs/data-files/index.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
 
 it("makes no reading of an unplugged probe's error value", () => {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { openTextFile } from '../../../core/data-files/index.ts';
 import { type ReadOptions, readImport } from '../../../core/imports/read.ts';
-import { parseLines } from '../../../core/line-protocol/index.ts';
+import { openTextFile } from '../../../core/inputs/data-files/index.ts';
+import { parseLines } from '../../../core/inputs/line-protocol/index.ts';
 
 const HOUR_MS = 3_600_000;
 const START_MS = Date.parse('2025-06-14T00:00+02:00');

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { openTextFile } from '../../../core/data-files/index.ts';
 import * as history from '../../../core/history/index.ts';
 import { csvDialect } from '../../../core/history/text-formats.ts';
 import { type ReadOptions, readImport } from '../../../core/imports/read.ts';
-import { parseLines } from '../../../core/line-protocol/index.ts';
+import { openTextFile } from '../../../core/inputs/data-files/index.ts';
+import { parseLines } from '../../../core/inputs/line-protocol/index.ts';
 import { guessedKindOf, MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { linesOf } from '../../../store/engine/export.ts';
 import { cases } from '../../support/tier.ts';

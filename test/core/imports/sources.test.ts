@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { pointLines, withLiveTypes } from '../../../core/imports/sources.ts';
-import { read } from '../data-files/read.ts';
+import { read } from '../inputs/data-files/read.ts';
 
 it('gives readings the types that gateways write, and leaves other measurements alone', () => {
   const others = 'm v=1i,s="x" 1\nreading,device=a v=1.5,seq=7i,tq="sync",s_text="x" 1\n';

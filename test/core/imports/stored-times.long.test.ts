@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { StoreRemote } from '../../../core/clients/store/remote.ts';
 import { atStoredTimes } from '../../../core/imports/stored-times.ts';
-import { StoreRemote } from '../../../core/store-client/remote.ts';
 import * as servers from '../../store/servers.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 

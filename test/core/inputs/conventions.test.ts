@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { createInputRouter, createInputs, inputsSchema } from '../../../core/inputs/index.ts';
 import { cases } from '../../support/tier.ts';
 import { decoder, NOW_MS, summary } from './support.ts';

@@ -1,10 +1,10 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { Sandbox } from '../../../core/inputs/codec/sandbox.ts';
 import { createInputs, explainMessage, inputsSchema } from '../../../core/inputs/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
-import { isGuessDoubtful, unitChoices } from '../../../core/units/assumed.ts';
+import { isGuessDoubtful, unitChoices } from '../../../core/protocol/units/assumed.ts';
 
 /*
  * Runs the uplink examples of a checkout of https://github.com/actility/device-catalog: `npm run check:codecs -- FOLDER`. A driver matches

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { volatileStore } from '../../../core/inputs/declarations.ts';
 import {
   createInputRouter,
@@ -8,7 +9,6 @@ import {
   inputsSchema,
 } from '../../../core/inputs/index.ts';
 import { decodeMessage } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { createInputParts } from '../../../gateway/wiring/inputs.ts';
 import { decoder, summary } from './support.ts';
 

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { allocatedBytes } from '../../support/allocated.ts';
 import { SEED } from '../../support/seed.ts';
 import { grown, TARGETS } from './growth.ts';

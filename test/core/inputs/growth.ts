@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { parseExpression } from '../../../core/expression/index.ts';
 import { parseTemplate } from '../../../core/inputs/decoders/homeassistant/template.ts';
 import { HTTP_KINDS, type HttpKindName } from '../../../core/inputs/index.ts';
+import { parseExpression } from '../../../core/protocol/expression/index.ts';
 import { sharedAvailability, times } from '../../support/costly-messages.ts';
 import { CASES, payloadAt } from './cases.ts';
 import { decoder, NOW_MS } from './support.ts';

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { volatileStore } from '../../../core/inputs/declarations.ts';
 import { createInputRouter, inputsSchema } from '../../../core/inputs/index.ts';
 import { valuesOf } from '../../../core/protocol/index.ts';

@@ -1,7 +1,7 @@
 import Fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Role } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import { isForConsole } from '../../../core/operations/index.ts';
 import { router } from '../../../gateway/api/router.ts';
 import { GATEWAY_OPERATIONS } from '../../docs/reference/gateway-routes.ts';

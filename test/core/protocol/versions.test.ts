@@ -4,11 +4,11 @@ import type { AddressInfo } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Handshake } from '../../../broker/federation/wire/index.ts';
 import { Authenticator, derivedPassword, loginPassword } from '../../../core/auth/index.ts';
-import { callGateways, operation } from '../../../core/gateway-client/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
+import { callGateways, operation } from '../../../core/clients/gateway/index.ts';
+import { HttpClient } from '../../../core/clients/store/index.ts';
 import { PROTOCOL_HEADER, PROTOCOL_VERSION } from '../../../core/protocol/index.ts';
 import { verdictOf } from '../../../core/protocol/verdict.ts';
-import { HttpClient } from '../../../core/store-client/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
 import { hello, onHello } from '../../../gateway/cluster/transport/wire/index.ts';
 import { upgradeFindings } from '../../../server/site-network.ts';
 

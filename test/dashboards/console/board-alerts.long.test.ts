@@ -1,6 +1,6 @@
 import fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { boardRoutes } from '../../../dashboards/console/http/boards.ts';
 
 it('tells a tile which metric has no data, and names no other metric', async () => {

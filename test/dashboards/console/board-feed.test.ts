@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { BoardList } from '../../../core/protocol/boards.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { BoardFeed } from '../../../dashboards/console/feed/boards.ts';
 
 const hash = createHash('sha256').update('secret').digest('hex');

@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { FAULTS_PATH } from '../../../dashboards/console/model/faults.ts';
 import { eventually } from '../../support/eventually.ts';
 import { isRunning, run, TestMesh } from '../../support/mesh.ts';

@@ -1,10 +1,10 @@
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/base/time/units.ts';
 import { type ExportRow, type ExportStart, parseEvent } from '../../../core/history/events.ts';
 import { columnsOf, csvEncoder } from '../../../core/history/text-formats.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../core/time/units.ts';
-import { displayUnit } from '../../../core/units/display.ts';
+import { displayUnit } from '../../../core/protocol/units/display.ts';
 import type { Consumption, History } from '../../../dashboards/console/model/history.ts';
 import { barsOf, coverOf, inUsUnits, type TimeRange } from '../../../dashboards/console/web/chart/figures.ts';
 import { TestSite } from '../../support/in-process/index.ts';

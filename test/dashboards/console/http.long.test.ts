@@ -1,7 +1,7 @@
 import { request as httpRequest } from 'node:http';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader, loginPassword } from '../../../core/auth/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { bundleScript } from '../../../dashboards/console/http/assets.ts';
 import { isKnownHost, isSameOrigin } from '../../../dashboards/console/http/entry.ts';
 import type { MeshDelta, MeshSnapshot } from '../../../dashboards/console/model/types.ts';

@@ -1,7 +1,7 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { consoleCredentials } from '../../../core/auth/index.ts';
-import { readSecrets } from '../../../core/local-mesh/index.ts';
+import { readSecrets } from '../../../core/site/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestNode } from '../../support/in-process/index.ts';
 import { lattice } from '../../support/mesh.ts';

@@ -10,9 +10,9 @@ import {
   ownLogin,
   signDelegation,
 } from '../../../core/auth/index.ts';
-import { gatewayRequest } from '../../../core/gateway-client/index.ts';
-import { readSecrets } from '../../../core/local-mesh/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import { readSecrets } from '../../../core/site/local-mesh/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import type { TopicsView } from '../../../dashboards/console/feed/topic-watches.ts';
 import type { AuditEntry } from '../../../gateway/cluster/audit-log/index.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import {
   deadLetter,
   type GatewayStatus,
@@ -6,7 +7,6 @@ import {
   type ReadingAccount,
   type TopicKind,
 } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { CounterRate, type MeshEvent, MeshModel } from '../../../dashboards/console/model/mesh-model.ts';
 import { Spark } from '../../../dashboards/console/model/spark.ts';
 import type { Overview } from '../../../dashboards/console/model/types.ts';

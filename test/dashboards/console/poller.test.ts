@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { Poller } from '../../../dashboards/console/feed/poller.ts';
 
 it('polls only while it is followed, and once for concurrent requests', async () => {

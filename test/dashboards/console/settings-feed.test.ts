@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { SettingsFeed } from '../../../dashboards/console/feed/settings.ts';
 
 it('reads once a second, and replaces known settings only with current ones', async () => {

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
-import { gatewayRequest } from '../../../core/gateway-client/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { gatewayRequest } from '../../../core/clients/gateway/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { VERSION } from '../../../core/version.ts';
 import { connect, json, kill, storedLevels } from '../../server/served-node.ts';
 import { lattice, TestMesh } from '../../support/mesh.ts';

@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { consoleRefusals } from '../../../cli/clients/limited-queries.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { type ViewSources, Views } from '../../../dashboards/console/feed/views.ts';
 import type { User } from '../../../dashboards/console/http/login.ts';
 import { type ConsoleServerOptions, consoleServer } from '../../../dashboards/console/http/server.ts';

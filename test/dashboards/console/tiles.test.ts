@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
+import { VirtualClock } from '../../../core/base/time/index.ts';
+import type { EngineReader, Series } from '../../../core/clients/store/index.ts';
 import { type ExportEvent, eventLine } from '../../../core/history/index.ts';
-import type { EngineReader, Series } from '../../../core/store-client/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { readExtremes } from '../../../dashboards/console/feed/extremes.ts';
 import { Tiles } from '../../../dashboards/console/feed/tiles.ts';
 import { rowOf } from '../../../dashboards/console/model/device-row.ts';

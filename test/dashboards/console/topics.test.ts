@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { generate, type ISubscribePacket, parser } from 'mqtt-packet';
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { PAYLOAD_BYTES_MAX, TOPICS_MAX, TopicLog } from '../../../dashboards/console/feed/topic-log.ts';
 import { TopicWatches } from '../../../dashboards/console/feed/topic-watches.ts';
 import { jsonObjectOf, patchBetween } from '../../../dashboards/console/web/pages/devices/json-object.ts';

@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { DEVICE_VIEW, type Device } from '../../../core/operations/device-view.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { LINGER_MS } from '../../../dashboards/console/feed/demand.ts';
 import { LiveReadings } from '../../../dashboards/console/feed/live-readings.ts';
 import { Trends } from '../../../dashboards/console/feed/trends.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Endpoints } from '../../../core/local-mesh/index.ts';
+import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import { panelFault } from '../../../dashboards/grafana/panel-queries.ts';
 
 it.each(['embedded', 'influx', 'victoriametrics'])(

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ownLogin } from '../../../core/auth/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
 import { DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
 import { EmbeddedStoreClient, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { releasedDashboards } from '../../compatibility/releases.ts';

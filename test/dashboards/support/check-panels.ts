@@ -1,5 +1,5 @@
 import type { Dashboard } from '@grafana/grafana-foundation-sdk/dashboard';
-import { messageOf } from '../../../core/errors/index.ts';
+import { messageOf } from '../../../core/base/errors/index.ts';
 import { DASHBOARDS } from '../../../dashboards/grafana/dashboards.ts';
 import { type CheckOptions, replacer } from '../../../dashboards/grafana/templates.ts';
 

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { hashPassword } from '../../../core/auth/index.ts';
+import { type Clock, systemClock } from '../../../core/base/time/index.ts';
 import type { Device } from '../../../core/operations/device-view.ts';
 import { searched } from '../../../core/protocol/devices/listing.ts';
 import { encodeReading, meshTopic, type Point, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
-import { type Clock, systemClock } from '../../../core/time/index.ts';
 import { type ConsoleConfig, consoleConfigSchema, startConsole } from '../../../dashboards/console/index.ts';
 import { SITE, SITE_KEY, type TestBroker, type TestGateway } from './mesh.ts';
 

@@ -2,11 +2,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
-import { callGateways } from '../../../core/gateway-client/index.ts';
-import { encodePoint } from '../../../core/line-protocol/encode.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { encodePoint } from '../../../core/inputs/line-protocol/encode.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { HEALTH_INTERVAL_MS, type Point, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../gateway/outputs/index.ts';
 import {
   ask,

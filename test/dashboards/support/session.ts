@@ -1,4 +1,4 @@
-import { loginLink, type MeshSecrets, readSecrets } from '../../../core/local-mesh/index.ts';
+import { loginLink, type MeshSecrets, readSecrets } from '../../../core/site/local-mesh/index.ts';
 import type { TestMesh } from '../../support/mesh.ts';
 
 export interface ConsoleSession {

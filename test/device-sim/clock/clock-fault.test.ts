@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { FaultyClock } from '../../../device-sim/clock/clock-fault.ts';
 
 it('a faulty clock is ahead from the start and drifts, and its monotonic clock drifts alike', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { createFleet, parseScenario } from '../../../device-sim/index.ts';
 import type { Truth } from '../../../device-sim/truth/index.ts';
 

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { parseReading } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { createFleet, type Fleet, parseScenario } from '../../../device-sim/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { MqttTimeServer } from '../../support/mqtt-time-server.ts';

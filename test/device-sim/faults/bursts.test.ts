@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { bursts } from '../../../device-sim/episodes.ts';
 import { faultsSchema } from '../../../device-sim/faults/index.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { DelayQueue, type Line, networkSchema } from '../../../device-sim/network/index.ts';
 
 function fixture(conditions: object | undefined) {

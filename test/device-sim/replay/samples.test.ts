@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { dryRun, parseScenario } from '../../../device-sim/index.ts';
-import { sample } from '../../core/data-files/read.ts';
+import { sample } from '../../core/inputs/data-files/read.ts';
 import { outputOf } from '../../support/output-of.ts';
 
 const DAYS_S = [0, 87_300, 174_600, 276_300];

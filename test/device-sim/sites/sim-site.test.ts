@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { decodeBatch } from '../../../core/hub/points.ts';
 import { encodeReceipt, readSection } from '../../../core/hub/readings.ts';
-import { seededRandom } from '../../../core/random/index.ts';
 import { SimSite } from '../../../device-sim/sites/sim-site.ts';
 
 test.each([1, 2, 3])('a simulated site counts only what a failing hub has synced (seed %i)', async (seed) => {

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { fullRemedyOf } from '../../../core/errors/codes.ts';
-import { ERROR_CODES, type ErrorCode, EXIT, exitCodeOf, LatticeError } from '../../../core/errors/index.ts';
+import { fullRemedyOf } from '../../../core/base/errors/codes.ts';
+import { ERROR_CODES, type ErrorCode, EXIT, exitCodeOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { SOURCE_ENTRY } from '../../support/mesh.ts';
 import { type CommandNode, commandTree } from '../command-tree.ts';
 import { code, linkTo, page, table } from './page.ts';

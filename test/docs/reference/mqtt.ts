@@ -1,7 +1,7 @@
 import type { z } from 'zod';
 import { mayPublish, maySubscribe, TOPIC_BYTES_MAX } from '../../../broker/mqtt/auth/index.ts';
 import { accountTopic } from '../../../core/auth/account-record.ts';
-import { answerSchema, questionSchema } from '../../../core/clock-sync/mesh-time/follow/messages.ts';
+import { answerSchema, questionSchema } from '../../../core/device/clock-sync/mesh-time/follow/messages.ts';
 import { alertNotificationSchema } from '../../../core/protocol/alerts/alert-rules.ts';
 import { alertSchema } from '../../../core/protocol/alerts/anomaly.ts';
 import { deviceMetaSchema } from '../../../core/protocol/device-meta.ts';

@@ -1,12 +1,12 @@
 import { z } from 'zod';
+import { scanRequestSchema, storeDamageSchema, watchRequestSchema } from '../../../core/clients/store/index.ts';
+import { rollupRequestSchema } from '../../../core/clients/store/rollups.ts';
 import { eraseRequestSchema, moveStepRequestSchema } from '../../../core/history/index.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
 import { REPORTS } from '../../../core/operations/reports.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { FENCE_HEADER } from '../../../core/protocol/shards/fence.ts';
-import { scanRequestSchema, storeDamageSchema, watchRequestSchema } from '../../../core/store-client/index.ts';
-import { rollupRequestSchema } from '../../../core/store-client/rollups.ts';
 import { codeForm, endBody, inviteForm, inviteQuery, ownBody } from '../../../dashboards/console/http/account.ts';
 import { boardsQuery, wallQuery } from '../../../dashboards/console/http/boards.ts';
 import { faultBody } from '../../../dashboards/console/http/faults.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from '
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { AppProcess } from '../../../firmware-shim/app/app-process.ts';
 import { eventually } from '../../support/eventually.ts';
 import { ENTRY } from '../../support/mesh.ts';

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { SENSOR_MODELS } from '../../../firmware-shim/drivers/catalog.ts';
 import { nodeSensorFs } from '../../../firmware-shim/sensor-fs.ts';
 import { SensorNames } from '../../../firmware-shim/sensor-names.ts';

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { ask, flash, flashCard, temporaryFolder, waitingAt } from '../../gateway/features/enrolment/support.ts';
 import { direct } from '../../gateway/features/tokens/support.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { exitCodeOf } from '../../../core/errors/index.ts';
+import { exitCodeOf } from '../../../core/base/errors/index.ts';
 import { chooseTarget, confirmationOf, parseLsblk } from '../../../firmware-shim/flash/target/block-devices.ts';
 
 /** A laptop with an encrypted disk, a zram device marked removable, and several external drives. */

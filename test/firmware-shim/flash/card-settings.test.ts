@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { cardSettings } from '../../../firmware-shim/flash/plan/card-settings.ts';
 import { firstBootFiles } from '../../../firmware-shim/flash/plan/first-boot.ts';
 import { FIRST_BOOTS } from '../../../firmware-shim/flash/plan/first-boots.ts';

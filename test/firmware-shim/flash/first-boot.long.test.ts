@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { makePayload } from '../../../firmware-shim/flash/payload.ts';
 import { planFiles } from '../../../firmware-shim/flash/plan/plan.ts';
 import type { MeshAt } from '../../../gateway/clock-sync/devices/index.ts';

@@ -19,8 +19,8 @@ import { delimiter, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { lockOut } from '../../../cli/offline/accounts/lock-out.ts';
 import { issueOf } from '../../../core/auth/index.ts';
-import { exitCodeOf } from '../../../core/errors/index.ts';
-import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
+import { exitCodeOf } from '../../../core/base/errors/index.ts';
+import { loadSecrets, saveEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { verifyCard } from '../../../firmware-shim/flash/card.ts';
 import {
   candidatesFor,

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { loadMap } from '../../../core/modbus/index.ts';
+import { loadMap } from '../../../core/inputs/modbus/index.ts';
 import { type InputOptions, inputsYaml } from '../../../firmware-shim/flash/plan/inputs.ts';
 import { planFiles } from '../../../firmware-shim/flash/plan/plan.ts';
 import { configLines, configText } from '../../../firmware-shim/flash/plan/sensors.ts';

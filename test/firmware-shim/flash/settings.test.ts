@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { loadSecrets, saveEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadSecrets, saveEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { pskOf } from '../../../firmware-shim/flash/plan/wifi.ts';
 import { identitiesOf } from '../../../firmware-shim/flash/settings.ts';
 

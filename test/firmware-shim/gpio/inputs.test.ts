@@ -3,7 +3,7 @@ import { mkdtemp, open, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { GpioInputs, gpioInputLineSchema } from '../../../firmware-shim/gpio/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeGpioTools } from './fake-tools.ts';

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { GpioOutputs, gpioLineSchema } from '../../../firmware-shim/gpio/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeGpioTools } from './fake-tools.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { newKeyPair } from '../../../core/encryption/index.ts';
+import { newKeyPair } from '../../../core/base/encryption/index.ts';
 import { shimConfigSchema } from '../../../firmware-shim/config.ts';
 import { saveState, withSavedInputs } from '../../../firmware-shim/setup/state.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { derivedPassword } from '../../../core/auth/index.ts';
-import { type Clock, systemClock } from '../../../core/time/index.ts';
+import { type Clock, systemClock } from '../../../core/base/time/index.ts';
 import { type Shim, shimConfigSchema, startShim } from '../../../firmware-shim/index.ts';
 import { type MeshAt, UdpResponder } from '../../../gateway/clock-sync/devices/index.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,4 +1,4 @@
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { launchRelease } from '../../../firmware-shim/updates/launch.ts';
 import { ReleaseFolder } from '../../../firmware-shim/updates/release-folder.ts';
 

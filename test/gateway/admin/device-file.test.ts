@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { openTextFile } from '../../../core/data-files/index.ts';
+import { openTextFile } from '../../../core/inputs/data-files/index.ts';
 import { devicesCsv } from '../../../core/operations/device-batches.text.ts';
 import { deviceId } from '../../../core/protocol/index.ts';
 import { readDeviceFile } from '../../../gateway/admin/device-file.ts';

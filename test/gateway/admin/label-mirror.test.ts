@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { HEAD_KEY, LABELS, LABELS_PREFIX } from '../../../gateway/admin/device-labels.ts';
 import { LabelMirror } from '../../../gateway/admin/index.ts';
 import { withSavedSettings } from '../../../gateway/cluster/bootstrap/saved-settings.ts';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { afterEach, expect, test } from 'vitest';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { deviceMetaSchema, type Point } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { LABELS_PREFIX, writeLabelPoints } from '../../../gateway/admin/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { basicAuthHeader, createSigningKey } from '../../../core/auth/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { auditedTransaction, beginAuditLog, HEAD_KEY } from '../../../gateway/cluster/audit-log/index.ts';
 import { HttpSite, OPERATOR, READER } from '../cluster/coordination/http-cluster.ts';
 

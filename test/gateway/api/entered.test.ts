@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { basicAuthHeader, createSigningKey } from '../../../core/auth/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { type AuditAuthor, auditLogLines, enrolAuthor } from '../../../gateway/cluster/audit-log/index.ts';
 import { HttpSite, OPERATOR, SITE_KEY } from '../cluster/coordination/http-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
-import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { type ErrorCode, LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import type { DeviceChange } from '../../../gateway/devices/desired-config/index.ts';
 import { loneConsensus } from '../../support/lone-consensus.ts';

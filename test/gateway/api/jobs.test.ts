@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { jobsTable } from '../../../cli/commands/jobs/jobs.ts';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type JobRecord, jobsViewSchema } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { jobsView } from '../../../gateway/jobs/scheduler/index.ts';
 import { loneConsensus } from '../../support/lone-consensus.ts';

@@ -1,8 +1,8 @@
 import { afterEach, expect, it } from 'vitest';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { QueryAnswer } from '../../../core/operations/gateway.ts';
 import { parseQuery } from '../../../core/protocol/fleet-query/parser.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { loneConsensus } from '../../support/lone-consensus.ts';
 

@@ -5,8 +5,8 @@ import type { FastifyRequest } from 'fastify';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { createSigningKey } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { RequestAudit } from '../../../gateway/api/index.ts';
 import {
   addAuditAuthor,

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Authenticator, basicAuthHeader, hashPassword, loginPassword } from '../../../core/auth/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { clockStatus } from '../../support/clocks.ts';
 import { clusterStatus } from '../../support/cluster-status.ts';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
-import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { type ErrorCode, LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { ShadowDocument } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi } from '../../../gateway/api/index.ts';
 import { loneConsensus } from '../../support/lone-consensus.ts';
 import { nestedArrays } from '../../support/nested.ts';

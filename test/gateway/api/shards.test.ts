@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type ShardsView, shardsViewSchema } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi, type ShardsApi } from '../../../gateway/api/index.ts';
 import { loneConsensus } from '../../support/lone-consensus.ts';
 

@@ -1,8 +1,8 @@
 import { tmpdir } from 'node:os';
 import { fastify } from 'fastify';
 import { expect, it } from 'vitest';
-import { storeTargetSchema } from '../../../core/store-client/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { storeTargetSchema } from '../../../core/clients/store/index.ts';
 import { storeRoutes } from '../../../gateway/api/store.ts';
 import { servePages } from '../../support/page-server.ts';
 

@@ -1,7 +1,7 @@
 import { Registry } from 'prom-client';
 import { describe, expect, it } from 'vitest';
+import { HlcClock } from '../../../core/base/time/index.ts';
 import { fillHlcMetrics } from '../../../core/net/http/index.ts';
-import { HlcClock } from '../../../core/time/index.ts';
 import { fillTimeMetrics } from '../../../gateway/api/time-metrics.ts';
 import { clockStatus, memberStatus, unsynchronised } from '../../support/clocks.ts';
 

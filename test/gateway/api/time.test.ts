@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Authenticator, basicAuthHeader, hashPassword } from '../../../core/auth/index.ts';
-import { type ErrorCode, LatticeError } from '../../../core/errors/index.ts';
+import { type ErrorCode, LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { TimeTarget } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { createApi, type TimeService } from '../../../gateway/api/index.ts';
 import { clockStatus, NEW_YEAR_MS } from '../../support/clocks.ts';
 import { loneConsensus } from '../../support/lone-consensus.ts';

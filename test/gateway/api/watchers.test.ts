@@ -2,7 +2,7 @@ import { get, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import Fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { coordinationRoutes } from '../../../gateway/api/coordination/routes.ts';
 import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../support/eventually.ts';

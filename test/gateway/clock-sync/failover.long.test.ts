@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect } from 'vitest';
-import { repeat, systemClock } from '../../../core/time/index.ts';
+import { repeat, systemClock } from '../../../core/base/time/index.ts';
 import type { Sample } from '../../bench/clock/member-spec.ts';
 import { Sampler } from '../../bench/clock/sampler.ts';
 import { eventually } from '../../support/eventually.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { errorsOf } from '../../bench/clock/errors.ts';
 import { SAMPLE_MS } from '../../bench/clock/member-spec.ts';
 import type { Member as MemberProcess } from '../../bench/clock/site.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type Role, RoleWatch } from '../../../gateway/clock-sync/role.ts';
 import type { Consensus } from '../../../gateway/cluster/bootstrap/index.ts';
 

@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import type { ClockService } from '../../../gateway/clock-sync/index.ts';
 import { expectSameTime } from '../../support/clock-reading.ts';
 import { eventually } from '../../support/eventually.ts';

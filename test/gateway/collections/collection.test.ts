@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { createSigningKey } from '../../../core/auth/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
 import {
   Collection,

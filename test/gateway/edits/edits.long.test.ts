@@ -3,10 +3,10 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { fullStatus } from '../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { storeTargetSchema } from '../../../core/clients/store/index.ts';
 import { entityStateTopic } from '../../../core/protocol/index.ts';
-import { storeTargetSchema } from '../../../core/store-client/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { type Edit, EditRunner, editedStores } from '../../../gateway/edits/index.ts';
 import { GroupClient } from '../../../gateway/outputs/group-client.ts';
 import { repair, repairPairs } from '../../../gateway/outputs/index.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { fullStatus } from '../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { queryStore } from '../../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestSite } from '../../support/in-process/index.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
+import { storeTargetSchema } from '../../../core/clients/store/index.ts';
 import { ALL_TIME } from '../../../core/history/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { storeTargetSchema } from '../../../core/store-client/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
 import type { Edit } from '../../../gateway/edits/index.ts';
 import { EditedStore } from '../../../gateway/edits/stores.ts';
 import { startStore } from '../../../store/index.ts';

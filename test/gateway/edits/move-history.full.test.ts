@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { SEED } from '../../support/seed.ts';
 import { sweep } from '../../support/tier.ts';
 import { HOUR_MS, historyStore, point, START_MS } from './history-store.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { inputsSchema } from '../../../core/inputs/index.ts';
 import type { FeedResult } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { SiteInputs } from '../../../gateway/features/inputs/site-inputs.ts';
 
 const EMPTY: FeedResult = { type: 'inputs', rules: [], topics: [], omitted: 0 };

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { commandResult } from '../../../gateway/jobs/backups/command.ts';
-import { scratchFolder } from '../../core/wal/support.ts';
+import { scratchFolder } from '../../core/base/wal/support.ts';
 import { ENTRY } from '../../support/entry.ts';
 import { TestCommand } from '../../support/in-process/index.ts';
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { isOffDisk, isUnmounted, lacksDrive, listDrives } from '../../../gateway/jobs/backups/drives.ts';
-import { scratchFolder } from '../../core/wal/support.ts';
+import { scratchFolder } from '../../core/base/wal/support.ts';
 import { ROOT } from '../../support/mesh.ts';
 
 it('lists a drive, but not another partition of the data folder’s disk', async ({ skip }) => {

@@ -6,7 +6,7 @@ import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import { openRemote, remoteFolderOf, testRemote } from '../../../gateway/jobs/backups/rclone.ts';
 import { newRecoveryKey, readRecoveryKey } from '../../../gateway/jobs/backups/recovery.ts';
-import { scratchFolder } from '../../core/wal/support.ts';
+import { scratchFolder } from '../../core/base/wal/support.ts';
 import { startRcloneServer, startS3Server } from '../../support/backup-servers.ts';
 import { describeWithPeers, hasCondaPeer } from '../../support/peers.ts';
 import { firstOf } from '../../support/tier.ts';

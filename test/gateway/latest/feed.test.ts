@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, it, vi } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { DeviceEntry } from '../../../gateway/devices/registry/index.ts';
 import type { Move } from '../../../gateway/edits/index.ts';
 import { LatestFeed, type Policy, type RulesState, type Subscriber } from '../../../gateway/latest/index.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import type { MetricChange } from '../../../core/protocol/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
 import { calibrated, forEachOutOfRange } from '../../../gateway/metrics/calibration.ts';
 import { folder, gateway } from '../cluster/crdt/gateways.ts';
 import { type Message, NOW_MS, pipeline, settingsOf } from './site.ts';

@@ -1,5 +1,5 @@
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type AddRequest, METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../../gateway/cluster/crdt/index.ts';
 import { DeviceLimits } from '../../../gateway/devices/live-state/index.ts';
 import type { DeviceRegistry } from '../../../gateway/devices/registry/index.ts';

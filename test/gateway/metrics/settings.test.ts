@@ -1,6 +1,6 @@
 import { cp } from 'node:fs/promises';
 import { expect, test, vi } from 'vitest';
-import { parseExpression } from '../../../core/expression/index.ts';
+import { parseExpression } from '../../../core/protocol/expression/index.ts';
 import type { MetricSettings } from '../../../gateway/metrics/index.ts';
 import { folder, gateway } from '../cluster/crdt/gateways.ts';
 import { NOW_MS, settingsOf } from './site.ts';

@@ -1,6 +1,6 @@
+import { type Clock, systemClock } from '../../../core/base/time/index.ts';
 import { createInputs, inputsSchema } from '../../../core/inputs/index.ts';
 import { type ClockEra, FeedMessages, ReadingPoint, shardOf } from '../../../core/protocol/index.ts';
-import { type Clock, systemClock } from '../../../core/time/index.ts';
 import type { SharedState } from '../../../gateway/cluster/crdt/index.ts';
 import { DeviceRegistry } from '../../../gateway/devices/registry/index.ts';
 import { Calibration, MetricSettings } from '../../../gateway/metrics/index.ts';

@@ -1,4 +1,4 @@
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { createStore, type StoreConfig, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { type StoreUnderTest, timeSeriesStoreContract } from '../../contract/time-series-store.ts';
 import { startGroup } from '../../store/group/stores.ts';

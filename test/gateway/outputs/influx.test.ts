@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { repairSide, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { type Engine, influx2, influx3, pointOf, storeOn, V2_SETTINGS } from './mock-engines.ts';
 

@@ -3,8 +3,8 @@ import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
+import { type Clock, VirtualClock } from '../../../core/base/time/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { type Clock, VirtualClock } from '../../../core/time/index.ts';
 import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../gateway/outputs/index.ts';
 
 export interface Reply {

@@ -1,8 +1,8 @@
 import { cpSync } from 'node:fs';
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { StoreRemote } from '../../../core/store-client/remote.ts';
-import { bucketStart, type Clock, DAY_MS, systemClock } from '../../../core/time/index.ts';
+import { bucketStart, type Clock, DAY_MS, systemClock } from '../../../core/base/time/index.ts';
+import { StoreRemote } from '../../../core/clients/store/remote.ts';
 import { type RepairSide, repair, repairSide, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { startStore } from '../../../store/index.ts';
 import { spoilFirstChunk } from '../../store/damage-support.ts';

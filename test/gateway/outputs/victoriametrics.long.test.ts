@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { codeOf } from '../../../core/errors/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import {
   createStore,
   type Rewrites,

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { SharedState } from '../../../gateway/cluster/crdt/index.ts';
 import { SettingsGate, type SettingsGateOptions } from '../../../gateway/pipeline/settings-gate.ts';
 import { folder, gateway } from '../cluster/crdt/gateways.ts';

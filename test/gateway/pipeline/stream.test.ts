@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { originalTopic, streamedDevices } from '../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { ReadingStream } from '../../../gateway/pipeline/stream.ts';
 import { DeviceRow, ReadingBatch } from '../../../gateway/series/index.ts';
 import { eventually } from '../../support/eventually.ts';

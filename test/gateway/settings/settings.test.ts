@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createSigningKey } from '../../../core/auth/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { notesOf } from '../../../core/operations/settings.text.ts';
 import { SETTINGS, type SettingsChange } from '../../../core/operations/settings.ts';
 import { decodeMessage } from '../../../core/protocol/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';
 import { Collection } from '../../../gateway/collections/index.ts';
 import { changePrices, PRICE_LIST, readPrices } from '../../../gateway/features/prices/prices.ts';

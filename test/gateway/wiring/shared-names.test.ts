@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { Clock } from '../../../core/base/time/index.ts';
 import { createInputRouter, inputsSchema, isAnnounceable } from '../../../core/inputs/index.ts';
-import type { Clock } from '../../../core/time/index.ts';
 import type { Services } from '../../../gateway/wiring/index.ts';
 import { awaitBridgeRecords } from '../../../gateway/wiring/shared-names.ts';
 

@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { DefaultMessageIdProvider, type IPublishPacket, MqttClient, type Packet, Store } from 'mqtt';
-import { repeat, systemClock, type Timer } from '../../../core/time/index.ts';
+import { repeat, systemClock, type Timer } from '../../../core/base/time/index.ts';
 import type { Login } from '../../server/served-node.ts';
 import type { ClientPlan, Connection, History, Message, Qos, Request } from './history.ts';
 

@@ -2,8 +2,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, Socket } from 'node:net';
-import { io, withIo } from '../../../core/command/io.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { io, withIo } from '../../../core/base/command/io.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { Patches } from '../../support/in-process/patches.ts';
 import type { Fault } from './history.ts';
 

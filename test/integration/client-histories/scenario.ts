@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
-import { type Random, seededRandom } from '../../../core/random/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { type Random, seededRandom } from '../../../core/base/random/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { connect, type Login } from '../../server/served-node.ts';
 import { elapse } from '../../support/fast-clock.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';

@@ -3,7 +3,7 @@ import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { openSite } from '../../../cli/clients/site.ts';
 import { fullStatus } from '../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { loadEndpoints } from '../../../core/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import type { TestSite } from '../../support/in-process/index.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';

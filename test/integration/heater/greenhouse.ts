@@ -1,8 +1,8 @@
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { expect } from 'vitest';
-import { gatewayRequest } from '../../../core/gateway-client/index.ts';
+import { repeat, systemClock, type Timer } from '../../../core/base/time/index.ts';
+import { gatewayRequest } from '../../../core/clients/gateway/index.ts';
 import type { AutomationsView } from '../../../core/protocol/automations/automations.ts';
-import { repeat, systemClock, type Timer } from '../../../core/time/index.ts';
 import { connect, json, type Login } from '../../server/served-node.ts';
 import { eventually } from '../../support/eventually.ts';
 import { lattice, type TestMesh } from '../../support/mesh.ts';

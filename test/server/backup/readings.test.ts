@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { Delivery } from '../../../gateway/pipeline/accounting/index.ts';
 import { awaitQueuedReadings } from '../../../server/backup/readings.ts';
 

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { writeMirrored } from '../../../core/files/index.ts';
+import { writeMirrored } from '../../../core/base/files/index.ts';
 import {
   endpointsOf,
   loadSecrets,
@@ -18,7 +18,7 @@ import {
   saveEndpoints,
   saveEngines,
   siteEngines,
-} from '../../../core/local-mesh/index.ts';
+} from '../../../core/site/local-mesh/index.ts';
 import type { EngineOptions } from '../../../server/engines/options.ts';
 import { adoptEngines, withEngineOptions } from '../../../server/engines/settle.ts';
 import { freePort } from '../../support/free-port.ts';

@@ -1,7 +1,7 @@
 /** Reports the spread of simulated clocks over many seeds. See --help. */
 import { parseArgs } from 'node:util';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { SCENARIOS, type ScenarioName, scenarioOf, simulateClock } from './index.ts';
 
 const HELP = `The clocks of a site's gateways, in virtual time: how far apart they are once 210 s have passed.

@@ -1,5 +1,5 @@
-import type { MeshTime } from '../../../core/clock-sync/mesh-time/index.ts';
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { MeshTime } from '../../../core/device/clock-sync/mesh-time/index.ts';
 import {
   CLOCK_NODE_DEFAULTS,
   type ClockEffect,

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { SlewedClock } from '../../../core/clock-sync/mesh-time/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { SlewedClock } from '../../../core/device/clock-sync/mesh-time/index.ts';
 import { Master } from '../../../gateway/clock-sync/core/master.ts';
 import { sweep } from '../../support/tier.ts';
 import { SCENARIOS, scenarioOf, simulateClock } from './index.ts';

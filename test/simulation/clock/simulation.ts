@@ -1,5 +1,5 @@
-import { PPM } from '../../../core/clock-sync/mesh-time/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { PPM } from '../../../core/device/clock-sync/mesh-time/index.ts';
 import type { SavedClock } from '../../../gateway/clock-sync/core/index.ts';
 import { type RunOptions, type RunResult, violationOf } from '../run.ts';
 import { Violation } from '../violation.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { sweep } from '../../support/tier.ts';
 import type { Fault } from '../world/faults/index.ts';
 import { simulate } from './index.ts';

@@ -1,4 +1,4 @@
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 import { type Fault, scheduleFaults } from '../world/faults/index.ts';
 import type { World } from '../world/index.ts';
 import type { Stored, Wire } from './types.ts';

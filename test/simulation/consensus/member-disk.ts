@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../core/errors/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { HardState, Snapshot } from '../../../gateway/cluster/consensus/raft/index.ts';
 import type { PersistBatch, Recovered } from '../../../gateway/cluster/consensus/replica/index.ts';
 import {

@@ -1,5 +1,5 @@
-import { codeOf, messageOf } from '../../../core/errors/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
+import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { Pace } from '../../../gateway/cluster/consensus/node/pace.ts';
 import type { Message, NodeId, Snapshot } from '../../../gateway/cluster/consensus/raft/index.ts';
 import {

@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { sweep } from '../../support/tier.ts';
 import { simulate } from './index.ts';
 import { PLANTED_BUGS } from './planted-bugs/index.ts';

@@ -1,4 +1,4 @@
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 import type { FaultProfile } from '../world/faults/index.ts';
 import type { PlannedChange } from './clients/script.ts';
 

@@ -1,4 +1,4 @@
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { decodeMessage } from '../../../gateway/cluster/consensus/codec/index.ts';
 import { describeMessage } from '../../gateway/cluster/consensus/raft/describe.ts';
 import { type RunOptions, type RunResult, violationOf } from '../run.ts';

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../../../core/errors/index.ts';
+import type { ErrorCode } from '../../../core/base/errors/index.ts';
 import type { Consistency } from '../../../core/protocol/kv-store.ts';
 import type { Snapshot } from '../../../gateway/cluster/consensus/raft/index.ts';
 import type { MemberChange } from '../../../gateway/cluster/consensus/replica/index.ts';

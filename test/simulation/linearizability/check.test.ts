@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { isLinearizableByDefinition } from './brute-force.ts';
 import {
   checkHistory,

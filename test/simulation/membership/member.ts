@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Timer } from '../../../core/time/index.ts';
+import type { Timer } from '../../../core/base/time/index.ts';
 import {
   decodeMessage,
   encodeMessage,

@@ -1,4 +1,4 @@
-import { type Random, seededRandom } from '../../../core/random/index.ts';
+import { type Random, seededRandom } from '../../../core/base/random/index.ts';
 import type { MemberState, StateChange, SwimOptions } from '../../../gateway/cluster/membership/core/index.ts';
 import { type RunOptions, type RunResult, violationOf } from '../run.ts';
 import { Violation } from '../violation.ts';

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, VirtualClock } from '../../../core/base/time/index.ts';
 import { SHARD_COUNT } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, VirtualClock } from '../../../core/time/index.ts';
 import type { Move } from '../../../gateway/edits/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../support/memory-coordinator.ts';
 import { type Gateway, startGateway } from './gateway.ts';

@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { type AccountDirectory, createSigningKey } from '../../../core/auth/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../core/base/time/index.ts';
 import { automationRequestSchema } from '../../../core/protocol/automations/automations.ts';
 import { alertRuleRequestSchema } from '../../../core/protocol/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../core/time/index.ts';
 import { LABELS, LABELS_PREFIX } from '../../../gateway/admin/device-labels.ts';
 import { LabelMirror } from '../../../gateway/admin/index.ts';
 import { beginAuditLog } from '../../../gateway/cluster/audit-log/index.ts';

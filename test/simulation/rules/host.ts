@@ -1,6 +1,6 @@
-import { LatticeError } from '../../../core/errors/index.ts';
-import type { Random } from '../../../core/random/index.ts';
-import { type Clock, delay } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import { type Clock, delay } from '../../../core/base/time/index.ts';
 import type { Coordinator, ReadOptions } from '../../../gateway/cluster/coordination/index.ts';
 import type { Transport } from '../../../gateway/cluster/transport/index.ts';
 import type { Freshness } from '../../../gateway/devices/live-state/freshness.ts';

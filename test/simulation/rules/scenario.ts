@@ -1,6 +1,6 @@
 import type { Scope } from '../../../core/auth/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 import { shardOf } from '../../../core/protocol/index.ts';
-import type { Random } from '../../../core/random/index.ts';
 import { SITE } from './host.ts';
 
 export const LIMIT_CEL = 8;

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
+import { type Random, seededRandom } from '../../../core/base/random/index.ts';
+import { MINUTE_MS } from '../../../core/base/time/units.ts';
 import { shardOf } from '../../../core/protocol/index.ts';
-import { type Random, seededRandom } from '../../../core/random/index.ts';
-import { MINUTE_MS } from '../../../core/time/units.ts';
 import { type StubbedRequest, stubHttp } from '../../support/stub-http.ts';
 import { check, type Failure, type Model } from './check.ts';
 import { Cluster, type Node } from './cluster.ts';

@@ -1,4 +1,4 @@
-import { HlcClock } from '../../../core/time/index.ts';
+import { HlcClock } from '../../../core/base/time/index.ts';
 import { decodeDelta, encodeDelta } from '../../../gateway/cluster/crdt/codec/index.ts';
 import {
   type Delta,

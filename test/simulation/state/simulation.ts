@@ -1,4 +1,4 @@
-import { type Random, seededRandom } from '../../../core/random/index.ts';
+import { type Random, seededRandom } from '../../../core/base/random/index.ts';
 import type { Entry, Place, VersionVector } from '../../../gateway/cluster/crdt/core/index.ts';
 import { bytesOf } from '../../gateway/cluster/crdt/replicas.ts';
 import type { RunOptions, RunResult } from '../run.ts';

@@ -1,4 +1,4 @@
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 import { ActiveFaults } from './active-faults.ts';
 import type { ProcessId } from './types.ts';
 

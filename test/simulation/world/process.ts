@@ -1,5 +1,5 @@
-import type { Random } from '../../../core/random/index.ts';
-import type { Timer } from '../../../core/time/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Timer } from '../../../core/base/time/index.ts';
 import { ActiveFaults } from './active-faults.ts';
 import { SimClock } from './clock.ts';
 import type { SimDisk } from './disk.ts';

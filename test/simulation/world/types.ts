@@ -1,5 +1,5 @@
-import type { Random } from '../../../core/random/index.ts';
-import type { Timer } from '../../../core/time/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
+import type { Timer } from '../../../core/base/time/index.ts';
 
 /*
  * A simulated program receives events and acts on a Machine. The production cores run behind adapters that turn their effects

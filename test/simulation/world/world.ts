@@ -1,5 +1,5 @@
-import { type Random, seededRandom } from '../../../core/random/index.ts';
-import type { Timer } from '../../../core/time/index.ts';
+import { type Random, seededRandom } from '../../../core/base/random/index.ts';
+import type { Timer } from '../../../core/base/time/index.ts';
 import { type DiskSpeed, SimDisk, SSD } from './disk.ts';
 import { EventQueue } from './event-queue.ts';
 import { type Delay, LAN, Network } from './network.ts';

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { Chunk, writeChunk } from '../../../store/engine/codec/chunk.ts';
 import { readColumn, writeColumn } from '../../../store/engine/codec/column.ts';
 import { readNumbers, writeNumbers } from '../../../store/engine/codec/numbers.ts';

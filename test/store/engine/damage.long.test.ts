@@ -1,8 +1,8 @@
 import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { useEncryption } from '../../../core/encryption/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { useEncryption } from '../../../core/base/encryption/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { Engine, Measurement } from '../../../store/engine/index.ts';
 import { newKeyFile } from '../../support/encryption.ts';
 import { chunkFiles, editFile, flipBit, spoilFirstChunk } from '../damage-support.ts';

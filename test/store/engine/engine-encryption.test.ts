@@ -2,10 +2,10 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { useEncryption } from '../../../core/encryption/index.ts';
-import { KEY_NOTE, removeMirrored } from '../../../core/files/index.ts';
+import { useEncryption } from '../../../core/base/encryption/index.ts';
+import { KEY_NOTE, removeMirrored } from '../../../core/base/files/index.ts';
 import { digests } from '../../compatibility/format-edits.ts';
-import { scratchFolder } from '../../core/wal/support.ts';
+import { scratchFolder } from '../../core/base/wal/support.ts';
 import { filesWith, newKeyFile } from '../../support/encryption.ts';
 import { contentsOf, type Model, openHere } from './engine-support.ts';
 

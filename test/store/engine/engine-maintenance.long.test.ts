@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { codeOf, LatticeError } from '../../../core/errors/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { HeadTable } from '../../../store/engine/head/index.ts';
 import type { Engine, Field, Measurement, Series } from '../../../store/engine/index.ts';
 import { perform } from '../../../store/engine/maintenance/index.ts';

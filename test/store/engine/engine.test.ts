@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { codeOf } from '../../../core/errors/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { type Engine, openEngine } from '../../../store/engine/index.ts';
 import { crashCopy } from '../../support/crash-copy.ts';
 import { tempFolder } from '../servers.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { ExpiryClock } from '../../../store/engine/expiry-clock.ts';
 
 const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { useEncryption } from '../../../core/encryption/index.ts';
+import { useEncryption } from '../../../core/base/encryption/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { newKeyFile } from '../../support/encryption.ts';
 import { chunkFiles, flipBit } from '../damage-support.ts';

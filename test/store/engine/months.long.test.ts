@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import fs, { existsSync, mkdirSync, readdirSync, statSync, truncateSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { useEncryption } from '../../../core/encryption/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { useEncryption } from '../../../core/base/encryption/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { readCatalogue } from '../../../store/engine/catalogue/database-file.ts';
 import { ChunkFile } from '../../../store/engine/chunks/index.ts';
 import { besideOf } from '../../../store/engine/chunks/index-copy.ts';

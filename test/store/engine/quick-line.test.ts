@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { KeyIndex } from '../../../store/engine/catalogue/key-index.ts';
 import { Watches } from '../../../store/engine/catalogue/watches.ts';
 import { toTimeNs } from '../../../store/engine/era.ts';

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { byKey, cachedFold, SeriesList } from '../../../store/engine/catalogue/series-list.ts';
 import type { Series } from '../../../store/engine/index.ts';
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { loginPassword } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import {
   asGroup,
   copyTargets,

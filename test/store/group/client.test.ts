@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { codeOf } from '../../../core/errors/index.ts';
+import { codeOf } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
 import { asFencedStore, createStore, type FencedStore, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { PASSWORD, USERNAME } from '../servers.ts';
 import { startGroup, type TestGroup } from './stores.ts';

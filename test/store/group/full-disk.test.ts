@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
-import { LatticeError } from '../../../core/errors/index.ts';
-import { Placement } from '../../../core/store-client/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
+import { Placement } from '../../../core/clients/store/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { OwnMember } from '../../../store/group/own-member.ts';
 import { StoreGroup } from '../../../store/group/store-group.ts';

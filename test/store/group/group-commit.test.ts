@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { type StoreService, startStore } from '../../../store/index.ts';
 import { freePort } from '../../support/free-port.ts';
 import { askAll } from '../oracle/answers.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { basicAuthHeader, ownLogin } from '../../../core/auth/index.ts';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { StoreGroup } from '../../../store/group/store-group.ts';
 import { type StoreService, startStore } from '../../../store/index.ts';
 import { eventually } from '../../support/eventually.ts';

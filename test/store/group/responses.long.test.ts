@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { sweep } from '../../support/tier.ts';
 import { askAll, isAlike } from '../oracle/answers.ts';
 import { generateStatements } from '../oracle/generate.ts';

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { systemClock as clock } from '../../../core/base/time/index.ts';
+import { createReader, storeTargetSchema } from '../../../core/clients/store/index.ts';
 import type { Erasure } from '../../../core/history/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
-import { createReader, storeTargetSchema } from '../../../core/store-client/index.ts';
-import { systemClock as clock } from '../../../core/time/index.ts';
 import { EmbeddedStoreClient } from '../../../gateway/outputs/index.ts';
 import { startStore } from '../../../store/index.ts';
 import { PASSWORD, storeConfig, tempFolder, USERNAME } from '../servers.ts';

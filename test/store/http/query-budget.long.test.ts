@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { pino } from 'pino';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { STALL_MS } from '../../../store/http/query-response.ts';
 import { Turns } from '../../../store/http/turns.ts';
 import { type StoreService, startStore } from '../../../store/index.ts';

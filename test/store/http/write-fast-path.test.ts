@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { ask, PASSWORD, startEmbedded, type TestServer, USERNAME } from '../servers.ts';
 
 /*

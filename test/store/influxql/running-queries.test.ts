@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import { LatticeError, messageOf } from '../../../core/errors/index.ts';
-import { seededRandom } from '../../../core/random/index.ts';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import { QUEUE_MS_MAX, RunningQueries } from '../../../store/influxql/running-queries.ts';
 
 /**

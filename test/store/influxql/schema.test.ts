@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { systemClock } from '../../../core/time/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { startStore } from '../../../store/index.ts';
 import { ask, sendLines, startEmbedded, storeConfig, type TestServer, tempFolder } from '../servers.ts';
 

@@ -1,4 +1,4 @@
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 
 /** Fields are named after their type, to avoid type conflicts between lines. */
 const FIELDS: Readonly<Record<string, readonly string[]>> = {

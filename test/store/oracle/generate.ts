@@ -1,4 +1,4 @@
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 import { END_S, START_S } from './points.ts';
 
 /** Generates seeded, mostly valid SELECT statements over the points of points.ts. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { seededRandom } from '../../../core/random/index.ts';
+import { seededRandom } from '../../../core/base/random/index.ts';
 import { describeWithPeers } from '../../support/peers.ts';
 import { sweep } from '../../support/tier.ts';
 import { ask, sendLines, startEmbeddedProcess, startInfluxd, type TestServer } from '../servers.ts';

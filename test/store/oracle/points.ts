@@ -1,4 +1,4 @@
-import type { Random } from '../../../core/random/index.ts';
+import type { Random } from '../../../core/base/random/index.ts';
 
 /** The generated points lie within one of influxd's weekly shard groups. */
 export const START_S = 1_763_800_200;

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import * as fc from 'fast-check';
 import { pino } from 'pino';
 import { afterEach, expect, test } from 'vitest';
-import { VirtualClock } from '../../../core/time/index.ts';
+import { VirtualClock } from '../../../core/base/time/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { executeStatement, parseQuery, RunningQueries } from '../../../store/influxql/index.ts';
 import { RollupChecker } from '../../../store/rollups/checker.ts';

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { delay, repeat, systemClock } from '../../../core/time/index.ts';
+import { delay, repeat, systemClock } from '../../../core/base/time/index.ts';
 import { WebhookReceiver } from '../webhook.ts';
 import { TestClock } from './clock.ts';
 

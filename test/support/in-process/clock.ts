@@ -1,8 +1,8 @@
 import os from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type CommandIo, io, withIo } from '../../../core/command/io.ts';
-import { type Clock, systemClock, type Timer } from '../../../core/time/index.ts';
+import { type CommandIo, io, withIo } from '../../../core/base/command/io.ts';
+import { type Clock, systemClock, type Timer } from '../../../core/base/time/index.ts';
 import { ScheduledBackups } from '../../../gateway/jobs/backups/index.ts';
 import { Activity } from './activity.ts';
 import { Patches } from './patches.ts';

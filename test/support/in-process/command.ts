@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { Readable, Writable } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
-import type { CommandIo } from '../../../core/command/io.ts';
+import type { CommandIo } from '../../../core/base/command/io.ts';
 import { ENTRY } from '../entry.ts';
 
 export interface CommandResult {

@@ -3,7 +3,7 @@ import promises, { type FileHandle } from 'node:fs/promises';
 import { resolve, sep } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { setImmediate } from 'node:timers/promises';
-import { nodeLogFs } from '../../../core/wal/index.ts';
+import { nodeLogFs } from '../../../core/base/wal/index.ts';
 import { Patches } from './patches.ts';
 
 /** Whether a call needs free space, or only a disk that accepts changes. */

@@ -1,7 +1,7 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { endpointsSchema } from '../../../core/local-mesh/index.ts';
+import { endpointsSchema } from '../../../core/site/local-mesh/index.ts';
 import { freePortBase } from '../free-port.ts';
 import { TestMesh } from '../mesh.ts';
 import { TestCommand } from './command.ts';

@@ -1,9 +1,9 @@
-import { io } from '../../../../core/command/io.ts';
-import { messageOf } from '../../../../core/errors/index.ts';
-import { type EncryptionKey, keyFor, readKeyFile } from '../../../../core/files/index.ts';
-import { callGateways } from '../../../../core/gateway-client/index.ts';
-import { type Endpoints, storeTitle } from '../../../../core/local-mesh/index.ts';
+import { io } from '../../../../core/base/command/io.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { type EncryptionKey, keyFor, readKeyFile } from '../../../../core/base/files/index.ts';
+import { callGateways } from '../../../../core/clients/gateway/index.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
+import { type Endpoints, storeTitle } from '../../../../core/site/local-mesh/index.ts';
 import { isOffDisk, readRecoveryKey } from '../../../../gateway/jobs/backups/index.ts';
 import { atAnyGateway, externalStoreOf } from '../../../../server/backup/site-records.ts';
 import { isContext } from '../../../clients/contexts.ts';

@@ -6,7 +6,7 @@ import {
   makePrivateDirectory,
   type Owner,
   serviceOwnerOf,
-} from '../../../../core/files/index.ts';
+} from '../../../../core/base/files/index.ts';
 import { READINGS_BACK } from '../../../../core/operations/readings-back.ts';
 import { DRIVE_FOLDER, lacksDrive } from '../../../../gateway/jobs/backups/index.ts';
 import { handOver } from '../../../../server/backup/snapshots/owner.ts';

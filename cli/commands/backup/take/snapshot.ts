@@ -3,16 +3,16 @@ import { realpath } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { io } from '../../../../core/command/io.ts';
-import { bytes, count, printResult } from '../../../../core/command/output.ts';
-import { replaceLine } from '../../../../core/command/terminal.ts';
-import { EXIT, LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../../core/files/index.ts';
-import { callGateways } from '../../../../core/gateway-client/index.ts';
-import { guardSpace, loadEndpoints } from '../../../../core/local-mesh/index.ts';
+import { io } from '../../../../core/base/command/io.ts';
+import { bytes, count, printResult } from '../../../../core/base/command/output.ts';
+import { replaceLine } from '../../../../core/base/command/terminal.ts';
+import { EXIT, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../../core/base/files/index.ts';
+import { callGateways } from '../../../../core/clients/gateway/index.ts';
 import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
-import { isTrialFolder, trialRefusal } from '../../../../core/trial/index.ts';
+import { guardSpace, loadEndpoints } from '../../../../core/site/local-mesh/index.ts';
+import { isTrialFolder, trialRefusal } from '../../../../core/site/trial/index.ts';
 import {
   AUTOMATIC_FOLDER,
   automaticBytesMax,

@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Call, callGateways, type Operation } from '../../../../core/gateway-client/index.ts';
-import { SITE } from '../../../../core/local-mesh/index.ts';
+import { DAY_MS } from '../../../../core/base/time/units.ts';
+import { type Call, callGateways, type Operation } from '../../../../core/clients/gateway/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../../core/operations/automations.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { METRIC_SETTINGS } from '../../../../core/operations/metrics.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
+import { SITE } from '../../../../core/site/local-mesh/index.ts';
 import { type Login, levelOf, move, type Sensor } from './model.ts';
 import { pick, retry, type Scene } from './scene.ts';
 

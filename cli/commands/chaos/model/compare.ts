@@ -1,10 +1,10 @@
-import { callGateways } from '../../../../core/gateway-client/index.ts';
-import { askNodes } from '../../../../core/local-mesh/node-client.ts';
-import { queryStore } from '../../../../core/local-mesh/store-query.ts';
+import { callGateways } from '../../../../core/clients/gateway/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { DELIVERY } from '../../../../core/operations/delivery.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { nodeListSchema } from '../../../../core/operations/node-api.ts';
+import { askNodes } from '../../../../core/site/local-mesh/node-client.ts';
+import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { connectOnce } from '../../../clients/counting-devices.ts';
 import { fullStatus, statusText } from '../../../offline/status/status.ts';
 import { differences, meeting } from './model.ts';

@@ -1,6 +1,6 @@
 import type { MqttClient } from 'mqtt';
-import { SITE } from '../../../../core/local-mesh/index.ts';
 import { meshTopic } from '../../../../core/protocol/index.ts';
+import { SITE } from '../../../../core/site/local-mesh/index.ts';
 import { connectOnce } from '../../../clients/counting-devices.ts';
 import { eventually } from '../../../clients/eventually.ts';
 import { RECOVERY_TIMEOUT_MS } from '../operations.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HOUR_MS } from '../../../../core/time/units.ts';
+import { HOUR_MS } from '../../../../core/base/time/units.ts';
 import { assertCopiesCurrent } from '../checks.ts';
 import type { Action } from './actions.ts';
 import { compare } from './compare.ts';

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Endpoints, loadEndpoints } from '../../../../core/local-mesh/index.ts';
+import { type Endpoints, loadEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { type LocalMesh, runCommand } from '../operations.ts';
 import { SteppedClocks } from '../stepped-clocks.ts';
 import { createFolder, removeFolder, type ThrowawayOptions } from '../throwaway-mesh.ts';

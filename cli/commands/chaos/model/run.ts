@@ -1,5 +1,5 @@
-import { messageOf } from '../../../../core/errors/index.ts';
-import { type Random, seededRandom } from '../../../../core/random/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { type Random, seededRandom } from '../../../../core/base/random/index.ts';
 import { freePorts } from '../../up/free-ports.ts';
 import { interruption, timestamped } from '../drill.ts';
 import type { ThrowawayOptions } from '../throwaway-mesh.ts';

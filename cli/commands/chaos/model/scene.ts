@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { codeOf, messageOf } from '../../../../core/errors/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
+import { codeOf, messageOf } from '../../../../core/base/errors/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 import type { Ack } from '../plan.ts';
 import type { Devices } from './devices.ts';
 import type { Model } from './model.ts';

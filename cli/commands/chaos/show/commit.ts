@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { codeOf } from '../../../../core/errors/index.ts';
-import { callGateways, findAtGateways } from '../../../../core/gateway-client/index.ts';
-import { LOOPBACK } from '../../../../core/local-mesh/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import { callGateways, findAtGateways } from '../../../../core/clients/gateway/index.ts';
 import { FLEET } from '../../../../core/operations/desired-state.ts';
 import { SITE } from '../../../../core/operations/site.ts';
+import { LOOPBACK } from '../../../../core/site/local-mesh/index.ts';
 import type { KeyValue } from '../../../../gateway/cluster/coordination/index.ts';
 import { TRANSACTIONS_PREFIX } from '../../../../gateway/cluster/transactions/index.ts';
 import type { Timeline } from '../../../views/timeline.ts';

@@ -1,5 +1,5 @@
-import { LOOPBACK } from '../../../../core/local-mesh/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { LOOPBACK } from '../../../../core/site/local-mesh/index.ts';
 import { connectToBroker, subscribe } from '../../../clients/mqtt.ts';
 import { brokerHealth } from '../../../offline/status/status.ts';
 import type { Timeline } from '../../../views/timeline.ts';

@@ -1,7 +1,7 @@
-import { callGateways } from '../../../../core/gateway-client/index.ts';
-import { LOOPBACK } from '../../../../core/local-mesh/index.ts';
+import { callGateways } from '../../../../core/clients/gateway/index.ts';
 import { SHADOWS } from '../../../../core/operations/desired-state.ts';
 import type { ClockAverage } from '../../../../core/protocol/status/clock-status.ts';
+import { LOOPBACK } from '../../../../core/site/local-mesh/index.ts';
 import { gatewayStatus, gatewayTime } from '../../../clients/gateway-api.ts';
 import type { Timeline } from '../../../views/timeline.ts';
 import { GATEWAYS } from '../plan.ts';

@@ -3,7 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
-import * as mesh from '../../../../core/local-mesh/index.ts';
+import * as mesh from '../../../../core/site/local-mesh/index.ts';
 import type { Timeline } from '../../../views/timeline.ts';
 import { Supervised } from '../../up/supervised.ts';
 import { SteppedClocks } from '../stepped-clocks.ts';

@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { HOUR_MS } from '../../../../core/base/time/index.ts';
+import { callGateways } from '../../../../core/clients/gateway/index.ts';
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
-import { HOUR_MS } from '../../../../core/time/index.ts';
 import { CountingDevices } from '../../../clients/counting-devices.ts';
 import { gatewayStatus } from '../../../clients/gateway-api.ts';
 import type { Timeline } from '../../../views/timeline.ts';

@@ -1,5 +1,5 @@
-import { messageOf } from '../../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import type { FaultRun } from '../../../../dashboards/console/model/faults.ts';
 import type { CountingDevices } from '../../../clients/counting-devices.ts';
 

@@ -1,6 +1,6 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
-import type { Endpoints } from '../../../../core/local-mesh/index.ts';
-import { outputOf } from '../../../../core/store-client/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { outputOf } from '../../../../core/clients/store/index.ts';
+import type { Endpoints } from '../../../../core/site/local-mesh/index.ts';
 import type { FaultName } from '../../../../dashboards/console/model/faults.ts';
 import type { MeshStatus } from '../../../offline/status/status.ts';
 import type { HookMessage } from './gateway-hook.ts';

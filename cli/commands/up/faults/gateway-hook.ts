@@ -5,7 +5,7 @@
 import dgram from 'node:dgram';
 import net from 'node:net';
 import { getEnvironmentData, isMainThread, setEnvironmentData } from 'node:worker_threads';
-import { SlewedClock } from '../../../../core/clock-sync/mesh-time/index.ts';
+import { SlewedClock } from '../../../../core/device/clock-sync/mesh-time/index.ts';
 
 /** An empty message ends a cut. */
 export interface HookMessage {

@@ -1,5 +1,5 @@
 /** Turns what the parts report about themselves into the lines of a fault's timeline. */
-import { count } from '../../../../core/command/output.ts';
+import { count } from '../../../../core/base/command/output.ts';
 import { type GatewayStatus, SHARD_COUNT } from '../../../../core/protocol/index.ts';
 import type { ClockAverage } from '../../../../core/protocol/status/clock-status.ts';
 import { verdictOf } from '../../../../core/protocol/verdict.ts';

@@ -1,7 +1,7 @@
-import { messageOf } from '../../../../core/errors/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { delay, systemClock, waitAtMost } from '../../../../core/base/time/index.ts';
+import { outputOf } from '../../../../core/clients/store/index.ts';
 import { PROBE_DEVICE_PREFIX } from '../../../../core/protocol/index.ts';
-import { outputOf } from '../../../../core/store-client/index.ts';
-import { delay, systemClock, waitAtMost } from '../../../../core/time/index.ts';
 import type { FaultName, FaultRun } from '../../../../dashboards/console/model/faults.ts';
 import { CountingDevices } from '../../../clients/counting-devices.ts';
 import { type MeshStatus, meshStatus } from '../../../offline/status/status.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { PPM, shownAt } from '../../../clock-sync/mesh-time/index.ts';
 import { READING_LIMITS } from '../../../protocol/index.ts';
+import { PPM, shownAt } from '../../clock-sync/mesh-time/index.ts';
 
 /*
  * Maps each OS boot's monotonic clock to mesh time, so that readings taken before clock sync can be timestamped later.

@@ -1,6 +1,6 @@
-import type { FollowedClock } from '../../../clock-sync/mesh-clock/index.ts';
+import type { Clock } from '../../../base/time/index.ts';
 import { READING_LIMITS } from '../../../protocol/index.ts';
-import type { Clock } from '../../../time/index.ts';
+import type { FollowedClock } from '../../clock-sync/mesh-clock/index.ts';
 import { givenOf, type Moment, meshStampOf, momentOf, restamped, type Stamp, withProvisionalTime } from './record.ts';
 import { momentIn, type OsBoot, SYNC_UNCERTAINTY_MS_MAX, withLine } from './time-lines.ts';
 

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../errors/index.ts';
+import { LatticeError } from '../../../base/errors/index.ts';
 import { collectdFields, parseTimedValues, payloadText } from '../../../protocol/index.ts';
 import type { Descriptor } from '../../descriptor.ts';
 import { reportOf } from '../../fields.ts';

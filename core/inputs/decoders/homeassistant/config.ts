@@ -1,4 +1,4 @@
-import { assertNesting } from '../../../errors/index.ts';
+import { assertNesting } from '../../../base/errors/index.ts';
 import { convertUnit, type FieldRole, spend, statesOfClass } from '../../../protocol/index.ts';
 import { asObject, asText, type JsonObject, metaOf } from '../../decoder.ts';
 import type { Report } from '../../fields.ts';

@@ -1,5 +1,3 @@
-import { mapSeries, UNIT_TAG } from '../../../data-files/influx-series.ts';
-import { quantityOf } from '../../../data-files/quantities.ts';
 import {
   converterOf,
   fieldName,
@@ -9,6 +7,8 @@ import {
   spend,
   standardUnit,
 } from '../../../protocol/index.ts';
+import { mapSeries, UNIT_TAG } from '../../data-files/influx-series.ts';
+import { quantityOf } from '../../data-files/quantities.ts';
 import { asObject, asText, parseObject, type RoutedMessage } from '../../decoder.ts';
 import { type Field, type Report, reportOf } from '../../fields.ts';
 import { type EntityField, entityField } from './entity.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../errors/index.ts';
+import { LatticeError } from '../../../base/errors/index.ts';
 import { isObject, metricOf, parsePayload, parseTimestamp } from '../../../protocol/index.ts';
 import {
   asObject,

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../errors/index.ts';
+import { LatticeError } from '../../../base/errors/index.ts';
 import { isObject, parsePayload, parseValue } from '../../../protocol/index.ts';
 import { asText, type JsonObject, joinLevels, parseObject, type RoutedMessage } from '../../decoder.ts';
 import { type Field, leavesOf, quantities, type Report, reportOf } from '../../fields.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../errors/index.ts';
+import { LatticeError } from '../../../base/errors/index.ts';
 import { metricOf, spend } from '../../../protocol/index.ts';
 import { joinLevels, type RoutedMessage } from '../../decoder.ts';
 import { type Field, type Report, reportOf } from '../../fields.ts';

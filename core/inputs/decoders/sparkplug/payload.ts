@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import type protobuf from 'protobufjs';
-import { shortestFloat } from '../../../bytes/index.ts';
-import { LatticeError, messageOf } from '../../../errors/index.ts';
+import { shortestFloat } from '../../../base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../../base/errors/index.ts';
 import { assertPayloadSize, parseValue } from '../../../protocol/index.ts';
 
 /** The fields of a Sparkplug B payload that Lattice reads. A template is left encoded, so that its depth can be limited. */

@@ -1,5 +1,5 @@
-import { tryParseJson } from '../../../bytes/index.ts';
-import { LatticeError, messageOf } from '../../../errors/index.ts';
+import { tryParseJson } from '../../../base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../../base/errors/index.ts';
 import { availabilityReport } from '../../availability.ts';
 import type { Declarations } from '../../declarations.ts';
 import { asObject, asText, type JsonObject, metaOf, type RoutedMessage } from '../../decoder.ts';

@@ -1,7 +1,7 @@
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import { costText } from '../../../../core/history/costs/prices.ts';
 import { NOTES } from '../../../../core/history/energy/text.ts';
 import { localTime } from '../../../../core/history/text-formats.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Consumption } from '../../model/history.ts';
 import { api, queryString } from '../api.ts';
 import { nowMs } from '../live.ts';

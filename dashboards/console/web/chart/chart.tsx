@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
-import { DAY_MS } from '../../../../core/time/units.ts';
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import { dateAndTime } from '../format.ts';
 import { useWidth } from '../hooks.ts';
 import { Store, useStore } from '../store.ts';

@@ -1,8 +1,9 @@
 /* What a chart covers, and in which unit. Its totals and its download use the same functions, so that their figures are equal. */
+
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import type { ExportRow } from '../../../../core/history/events.ts';
 import type { ExportRequest } from '../../../../core/history/export.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
-import { displayUnit, MARKS } from '../../../../core/units/display.ts';
+import { displayUnit, MARKS } from '../../../../core/protocol/units/display.ts';
 
 /** Either the last `spanMs` up to now, or a fixed range in wall ms, which excludes `toMs`. */
 export type TimeRange = { spanMs: number } | Bounds;

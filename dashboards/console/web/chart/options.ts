@@ -1,5 +1,5 @@
 import type uPlot from 'uplot';
-import { DAY_MS } from '../../../../core/time/units.ts';
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import { isolatedIndexes } from './gaps.ts';
 import { drawOverlay, type Overlay } from './overlay.ts';
 

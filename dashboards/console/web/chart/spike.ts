@@ -1,4 +1,4 @@
-import { HOUR_MS } from '../../../../core/time/units.ts';
+import { HOUR_MS } from '../../../../core/base/time/units.ts';
 import type { History } from '../../model/history.ts';
 
 /** A bucket's minimum or maximum, and how far it stands out from the buckets around it; negative for a dip. */

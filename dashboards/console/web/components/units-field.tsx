@@ -1,4 +1,4 @@
-import type { UnitSystem } from '../../../../core/units/display.ts';
+import type { UnitSystem } from '../../../../core/protocol/units/display.ts';
 import { SelectField } from './field.tsx';
 
 const SYSTEMS = [

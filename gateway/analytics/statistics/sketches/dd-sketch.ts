@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import type { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
 
 /** A quantile's relative error: 2 hPa of air pressure, or 0.04 °C of room temperature. */
 export const RELATIVE_ERROR = 0.002;

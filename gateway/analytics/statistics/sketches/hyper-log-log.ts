@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import type { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
 
 const REGISTER_BITS = 12;
 const REGISTERS = 2 ** REGISTER_BITS;

@@ -1,9 +1,9 @@
 import { Worker } from 'node:worker_threads';
 import type { Logger } from 'pino';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { listenError } from '../../../../core/process/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import { type BackoffBounds, backoffMs, type Timer } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { listenError } from '../../../../core/base/process/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import { type BackoffBounds, backoffMs, type Timer } from '../../../../core/base/time/index.ts';
 import { addCounters, noCounters } from '../counters.ts';
 import type { ProbeEndOptions } from '../driver.ts';
 import { ProbeListeners } from '../listeners.ts';

@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import type { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
 import type { Entry } from '../raft/types.ts';
 import { ENTRY_TYPES, entryTypeNumber } from './type-numbers.ts';
 

@@ -1,5 +1,5 @@
-import { asBuffer, ByteReader } from '../../../../core/bytes/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { asBuffer, ByteReader } from '../../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 
 export function codecFault(detail: string): LatticeError {
   return new LatticeError('PEER_FRAME_INVALID', detail);

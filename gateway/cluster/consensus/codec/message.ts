@@ -1,5 +1,5 @@
-import { type ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { type ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { Message } from '../raft/types.ts';
 import { readEntry, writeEntry } from './entry.ts';
 import { codecFault, decodeWhole } from './fault.ts';

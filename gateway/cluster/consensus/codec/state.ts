@@ -1,4 +1,4 @@
-import { type ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import { type ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
 import type { ConfState, NodeId, SnapshotMetadata } from '../raft/types.ts';
 import { decodeWhole } from './fault.ts';
 

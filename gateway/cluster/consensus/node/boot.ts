@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { loadMirrored, writeMirrored } from '../../../../core/files/index.ts';
-import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { loadMirrored, writeMirrored } from '../../../../core/base/files/index.ts';
+import { type Clock, repeat, type Timer } from '../../../../core/base/time/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import type { Message, NodeId, Snapshot } from '../raft/index.ts';
 import {

@@ -1,4 +1,4 @@
-import { type ErrorCode, LatticeError } from '../../../../core/errors/index.ts';
+import { type ErrorCode, LatticeError } from '../../../../core/base/errors/index.ts';
 
 export class Calls {
   readonly #waiting = new Map<string, { resolve: (answer: unknown) => void; reject: (error: LatticeError) => void }>();

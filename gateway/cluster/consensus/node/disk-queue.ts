@@ -1,5 +1,5 @@
-import { codeOf } from '../../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import type { PersistBatch } from '../replica/index.ts';
 import type { RaftStorage } from '../storage/index.ts';
 

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
-import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { delay } from '../../../../core/time/index.ts';
-import { nodeLogFs } from '../../../../core/wal/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { delay } from '../../../../core/base/time/index.ts';
+import { nodeLogFs } from '../../../../core/base/wal/index.ts';
 import { MESSAGE_BYTES_MAX } from '../../transport/index.ts';
 import { NONE } from '../raft/index.ts';
 import type { Member, MemberChange, ProposedRequest, ReplicaEvent, ReplicaStatus } from '../replica/index.ts';

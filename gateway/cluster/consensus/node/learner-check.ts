@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
 import type { NodeId } from '../raft/index.ts';
 import { commitMarkOf, isSoleVoter, lacksCommit, type Replica } from '../replica/index.ts';
 import type { GroupNodeDeps } from './types.ts';

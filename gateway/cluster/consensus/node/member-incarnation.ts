@@ -1,6 +1,6 @@
-import { codeOf, type LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { delay, type Timer } from '../../../../core/time/index.ts';
-import { nodeLogFs } from '../../../../core/wal/index.ts';
+import { codeOf, type LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { delay, type Timer } from '../../../../core/base/time/index.ts';
+import { nodeLogFs } from '../../../../core/base/wal/index.ts';
 import type { Message, NodeId } from '../raft/index.ts';
 import {
   type Member,

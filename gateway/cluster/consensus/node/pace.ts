@@ -1,4 +1,4 @@
-import { COARSE_GRID_MS } from '../../../../core/time/index.ts';
+import { COARSE_GRID_MS } from '../../../../core/base/time/index.ts';
 import type { Message, NodeId } from '../raft/index.ts';
 
 /** The election timeout is kept at this multiple of the expected gap between messages from a healthy peer. */

@@ -1,5 +1,5 @@
+import type { Clock, Timer } from '../../../../core/base/time/index.ts';
 import { isAddress, parseAddress } from '../../../../core/net/host-port.ts';
-import type { Clock, Timer } from '../../../../core/time/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import { decodeMessage, encodeMessage } from '../codec/index.ts';
 import { type Message, NONE, type NodeId } from '../raft/index.ts';

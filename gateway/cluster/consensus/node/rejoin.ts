@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../../core/bytes/index.ts';
-import { messageOf } from '../../../../core/errors/index.ts';
-import { delay } from '../../../../core/time/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { delay } from '../../../../core/base/time/index.ts';
 import type { NodeId } from '../raft/index.ts';
 import type { Member } from '../replica/index.ts';
 import type { Group, GroupNodeDeps } from './types.ts';

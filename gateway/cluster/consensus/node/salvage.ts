@@ -1,5 +1,5 @@
-import { codeOf } from '../../../../core/errors/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { asConfChangeV2, decodeConfChange } from '../raft/index.ts';
 import {
   decodeContext,

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { type ConfChangeSingle, decodeConfChange, encodeConfChange } from '../raft/index.ts';
 import { decodeContext, splitSnapshot } from '../replica/index.ts';
 import { openRaftStorage } from '../storage/index.ts';

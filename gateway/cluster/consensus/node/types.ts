@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import type { LatticeError } from '../../../../core/errors/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
-import type { LogFs } from '../../../../core/wal/index.ts';
+import type { LatticeError } from '../../../../core/base/errors/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
+import type { LogFs } from '../../../../core/base/wal/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import type { NodeId } from '../raft/index.ts';
 import type { LeaderDuties, Member, MemberChange, ReplicaStatus, StateMachine } from '../replica/index.ts';

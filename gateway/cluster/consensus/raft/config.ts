@@ -1,4 +1,4 @@
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 import { RaftError } from './errors.ts';
 import { isLocalTarget } from './message.ts';
 import { NO_LIMIT } from './size.ts';

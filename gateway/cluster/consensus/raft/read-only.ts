@@ -1,4 +1,4 @@
-import { asBuffer } from '../../../../core/bytes/index.ts';
+import { asBuffer } from '../../../../core/base/bytes/index.ts';
 import type { Message, NodeId } from './types.ts';
 
 /** A read waiting for a majority to confirm the leader. */

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { type ConfState, decodeConfChange, type Entry, type RawNode, type Snapshot } from '../raft/index.ts';
 import { type CheckpointPolicy, Checkpoints } from './checkpoints.ts';
 import { decodeContext, MemberRegistry } from './member-registry.ts';

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../../../../core/errors/index.ts';
+import type { ErrorCode } from '../../../../core/base/errors/index.ts';
 
 interface Pending {
   deadlineMs: number;

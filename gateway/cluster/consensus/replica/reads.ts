@@ -1,5 +1,5 @@
-import { asBuffer } from '../../../../core/bytes/index.ts';
-import type { ErrorCode } from '../../../../core/errors/index.ts';
+import { asBuffer } from '../../../../core/base/bytes/index.ts';
+import type { ErrorCode } from '../../../../core/base/errors/index.ts';
 import type { Message, ReadState } from '../raft/index.ts';
 
 export interface Read {

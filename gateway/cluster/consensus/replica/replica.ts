@@ -1,4 +1,4 @@
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 import {
   LOCAL_APPEND_THREAD,
   LOCAL_APPLY_THREAD,

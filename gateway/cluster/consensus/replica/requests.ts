@@ -1,4 +1,4 @@
-import { type ErrorCode, LatticeError } from '../../../../core/errors/index.ts';
+import { type ErrorCode, LatticeError } from '../../../../core/base/errors/index.ts';
 import { type ConfChangeV2, type Message, RaftError, type RawNode, type ReadState } from '../raft/index.ts';
 import { Proposals } from './proposals.ts';
 import { Reads } from './reads.ts';

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../../../../core/errors/index.ts';
+import type { ErrorCode } from '../../../../core/base/errors/index.ts';
 import type { Entry, HardState, Message, NodeId, Role, Snapshot } from '../raft/index.ts';
 
 /**

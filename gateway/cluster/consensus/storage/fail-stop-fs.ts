@@ -1,5 +1,5 @@
-import type { EncryptionKey } from '../../../../core/files/index.ts';
-import type { LogFile, LogFs } from '../../../../core/wal/index.ts';
+import type { EncryptionKey } from '../../../../core/base/files/index.ts';
+import type { LogFile, LogFs } from '../../../../core/base/wal/index.ts';
 
 /** Locks whose release failed, by file system and directory. */
 const HELD = new WeakMap<LogFs, Map<string, () => Promise<void>>>();

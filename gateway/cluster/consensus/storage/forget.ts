@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { LogFs } from '../../../../core/wal/index.ts';
+import type { LogFs } from '../../../../core/base/wal/index.ts';
 import type { NodeId } from '../raft/index.ts';
 import { SNAPSHOT_FILES } from './snapshot-file.ts';
 

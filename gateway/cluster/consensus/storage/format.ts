@@ -1,7 +1,7 @@
 import { join } from 'node:path';
-import { asBuffer } from '../../../../core/bytes/index.ts';
-import { checkFileFormat, type FormatCheck } from '../../../../core/files/index.ts';
-import { checkLogFormat } from '../../../../core/wal/index.ts';
+import { asBuffer } from '../../../../core/base/bytes/index.ts';
+import { checkFileFormat, type FormatCheck } from '../../../../core/base/files/index.ts';
+import { checkLogFormat } from '../../../../core/base/wal/index.ts';
 import { splitSnapshot } from '../replica/index.ts';
 import { LOG_FOLDER } from './forget.ts';
 import { unknownRecordFormat } from './records.ts';

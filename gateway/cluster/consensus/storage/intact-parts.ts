@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { codeOf } from '../../../../core/errors/index.ts';
-import { nodeLogFs } from '../../../../core/wal/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import { nodeLogFs } from '../../../../core/base/wal/index.ts';
 import type { Entry, Snapshot } from '../raft/index.ts';
 import { FailStopFs } from './fail-stop-fs.ts';
 import { FORMER_FOLDER, isRolledBack, LOG_FOLDER, unmarkRolledBack } from './forget.ts';

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { serial } from '../../../../core/structures/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
-import { type LogFs, nodeLogFs, openLog, type SegmentedLog } from '../../../../core/wal/index.ts';
+import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { serial } from '../../../../core/base/structures/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
+import { type LogFs, nodeLogFs, openLog, type SegmentedLog } from '../../../../core/base/wal/index.ts';
 import type { Entry, HardState, NodeId, Snapshot } from '../raft/index.ts';
 import type { PersistBatch, Recovered } from '../replica/index.ts';
 import { FailStopFs } from './fail-stop-fs.ts';

@@ -1,6 +1,6 @@
-import { asBuffer, ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { type FormatCheck, unknownVersion } from '../../../../core/files/index.ts';
+import { asBuffer, ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { type FormatCheck, unknownVersion } from '../../../../core/base/files/index.ts';
 import { readEntry, writeEntry } from '../codec/index.ts';
 import type { Entry, HardState } from '../raft/index.ts';
 

@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { codeOf, errnoOf } from '../../../../core/errors/index.ts';
+import { codeOf, errnoOf } from '../../../../core/base/errors/index.ts';
 import {
   decryptBytes,
   encryptBytes,
   isRefusedData,
   MIRROR_SUFFIX,
   unknownMagicVersion,
-} from '../../../../core/files/index.ts';
-import { diskError, type LogFs } from '../../../../core/wal/index.ts';
+} from '../../../../core/base/files/index.ts';
+import { diskError, type LogFs } from '../../../../core/base/wal/index.ts';
 import { decodeSnapshotMetadata, encodeSnapshotMetadata } from '../codec/index.ts';
 import type { Snapshot } from '../raft/index.ts';
 import { damaged } from './records.ts';

@@ -1,8 +1,8 @@
+import { codeOf, LatticeError } from '../../../../core/base/errors/index.ts';
 import { isTransient, type RecipeDeps, retrying } from '../../../../core/coordination/retry.ts';
 import type { Session } from '../../../../core/coordination/session.ts';
 import { type Turn, type TurnOptions, takeTurn } from '../../../../core/coordination/turn.ts';
 import type { CallOptions, Coordinator } from '../../../../core/coordination/types.ts';
-import { codeOf, LatticeError } from '../../../../core/errors/index.ts';
 import type { KeyValue, WatchEvent } from '../../../../core/protocol/kv-store.ts';
 
 export interface Leader {

@@ -1,5 +1,5 @@
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { CallOptions, Coordinator } from '../../../../core/coordination/types.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
 import type { FencingToken } from '../../../../core/protocol/index.ts';
 import type { Compare, Operation, TransactionResult } from '../../../../core/protocol/kv-store.ts';
 

@@ -1,9 +1,9 @@
 import type { Logger } from 'pino';
+import { codeOf, messageOf } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import { isTransient } from '../../../../core/coordination/retry.ts';
 import type { Coordinator } from '../../../../core/coordination/types.ts';
-import { codeOf, messageOf } from '../../../../core/errors/index.ts';
 import type { KeyRange, KeyValue } from '../../../../core/protocol/kv-store.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
 
 const RETRY_MS = 500;
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../../core/bytes/index.ts';
-import type { ErrorCode } from '../../../../core/errors/index.ts';
-import { jsonFields, unknownKind } from '../../../../core/files/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
+import type { ErrorCode } from '../../../../core/base/errors/index.ts';
+import { jsonFields, unknownKind } from '../../../../core/base/files/index.ts';
 import type { Lease, TransactionResult } from '../../../../core/protocol/kv-store.ts';
 import {
   LEASE_TTL_MS_MAX,

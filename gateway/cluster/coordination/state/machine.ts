@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { KeyRange, KeyValue, Transaction, WatchBatch, WatchEvent } from '../../../../core/protocol/kv-store.ts';
 import { AppliedRequests } from './applied-requests.ts';
 import { type Command, type CommandResult, decodeRequest, type RequestId } from './commands.ts';

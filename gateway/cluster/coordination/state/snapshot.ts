@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
-import { asBuffer } from '../../../../core/bytes/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { jsonFields, unknownKind, unknownVersion } from '../../../../core/files/index.ts';
+import { asBuffer } from '../../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { jsonFields, unknownKind, unknownVersion } from '../../../../core/base/files/index.ts';
 import type { KeyValue } from '../../../../core/protocol/kv-store.ts';
 import type { ClientRecord } from './applied-requests.ts';
 import type { HeldLease } from './leases.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { KeyRange, KeyValue, WatchBatch, WatchEvent } from '../../../../core/protocol/kv-store.ts';
 import { changeBytes, type KeyHistory, lastAt, unlessTombstone } from './key-history.ts';
 import { KeyIndex } from './key-index.ts';

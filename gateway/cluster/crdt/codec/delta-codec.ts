@@ -1,7 +1,7 @@
-import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { unknownVersion } from '../../../../core/files/index.ts';
-import { HLC_COUNTS } from '../../../../core/time/index.ts';
+import { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
+import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { unknownVersion } from '../../../../core/base/files/index.ts';
+import { HLC_COUNTS } from '../../../../core/base/time/index.ts';
 import { migrateEntry } from '../../../../migrations/shared-state.ts';
 import type { Delta, DeltaEntry } from '../core/delta.ts';
 import { isLeafName, NAME_BYTES_MAX } from '../core/path.ts';

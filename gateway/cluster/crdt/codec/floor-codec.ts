@@ -1,5 +1,5 @@
-import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { HLC_COUNTS } from '../../../../core/time/index.ts';
+import type { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
+import { HLC_COUNTS } from '../../../../core/base/time/index.ts';
 import type { Floor } from '../core/floor.ts';
 import { readVector, writeVector } from './vector-codec.ts';
 

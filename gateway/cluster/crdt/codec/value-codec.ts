@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import type { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
 import type { StateValue } from '../core/path.ts';
 
 export const VALUE_BYTES_MAX = 64 * 1024;

@@ -1,4 +1,4 @@
-import type { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import type { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
 import { byReplica, type ReplicaId, type VersionVector } from '../core/version-vector.ts';
 
 const REPLICAS_MAX = 4_096;

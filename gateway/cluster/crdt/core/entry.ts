@@ -1,5 +1,5 @@
+import { HLC_COUNTS } from '../../../../core/base/time/index.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
-import { HLC_COUNTS } from '../../../../core/time/index.ts';
 import type { StateValue } from './path.ts';
 import type { ReplicaId } from './version-vector.ts';
 

@@ -1,5 +1,5 @@
+import { BucketSums } from '../../../../core/base/structures/index.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
-import { BucketSums } from '../../../../core/structures/index.ts';
 import type { Entry } from './entry.ts';
 
 /** Fan-out of the hash tree: the number of bucket groups, and of buckets in each group. */

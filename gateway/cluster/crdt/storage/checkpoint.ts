@@ -1,12 +1,12 @@
 import { crc32 } from 'node:zlib';
-import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
+import { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
+import { errnoOf, LatticeError } from '../../../../core/base/errors/index.ts';
 import {
   isRefusedData,
   readProtectedFile,
   unknownMagicVersion,
   writeProtectedFile,
-} from '../../../../core/files/index.ts';
+} from '../../../../core/base/files/index.ts';
 import {
   readEntries,
   readFloor,

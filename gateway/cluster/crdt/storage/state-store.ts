@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { checkFileFormat, makePrivateDirectory } from '../../../../core/files/index.ts';
-import { checkLogFormat, type LogDeps, openLog, type SegmentedLog } from '../../../../core/wal/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { checkFileFormat, makePrivateDirectory } from '../../../../core/base/files/index.ts';
+import { checkLogFormat, type LogDeps, openLog, type SegmentedLog } from '../../../../core/base/wal/index.ts';
 import { decodeDelta, encodeDelta, unknownDeltaFormat } from '../codec/index.ts';
 import { type Delta, type ReplicaId, State, type StateOptions, type VersionVector } from '../core/index.ts';
 import { SYNC_BYTES_MAX } from '../wire.ts';

@@ -1,4 +1,4 @@
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 import type { Delta, ReplicaId, State } from '../core/index.ts';
 import type { Sending, SyncMessage, SyncRefusal } from './messages.ts';
 

@@ -1,5 +1,5 @@
-import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import {
   readDelta,
   readEntries,

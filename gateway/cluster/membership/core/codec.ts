@@ -1,5 +1,5 @@
-import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { isMeshName } from '../../../../core/protocol/index.ts';
 import { type Claim, INCARNATION_MAX, MEMBER_STATES, type MemberState, type Update } from './claim.ts';
 import { SEQUENCE_END, type SwimMessage } from './messages.ts';

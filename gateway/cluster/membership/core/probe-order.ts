@@ -1,4 +1,4 @@
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 
 /** Minimum group size for reshuffling the probe order. In smaller groups, a reshuffle could leave a member unprobed for two rounds. */
 const SHUFFLE_MIN = 8;

@@ -1,5 +1,5 @@
-import { messageOf } from '../../../../core/errors/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import type { SocketAddress } from '../socket/udp-socket.ts';
 import { type FoundGateway, FoundGateways } from './found.ts';
 import { MdnsDiscovery } from './mdns.ts';

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import Bonjour, { type Browser, type Service } from 'bonjour-service';
-import { messageOf } from '../../../../core/errors/index.ts';
-import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../../../core/base/time/index.ts';
 
 /** The mDNS service type, announced as `_lattice-gw._tcp` (RFC 6763, section 4). */
 const TYPE = 'lattice-gw';

@@ -1,4 +1,4 @@
-import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
+import { type Clock, repeat, type Timer } from '../../../../core/base/time/index.ts';
 import type { SocketAddress } from '../socket/udp-socket.ts';
 
 const NOTIFY_INTERVAL_MS = 30_000;

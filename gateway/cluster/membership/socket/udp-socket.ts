@@ -3,10 +3,10 @@ import { V4MAPPED } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { isIPv4, isIPv6 } from 'node:net';
-import { messageOf } from '../../../../core/errors/index.ts';
-import { listenError } from '../../../../core/process/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import { type BackoffBounds, backoffMs, type Clock, type Timer } from '../../../../core/time/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { listenError } from '../../../../core/base/process/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import { type BackoffBounds, backoffMs, type Clock, type Timer } from '../../../../core/base/time/index.ts';
 
 export interface SocketAddress {
   address: string;

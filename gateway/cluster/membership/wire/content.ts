@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
+import { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
 import { decodeMessage, encodeMessage, messageFault, type SwimMessage } from '../core/index.ts';
 
 export type Content =

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 
 const REFUSAL_REASONS = [
   /** An invalid packet or message; the detail says why. */

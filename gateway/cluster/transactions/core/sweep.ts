@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
 import type { KeyValue } from '../../../../core/protocol/kv-store.ts';
 import { decisionKey, doneKey, preparedKey, registerKey } from './keys.ts';
 import { outcomeRecordSchema, type Prepared, preparedSchema, registerSchema } from './records.ts';

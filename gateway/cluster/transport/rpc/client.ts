@@ -1,7 +1,7 @@
 import type { z } from 'zod';
-import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../../core/errors/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import { backoffMs, type Clock, type Timer } from '../../../../core/time/index.ts';
+import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../../core/base/errors/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import { backoffMs, type Clock, type Timer } from '../../../../core/base/time/index.ts';
 import type { PeerId } from '../types.ts';
 import type { RpcCounters } from './counters.ts';
 import type { RpcLimits } from './limits.ts';

@@ -1,4 +1,4 @@
-import type { BackoffBounds } from '../../../../core/time/index.ts';
+import type { BackoffBounds } from '../../../../core/base/time/index.ts';
 
 export interface RpcLimits {
   /** Concurrent handlers per peer; further requests get `busy`. */

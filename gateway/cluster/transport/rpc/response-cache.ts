@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import type { RpcLimits } from './limits.ts';
 
 interface Kept {

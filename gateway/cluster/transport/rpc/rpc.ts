@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import type { z } from 'zod';
-import type { Random } from '../../../../core/random/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { CALLS_CHANNEL, type PeerId, type Transport, type Unsubscribe } from '../types.ts';
 import { type CallOptions, RpcClient } from './client.ts';
 import { newRpcCounters, type RpcCounters } from './counters.ts';

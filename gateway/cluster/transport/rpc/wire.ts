@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { MESSAGE_BYTES_MAX } from '../types.ts';
 
 /** Maximum number of responses that one request can acknowledge in its `finished` list. */

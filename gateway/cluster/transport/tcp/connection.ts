@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
-import { FrameCutter } from '../../../../core/bytes/index.ts';
-import { errnoOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { FrameCutter } from '../../../../core/base/bytes/index.ts';
+import { errnoOf, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { isTlsError } from '../../../../core/net/links/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
 import type { TransportCounters } from '../types.ts';
 import {
   decodeFrame,

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { PeerId, StreamListener, TransportCounters } from '../types.ts';
 import { CHUNK_BYTES_MAX, type Frame, frameFault, REASON_BYTES_MAX, STREAM_WINDOW_BYTES } from '../wire/index.ts';
 import type { Connection } from './connection.ts';

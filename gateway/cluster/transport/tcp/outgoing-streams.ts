@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
-import type { HlcClock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import type { HlcClock } from '../../../../core/base/time/index.ts';
 import type { ByteSource } from '../types.ts';
 import { CHUNK_BYTES_MAX, STREAM_WINDOW_BYTES } from '../wire/index.ts';
 import type { Connection } from './connection.ts';

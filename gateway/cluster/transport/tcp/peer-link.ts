@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { errnoOf, LatticeError } from '../../../../core/errors/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import { backoffMs, type Clock, type HlcClock, type Timer } from '../../../../core/time/index.ts';
+import { errnoOf, LatticeError } from '../../../../core/base/errors/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import { backoffMs, type Clock, type HlcClock, type Timer } from '../../../../core/base/time/index.ts';
 import type { TransportLimits } from '../limits.ts';
 import type { ByteSource, GatewayIdentity, PeerDown, PeerId, PeerState, TransportCounters } from '../types.ts';
 import { type Frame, frameFault, hello, onHelloReply } from '../wire/index.ts';

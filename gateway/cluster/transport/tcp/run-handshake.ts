@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import type { GatewayIdentity } from '../types.ts';
 import type { HandshakeFrame, HandshakeResult } from '../wire/index.ts';
 import type { Connection } from './connection.ts';

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import type { Clock, HlcClock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import type { Clock, HlcClock } from '../../../../core/base/time/index.ts';
 import type { TransportLimits } from '../limits.ts';
 import type { Listeners } from '../listeners.ts';
 import type { PeerId, TransportCounters } from '../types.ts';

@@ -1,4 +1,4 @@
-import { type Clock, repeat, type Timer } from '../../../../core/time/index.ts';
+import { type Clock, repeat, type Timer } from '../../../../core/base/time/index.ts';
 
 /**
  * Detects a silent connection. It counts ticks rather than elapsed time: after this process was paused, the first tick fires

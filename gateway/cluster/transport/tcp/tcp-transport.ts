@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import type { Logger } from 'pino';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { listenError } from '../../../../core/base/process/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import { type Clock, HlcClock } from '../../../../core/base/time/index.ts';
 import { PendingSockets } from '../../../../core/net/links/index.ts';
-import { listenError } from '../../../../core/process/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import { type Clock, HlcClock } from '../../../../core/time/index.ts';
 import { newCounters } from '../counters.ts';
 import { TRANSPORT_LIMITS, type TransportLimits } from '../limits.ts';
 import { Listeners } from '../listeners.ts';

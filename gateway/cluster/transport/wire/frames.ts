@@ -1,10 +1,10 @@
-import { ByteReader, ByteWriter } from '../../../../core/bytes/index.ts';
-import { decodeHlc, encodeHlc, HLC_BYTES } from '../../../../core/time/index.ts';
+import { ByteReader, ByteWriter } from '../../../../core/base/bytes/index.ts';
+import { decodeHlc, encodeHlc, HLC_BYTES } from '../../../../core/base/time/index.ts';
 import { frameFault } from './protocol.ts';
 
 /**
  * The frames sent after the handshake. The dialer sends messages, streams and pings; the listener replies with pongs and stream
- * progress. `stampMs` is the sender's hybrid logical clock (core/time/hlc.ts).
+ * progress. `stampMs` is the sender's hybrid logical clock (core/base/time/hlc.ts).
  */
 export type Frame<Body extends Uint8Array = Buffer> =
   | { kind: 'message'; stampMs: number; channel: string; body: Body }

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { PROTOCOL_VERSION, versionMismatch } from '../../../../core/protocol/index.ts';
 import type { GatewayIdentity } from '../types.ts';
 import { frameFault } from './protocol.ts';

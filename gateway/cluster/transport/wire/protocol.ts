@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { MESSAGE_BYTES_MAX } from '../types.ts';
 
 /** Maximum frame size: the largest message plus its frame header. */

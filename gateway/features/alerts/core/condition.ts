@@ -1,7 +1,7 @@
-import { LatticeError, type Part, phrase } from '../../../../core/errors/index.ts';
+import { LatticeError, type Part, phrase } from '../../../../core/base/errors/index.ts';
 import { ALERT_CONDITIONS } from '../../../../core/protocol/index.ts';
-import { NUMBER } from '../../../../core/units/attributes.ts';
-import { OWN_LIMIT } from '../../../../core/units/conditions.ts';
+import { NUMBER } from '../../../../core/protocol/units/attributes.ts';
+import { OWN_LIMIT } from '../../../../core/protocol/units/conditions.ts';
 import { type Comparison, comparable, isEquality, OPERATORS } from './comparison.ts';
 import { ownThreshold, parseThreshold, simpleThreshold, type Threshold } from './threshold.ts';
 

@@ -1,5 +1,5 @@
-import { SILENCE_MS } from '../../../../core/liveness/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/base/time/units.ts';
+import { SILENCE_MS } from '../../../../core/protocol/liveness/index.ts';
 import type { Condition } from './condition.ts';
 
 /*

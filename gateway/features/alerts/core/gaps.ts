@@ -1,4 +1,4 @@
-import { learnedLimitMs, SILENCE_MS } from '../../../../core/liveness/index.ts';
+import { learnedLimitMs, SILENCE_MS } from '../../../../core/protocol/liveness/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { valueKindOf } from '../../../devices/registry/quantity.ts';

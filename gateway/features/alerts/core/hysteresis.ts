@@ -1,5 +1,5 @@
-import { phrase, textOf } from '../../../../core/errors/index.ts';
-import type { ExpressionNode } from '../../../../core/expression/index.ts';
+import { phrase, textOf } from '../../../../core/base/errors/index.ts';
+import type { ExpressionNode } from '../../../../core/protocol/expression/index.ts';
 import { METRICS, metricOf } from '../../../../core/protocol/index.ts';
 import { isQuantity, own, quantityOf } from '../../../devices/registry/quantity.ts';
 import { isEquality } from './comparison.ts';

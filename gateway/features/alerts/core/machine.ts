@@ -1,7 +1,7 @@
+import { type ClockStep, DAY_MS } from '../../../../core/base/time/index.ts';
 import type { AlertAck } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { contactsOf, repeatMsOf } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
-import { type ClockStep, DAY_MS } from '../../../../core/time/index.ts';
 import type { Cause, End, NoDataCause } from '../../notifications/facts.ts';
 import type { Level } from './comparison.ts';
 import {

@@ -1,8 +1,8 @@
-import { type ExpressionNode, evaluate } from '../../../../core/expression/index.ts';
+import { getOrCreate } from '../../../../core/base/structures/index.ts';
+import { type ExpressionNode, evaluate } from '../../../../core/protocol/expression/index.ts';
 import type { Attributes } from '../../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
-import { type Convert, numberIn, rounded, withAttributes } from '../../../../core/units/attributes.ts';
-import { type Role, rolesIn, storedAmount } from '../../../../core/units/limits.ts';
+import { type Convert, numberIn, rounded, withAttributes } from '../../../../core/protocol/units/attributes.ts';
+import { type Role, rolesIn, storedAmount } from '../../../../core/protocol/units/limits.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { limitUnitOf } from '../../../devices/registry/quantity.ts';
 import type { Condition } from './condition.ts';

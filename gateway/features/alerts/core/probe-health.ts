@@ -1,5 +1,5 @@
-import { type Reference, referencesOf } from '../../../../core/expression/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/base/time/index.ts';
+import { type Reference, referencesOf } from '../../../../core/protocol/expression/index.ts';
 import { isErrorValue, type Measured, measuredBy } from '../../../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { own } from '../../../devices/registry/quantity.ts';

@@ -1,4 +1,4 @@
-import { referencesOf } from '../../../../core/expression/index.ts';
+import { referencesOf } from '../../../../core/protocol/expression/index.ts';
 import { isSameText, storedName } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { own, quantityOf } from '../../../devices/registry/quantity.ts';

@@ -1,6 +1,6 @@
-import { phrase } from '../../../../core/errors/index.ts';
-import { renameDevice } from '../../../../core/expression/index.ts';
+import { phrase } from '../../../../core/base/errors/index.ts';
 import { defaultSeverity, silentForMs } from '../../../../core/protocol/alerts/alert-selection.ts';
+import { renameDevice } from '../../../../core/protocol/expression/index.ts';
 import type { AlertRule, AlertRuleRequest, DeviceFacts } from '../../../../core/protocol/index.ts';
 import { type Condition, parseCondition } from './condition.ts';
 import { FLAP_WINDOW_MS } from './flapping.ts';

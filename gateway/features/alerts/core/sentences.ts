@@ -1,7 +1,7 @@
-import { duration, oneLine } from '../../../../core/command/output.ts';
+import { duration, oneLine } from '../../../../core/base/command/output.ts';
 import type { AlertNotification, DeviceLabel, MetricValue } from '../../../../core/protocol/index.ts';
+import { RELATIONS } from '../../../../core/protocol/units/index.ts';
 import { faultsText, type Lookup } from '../../../../core/protocol/wording/automation-text.ts';
-import { RELATIONS } from '../../../../core/units/index.ts';
 import type { End, Facts, Kind, NoDataCause, Value } from '../../notifications/facts.ts';
 import { ALERTS_PER_RULE_MAX } from './machine.ts';
 import { amount } from './wording.ts';

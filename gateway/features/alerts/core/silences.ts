@@ -1,8 +1,8 @@
+import { MINUTE_MS } from '../../../../core/base/time/units.ts';
+import { utcOffsetMs } from '../../../../core/base/time/zones.ts';
 import type { AlertSilence, RecurringSilence } from '../../../../core/protocol/alerts/alert-rules.ts';
 import { isIn, isTargeted, type SilenceTarget, WEEKDAYS } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { matchesPattern } from '../../../../core/protocol/index.ts';
-import { MINUTE_MS } from '../../../../core/time/units.ts';
-import { utcOffsetMs } from '../../../../core/time/zones.ts';
 import type { NameChange } from '../../../collections/index.ts';
 import { CLOCK_STEP_MS, type Rule } from './rule.ts';
 import { withMovedTerms } from './selector.ts';

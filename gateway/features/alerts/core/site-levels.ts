@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { oneLine } from '../../../../core/command/output.ts';
+import { oneLine } from '../../../../core/base/command/output.ts';
 import { heartbeatCallsSchema } from '../../../../core/protocol/alerts/heartbeat.ts';
 import { faultsSchema } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';

@@ -1,12 +1,12 @@
-import { LatticeError, messageOf, type Part } from '../../../../core/errors/index.ts';
+import { LatticeError, messageOf, type Part } from '../../../../core/base/errors/index.ts';
 import {
   type Expression,
   type ExpressionNode,
   parseExpression,
   type Reference,
-} from '../../../../core/expression/index.ts';
+} from '../../../../core/protocol/expression/index.ts';
 import { attributeKeySchema, locationKey } from '../../../../core/protocol/index.ts';
-import { ATTRIBUTE } from '../../../../core/units/attributes.ts';
+import { ATTRIBUTE } from '../../../../core/protocol/units/attributes.ts';
 import { isQuantity, quantityOf } from '../../../devices/registry/quantity.ts';
 import { BATTERY_LOW } from './battery.ts';
 import { comparable, isEquality, OPERATORS, type Operator } from './comparison.ts';

@@ -1,4 +1,4 @@
-import { phrase } from '../../../../core/errors/index.ts';
+import { phrase } from '../../../../core/base/errors/index.ts';
 import type { Level } from './comparison.ts';
 import { parseCondition } from './condition.ts';
 import { checkHysteresis } from './hysteresis.ts';

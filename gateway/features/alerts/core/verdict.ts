@@ -1,4 +1,4 @@
-import { evaluate } from '../../../../core/expression/index.ts';
+import { evaluate } from '../../../../core/protocol/expression/index.ts';
 import { isSameText, isUnit, type MetricValue, storedName } from '../../../../core/protocol/index.ts';
 import { isErrorValue, measuredBy } from '../../../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';

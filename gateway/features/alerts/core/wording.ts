@@ -1,4 +1,4 @@
-import { oneLine } from '../../../../core/command/output.ts';
+import { oneLine } from '../../../../core/base/command/output.ts';
 import { METRICS, type Metric, type MetricValue, metricOf } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isInVolts, own } from '../../../devices/registry/quantity.ts';

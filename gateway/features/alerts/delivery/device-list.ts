@@ -1,4 +1,4 @@
-import { oneLine } from '../../../../core/command/output.ts';
+import { oneLine } from '../../../../core/base/command/output.ts';
 import type { FleetState } from '../../../devices/live-state/index.ts';
 import { fitting } from '../../notifications/index.ts';
 import { fieldsRead } from '../core/coverage.ts';

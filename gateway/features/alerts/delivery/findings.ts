@@ -1,4 +1,4 @@
-import { duration } from '../../../../core/command/output.ts';
+import { duration } from '../../../../core/base/command/output.ts';
 import type { ActiveAlert, GatewayStatus } from '../../../../core/protocol/index.ts';
 import type { Subject } from '../../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';

@@ -1,10 +1,10 @@
 import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import type { HeartbeatCalls, HeartbeatRequest, HeartbeatView } from '../../../../core/protocol/alerts/heartbeat.ts';
 import type { Finding } from '../../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import type { Clock } from '../../../../core/time/index.ts';
 import { revisionOf } from '../../../collections/index.ts';
 import {
   callUrl,

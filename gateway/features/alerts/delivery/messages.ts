@@ -1,6 +1,6 @@
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { ALERT_SEVERITIES } from '../../../../core/protocol/alerts/alert-selection.ts';
-import type { Clock } from '../../../../core/time/index.ts';
-import type { UnitSystem } from '../../../../core/units/index.ts';
+import type { UnitSystem } from '../../../../core/protocol/units/index.ts';
 import { eventId, type Part, type Worded } from '../../notifications/index.ts';
 import { bridgeOf, type Facts, isAboutSites, keyOf, type Notification, withFacts } from '../core/index.ts';
 import { deviceLabel, plainWords } from '../views/plain-words.ts';

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import { type EventRecord, eventKey } from '../../notifications/index.ts';
 import {

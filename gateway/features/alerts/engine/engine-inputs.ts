@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import type { Clock, TimeTrust } from '../../../../core/base/time/index.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import type { Clock, TimeTrust } from '../../../../core/time/index.ts';
 import type { LabelMirror } from '../../../admin/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { Consensus } from '../../../cluster/bootstrap/index.ts';

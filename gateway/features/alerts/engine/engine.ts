@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { randomDigits } from '../../../../core/base/random/index.ts';
+import { delay } from '../../../../core/base/time/index.ts';
 import type { AlertsStatus, DeviceFacts, GatewayStatus } from '../../../../core/protocol/index.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { randomDigits } from '../../../../core/random/index.ts';
-import { delay } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { Move, Replacement } from '../../../edits/index.ts';
 import { Committer, type NewEvent, type Notifications } from '../../notifications/index.ts';

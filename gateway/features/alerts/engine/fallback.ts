@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
 import { z } from 'zod';
-import { codeOf, LatticeError, messageOf } from '../../../../core/errors/index.ts';
-import { serial } from '../../../../core/structures/index.ts';
-import { type Clock, delay, waitAtMost } from '../../../../core/time/index.ts';
+import { codeOf, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { serial } from '../../../../core/base/structures/index.ts';
+import { type Clock, delay, waitAtMost } from '../../../../core/base/time/index.ts';
 import type { Coordinator, KeyValue, Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import { Committer, HEAD_KEY } from '../../notifications/index.ts';

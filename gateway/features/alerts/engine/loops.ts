@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { codeOf, messageOf } from '../../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { codeOf, messageOf } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 
 /** The intervals at which the engine's parts work. */
 export const INTERVAL_MS = { flush: 100, round: 250, report: 1_000, probe: 2_000, archive: 10_000 };

@@ -1,6 +1,6 @@
-import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { SHARD_COUNT } from '../../../../core/protocol/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
 import type { Transport } from '../../../cluster/transport/index.ts';
 import { type Report, reportSchema } from '../core/index.ts';
 

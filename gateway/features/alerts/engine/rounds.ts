@@ -1,5 +1,5 @@
-import { codeOf } from '../../../../core/errors/index.ts';
-import type { ClockStep } from '../../../../core/time/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import type { ClockStep } from '../../../../core/base/time/index.ts';
 import type { Committer } from '../../notifications/index.ts';
 import { CLOCK_STEP_MS, type EditSources, isAboutDevices } from '../core/index.ts';
 import { Evaluator } from '../evaluation/evaluator.ts';

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import type { AccountDirectory, SiteKeyRing } from '../../../../core/auth/index.ts';
-import { messageOf } from '../../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import {
   accountOf,
   contactKey,

@@ -1,4 +1,4 @@
-import { inSlices } from '../../../../core/structures/index.ts';
+import { inSlices } from '../../../../core/base/structures/index.ts';
 import { STEP_SPREAD_MS } from '../../../devices/registry/index.ts';
 import { CLOCK_STEP_MS, isAboutDevices, type Rule, type SiteView } from '../core/index.ts';
 import type { Overflow } from '../evaluation/overflow.ts';

@@ -1,5 +1,5 @@
+import { inSlices } from '../../../../core/base/structures/index.ts';
 import { shardOf } from '../../../../core/protocol/index.ts';
-import { inSlices } from '../../../../core/structures/index.ts';
 import type { Watcher } from '../evaluation/watcher.ts';
 import type { Parts } from './engine-inputs.ts';
 import { INTERVAL_MS } from './loops.ts';

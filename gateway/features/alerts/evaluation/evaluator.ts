@@ -1,6 +1,6 @@
-import { codeOf } from '../../../../core/errors/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import type { ClockStep } from '../../../../core/base/time/index.ts';
 import { type Audience, hasNoRecipient } from '../../../../core/protocol/alerts/alert-selection.ts';
-import type { ClockStep } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import { DEVICES_MAX } from '../../../../core/process/index.ts';
-import { inSlices } from '../../../../core/structures/index.ts';
+import { DEVICES_MAX } from '../../../../core/base/process/index.ts';
+import { inSlices } from '../../../../core/base/structures/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import { eventId, MQTT_ONLY, type NewEvent, put, targetsOf } from '../../notifications/index.ts';
 import { isSilenced, type Observation, type Rule, subjectOf, withFacts } from '../core/index.ts';

@@ -1,4 +1,5 @@
-import { duration, oneLine } from '../../../../core/command/output.ts';
+import { duration, oneLine } from '../../../../core/base/command/output.ts';
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import {
   contactsOf,
   recurrenceText,
@@ -6,7 +7,6 @@ import {
   targetText,
 } from '../../../../core/protocol/alerts/alert-selection.ts';
 import type { AlertSilenceRequest } from '../../../../core/protocol/index.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
 import { contactTarget, type NewEvent, problemEvent } from '../../notifications/index.ts';
 import type { RuleRecord } from '../core/index.ts';
 

@@ -1,5 +1,5 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import {
   decryptDestinations,
   eventId,

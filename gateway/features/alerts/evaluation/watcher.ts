@@ -1,4 +1,4 @@
-import { oneLine } from '../../../../core/command/output.ts';
+import { oneLine } from '../../../../core/base/command/output.ts';
 import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';

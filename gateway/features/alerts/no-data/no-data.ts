@@ -1,7 +1,7 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import { limitForGapMs, SILENCE_MS } from '../../../../core/liveness/index.ts';
+import { inSlices } from '../../../../core/base/structures/index.ts';
 import { SHARD_COUNT } from '../../../../core/protocol/index.ts';
-import { inSlices } from '../../../../core/structures/index.ts';
+import { limitForGapMs, SILENCE_MS } from '../../../../core/protocol/liveness/index.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';

@@ -1,4 +1,4 @@
-import { MINUTE_MS } from '../../../../core/time/index.ts';
+import { MINUTE_MS } from '../../../../core/base/time/index.ts';
 
 /** About twice what a TLS handshake, a login and a first reading take on a small server during a fleet's return. */
 const MS_PER_DEVICE = 30;

@@ -1,4 +1,4 @@
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/time/units.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/base/time/units.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { FLAGS, type ReadingBatch, type Shape } from '../../../series/index.ts';
 

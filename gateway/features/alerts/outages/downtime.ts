@@ -1,5 +1,5 @@
-import { duration } from '../../../../core/command/output.ts';
-import { PLAUSIBLE_SINCE_MS, type TimeDoubt } from '../../../../core/time/index.ts';
+import { duration } from '../../../../core/base/command/output.ts';
+import { PLAUSIBLE_SINCE_MS, type TimeDoubt } from '../../../../core/base/time/index.ts';
 import { eventId, type NewEvent } from '../../notifications/index.ts';
 import { type Facts, isSilenced, type Notification, type Report, type Rule } from '../core/index.ts';
 import { type Recipients, toEachDestination } from '../evaluation/site-notices.ts';

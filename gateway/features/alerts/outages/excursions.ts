@@ -1,6 +1,6 @@
-import { DEVICES_MAX } from '../../../../core/process/index.ts';
+import { DEVICES_MAX } from '../../../../core/base/process/index.ts';
+import { getOrCreate } from '../../../../core/base/structures/index.ts';
 import { isProbe, type MetricValue } from '../../../../core/protocol/index.ts';
-import { getOrCreate } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { correctedMsOf, FLAGS, liveValue, type ReadingBatch, type Shape } from '../../../series/index.ts';
 import { eventId, type NewEvent, targetsOf } from '../../notifications/index.ts';

@@ -1,5 +1,5 @@
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { SHARD_COUNT } from '../../../../core/protocol/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
 import type { Report } from '../core/index.ts';
 import type { InboxWriter } from '../evaluation/inbox-writer.ts';
 

@@ -1,10 +1,10 @@
-import { tryParseJson } from '../../../../core/bytes/index.ts';
-import { messageOf } from '../../../../core/errors/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { minus, type Span } from '../../../../core/base/time/index.ts';
+import { DAY_MS } from '../../../../core/base/time/units.ts';
+import { hasPolicies, quoteLiteral } from '../../../../core/clients/store/index.ts';
 import type { TimeRange } from '../../../../core/history/index.ts';
 import { ALERT_HISTORY_MAX, MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
-import { hasPolicies, quoteLiteral } from '../../../../core/store-client/index.ts';
-import { minus, type Span } from '../../../../core/time/index.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import { asFencedStore, influxRollupStore, isBeyondRetention, type QuerySeries } from '../../../outputs/index.ts';
 import type { Needs } from '../../../wiring/index.ts';

@@ -1,6 +1,6 @@
+import { nextTurn } from '../../../../core/base/structures/index.ts';
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import type { AlertPreview, AlertPreviewRequest } from '../../../../core/operations/alerts.ts';
-import { nextTurn } from '../../../../core/structures/index.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
 import {
   type Alerts,
   alertVerdictOf,

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { Span } from '../../../../core/base/time/index.ts';
 import { ALL_TIME, clipped } from '../../../../core/history/index.ts';
 import type { Past, Recorded } from '../../../../core/hub/records.ts';
 import { isAmong, silenceTarget } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { type Attributes, locationKey } from '../../../../core/protocol/index.ts';
-import type { Span } from '../../../../core/time/index.ts';
 import { migratedAuditDetails } from '../../../../migrations/alerts.ts';
 import type { Move } from '../../../edits/index.ts';
 import {

@@ -1,7 +1,7 @@
-import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
+import { serial } from '../../../../core/base/structures/index.ts';
+import type { Span } from '../../../../core/base/time/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
-import { serial } from '../../../../core/structures/index.ts';
-import type { Span } from '../../../../core/time/index.ts';
 import { type AuditEntry, auditLogLines, lossesOf } from '../../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Edit } from '../../../edits/index.ts';

@@ -1,6 +1,7 @@
 import type { z } from 'zod';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import {
   ALERT_RULES_MAX,
@@ -19,7 +20,6 @@ import {
   silenceTarget,
 } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { fnv1a } from '../../../../core/protocol/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
 import type { Act } from '../../../cluster/audit-log/index.ts';
 import type { Collection, Target } from '../../../collections/index.ts';
 import { decryptDestinations, describeDestinations, encryptDestinations } from '../../notifications/index.ts';

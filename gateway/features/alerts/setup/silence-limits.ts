@@ -1,4 +1,4 @@
-import { shortWaitWarning } from '../../../../core/liveness/words.ts';
+import { shortWaitWarning } from '../../../../core/protocol/liveness/words.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import type { Services } from '../../../wiring/index.ts';
 import { fieldsRead } from '../core/coverage.ts';

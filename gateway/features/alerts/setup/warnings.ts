@@ -1,7 +1,7 @@
-import { duration, oneLine } from '../../../../core/command/output.ts';
+import { duration, oneLine } from '../../../../core/base/command/output.ts';
 import { selectionText } from '../../../../core/protocol/alerts/alert-selection.ts';
 import { isSameText, storedName } from '../../../../core/protocol/index.ts';
-import { numberIn } from '../../../../core/units/attributes.ts';
+import { numberIn } from '../../../../core/protocol/units/attributes.ts';
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { limitUnitOf } from '../../../devices/registry/quantity.ts';

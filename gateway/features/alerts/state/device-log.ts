@@ -1,7 +1,7 @@
 import type { TimeRange } from '../../../../core/history/index.ts';
+import type { LogEntry } from '../../../../core/history/report/index.ts';
 import type { Past, Recorded } from '../../../../core/hub/records.ts';
 import { ALERT_HISTORY_MAX } from '../../../../core/protocol/index.ts';
-import type { LogEntry } from '../../../../core/report/index.ts';
 import type { DeviceNames } from '../../../edits/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
 import { isAboutSites } from '../core/index.ts';

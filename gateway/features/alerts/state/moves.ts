@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import type { DeviceNames, Move } from '../../../edits/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
 import {

@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
 import { type AlertNotification, fnv1a } from '../../../../core/protocol/index.ts';
 import type { KeyValue, Operation } from '../../../cluster/coordination/index.ts';
 import { PREFIX, put } from '../../notifications/index.ts';

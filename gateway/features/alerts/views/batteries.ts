@@ -1,6 +1,6 @@
 import type { Sees } from '../../../../core/auth/index.ts';
+import { inSlices } from '../../../../core/base/structures/index.ts';
 import type { Battery } from '../../../../core/operations/devices.ts';
-import { inSlices } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { BATTERY_LOW, gaugeOf } from '../core/index.ts';
 

@@ -1,4 +1,4 @@
-import { oneLine } from '../../../../core/command/output.ts';
+import { oneLine } from '../../../../core/base/command/output.ts';
 import { metricLabel, stateWord } from '../../../../core/protocol/index.ts';
 import {
   amountIn,
@@ -9,7 +9,7 @@ import {
   stateIndex,
   type UnitSystem,
   type Wording,
-} from '../../../../core/units/index.ts';
+} from '../../../../core/protocol/units/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { amount, type Notification, own, sentenceOf, unitOf, type Value, type Words } from '../core/index.ts';
 import type { Directory } from '../state/directory.ts';

@@ -1,6 +1,6 @@
 import type { ActiveAlert, AlertDeliveries, AlertEvent, AlertRule } from '../../../../core/protocol/index.ts';
 import { matchesPattern } from '../../../../core/protocol/index.ts';
-import type { UnitSystem } from '../../../../core/units/index.ts';
+import type { UnitSystem } from '../../../../core/protocol/units/index.ts';
 import { revisionOf } from '../../../collections/index.ts';
 import type { EventRecord } from '../../notifications/index.ts';
 import { ALERT_RULES } from '../collection.ts';

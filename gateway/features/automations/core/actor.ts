@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { oneLine } from '../../../../core/command/output.ts';
+import { oneLine } from '../../../../core/base/command/output.ts';
 import type {
   AutomationFact,
   AutomationReason,

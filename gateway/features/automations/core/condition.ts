@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { AutomationInput } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { DeviceLimits } from '../../../devices/live-state/limits.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';

@@ -1,5 +1,5 @@
-import { limitForGapMs } from '../../../../core/liveness/limit.ts';
-import { isKnownLimit } from '../../../../core/liveness/words.ts';
+import { limitForGapMs } from '../../../../core/protocol/liveness/limit.ts';
+import { isKnownLimit } from '../../../../core/protocol/liveness/words.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isEvent } from '../../../devices/registry/quantity.ts';
 import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';

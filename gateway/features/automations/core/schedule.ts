@@ -1,8 +1,8 @@
 import { createTask, validate } from 'node-cron';
-import { LatticeError, phrase } from '../../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../../core/base/errors/index.ts';
+import { MINUTE_MS } from '../../../../core/base/time/units.ts';
+import { utcOffsetMs } from '../../../../core/base/time/zones.ts';
 import { type Runs, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
-import { MINUTE_MS } from '../../../../core/time/units.ts';
-import { utcOffsetMs } from '../../../../core/time/zones.ts';
 import type { Situation } from './controller.ts';
 import type { Rule } from './rule.ts';
 

@@ -1,9 +1,9 @@
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { HOUR_MS, repeat, type Timer } from '../../../../core/base/time/index.ts';
+import { outputOf } from '../../../../core/clients/store/index.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { type HubDeletion, hubDeletionSchema } from '../../../../core/operations/hub.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { outputOf } from '../../../../core/store-client/index.ts';
-import { HOUR_MS, repeat, type Timer } from '../../../../core/time/index.ts';
 import type { Finding, Needs } from '../../../wiring/index.ts';
 import type { EditsReceiver } from '../history/receiver.ts';
 import type { ReadingsReceiver } from '../readings/receiver.ts';

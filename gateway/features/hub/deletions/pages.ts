@@ -1,7 +1,7 @@
+import { bucketStart, DAY_MS, HOUR_MS, inBuckets, type Span } from '../../../../core/base/time/index.ts';
 import { applyEdits, HEADER_FIELDS, msOf, selectsField, selectsValue } from '../../../../core/history/index.ts';
 import { byKey, keyOf, valuesOf } from '../../../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
-import { bucketStart, DAY_MS, HOUR_MS, inBuckets, type Span } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 import type { Guard } from '../readings/guard.ts';
 import { deviceOf, fewNames } from './records.ts';

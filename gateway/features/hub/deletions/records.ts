@@ -1,7 +1,7 @@
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import type { HubDeletion } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Needs, Services } from '../../../wiring/index.ts';
 
 export const KEEP_MS = 30 * DAY_MS;

@@ -1,4 +1,4 @@
-import { LatticeError, phrase } from '../../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../../core/base/errors/index.ts';
 import { timeMsOf } from '../../../../core/history/index.ts';
 import { HUB, hubDeletionSchema } from '../../../../core/operations/hub.ts';
 import { auditedRequest, type Route } from '../../../api/index.ts';

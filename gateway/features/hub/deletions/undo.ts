@@ -1,7 +1,7 @@
+import { minus, union } from '../../../../core/base/time/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { byKey, keyOf } from '../../../../core/hub/history.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { minus, union } from '../../../../core/time/index.ts';
 import { conflicts, hourOf, named, only, storedAt } from './pages.ts';
 import { type Deletion, deviceOf } from './records.ts';
 import type { Page, Vault } from './vault.ts';

@@ -1,10 +1,10 @@
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
+import type { Span } from '../../../../core/base/time/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { hashOf } from '../../../../core/hub/history.ts';
 import type { Point, RollupLevel } from '../../../../core/protocol/index.ts';
-import type { Span } from '../../../../core/time/index.ts';
 import { Archive, clauseOf, type Series } from '../../../archive/archive.ts';
 import { editedStores, levelsIn } from '../../../edits/index.ts';
 import type { Needs } from '../../../wiring/index.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 
 /**
  * A token bucket that refills from empty to full in `periodMs`. Charges are fractions of the capacity (1 is a full bucket), since the quota

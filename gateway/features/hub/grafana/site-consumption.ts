@@ -1,5 +1,5 @@
+import { type Clock, DAY_MS } from '../../../../core/base/time/index.ts';
 import { counterOf } from '../../../../core/history/index.ts';
-import { type Clock, DAY_MS } from '../../../../core/time/index.ts';
 import { factsOf } from '../../../history/index.ts';
 import { ConsumptionJob, type ConsumptionJobOptions, type Target } from '../../consumption/index.ts';
 import { describeHistory } from '../eras.ts';

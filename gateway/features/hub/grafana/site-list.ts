@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { type Clock, DAY_MS } from '../../../../core/time/index.ts';
+import { type Clock, DAY_MS } from '../../../../core/base/time/index.ts';
 import { type SensorListOptions, sensorPoints } from '../../sensor-list/index.ts';
 import { Budget } from './budget.ts';
 import { siteSensors } from './site-sensors.ts';

@@ -1,6 +1,6 @@
 import { ALL_TIME } from '../../../../core/history/index.ts';
+import { minuteAt } from '../../../../core/history/report/index.ts';
 import { isFieldName, isMeshName } from '../../../../core/protocol/index.ts';
-import { minuteAt } from '../../../../core/report/index.ts';
 import { tagOf } from '../../../admin/index.ts';
 import { own } from '../../../devices/registry/quantity.ts';
 import { unitOf } from '../../alerts/core/index.ts';

@@ -1,10 +1,10 @@
-import { oneLine } from '../../../../core/command/output.ts';
-import { messageOf } from '../../../../core/errors/index.ts';
+import { oneLine } from '../../../../core/base/command/output.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { delay } from '../../../../core/base/time/index.ts';
+import { outputOf } from '../../../../core/clients/store/index.ts';
 import type { HubMember } from '../../../../core/operations/hub.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { outputOf } from '../../../../core/store-client/index.ts';
-import { delay } from '../../../../core/time/index.ts';
 import { keepMsOf } from '../../../jobs/rollups/index.ts';
 import type { Finding, Needs } from '../../../wiring/index.ts';
 import { type ConsumptionJobOptions, openTargets } from '../../consumption/index.ts';

@@ -1,7 +1,7 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import type { Span } from '../../../../core/base/time/index.ts';
 import { ALL_TIME, type PointEdit } from '../../../../core/history/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import type { Span } from '../../../../core/time/index.ts';
 import { isBeyondRetention, type WriteResult } from '../../../outputs/index.ts';
 
 /**

@@ -1,4 +1,6 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { DAY_MS, HOUR_MS, inBuckets, type Span } from '../../../../core/base/time/index.ts';
+import { outputOf, type StoreConfig, type StoreDeps } from '../../../../core/clients/store/index.ts';
 import {
   ALL_TIME,
   applyEdits,
@@ -9,8 +11,6 @@ import {
   selectsValue,
 } from '../../../../core/history/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_BUCKET_MS, type RollupLevel } from '../../../../core/protocol/index.ts';
-import { outputOf, type StoreConfig, type StoreDeps } from '../../../../core/store-client/index.ts';
-import { DAY_MS, HOUR_MS, inBuckets, type Span } from '../../../../core/time/index.ts';
 import { Archive, clauseOf, type Series } from '../../../archive/archive.ts';
 import { type Edit, editedStores, levelsIn } from '../../../edits/index.ts';
 import { EmbeddedStoreClient } from '../../../outputs/index.ts';

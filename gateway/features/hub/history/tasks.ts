@@ -1,4 +1,6 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { type Clock, DAY_MS, delay, minus, type Span } from '../../../../core/base/time/index.ts';
+import { outputOf, type StoreConfig } from '../../../../core/clients/store/index.ts';
 import { ALL_TIME, matchesPattern, type PointEdit } from '../../../../core/history/index.ts';
 import {
   byKey,
@@ -14,8 +16,6 @@ import {
   WINDOW,
 } from '../../../../core/hub/history.ts';
 import { isMeshName, type Point, READING_LIMITS } from '../../../../core/protocol/index.ts';
-import { outputOf, type StoreConfig } from '../../../../core/store-client/index.ts';
-import { type Clock, DAY_MS, delay, minus, type Span } from '../../../../core/time/index.ts';
 import { Archive, PAGE_VALUES } from '../../../archive/archive.ts';
 import { absentFrom, type TimeSeriesStore } from '../../../outputs/index.ts';
 import type { Ownership } from '../lineage/lineage.ts';

@@ -1,9 +1,9 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { delay } from '../../../../core/base/time/index.ts';
+import { HttpClient, type StoreConfig, type StoreDeps } from '../../../../core/clients/store/index.ts';
 import { applyEdits, msOf } from '../../../../core/history/index.ts';
 import { byKey, keyOf } from '../../../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
-import { HttpClient, type StoreConfig, type StoreDeps } from '../../../../core/store-client/index.ts';
-import { delay } from '../../../../core/time/index.ts';
 import { Archive, type Series } from '../../../archive/archive.ts';
 import { createStore, VictoriaStore } from '../../../outputs/index.ts';
 import { ALWAYS, assertStored, type Editor, STAGED } from './editor.ts';

@@ -1,7 +1,7 @@
+import { bucketStart, HOUR_MS, inBuckets, minus, type Span, union } from '../../../../core/base/time/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
 import { type Claim, GAPS_MAX } from '../../../../core/hub/claim.ts';
 import { hashOf } from '../../../../core/hub/history.ts';
-import { bucketStart, HOUR_MS, inBuckets, minus, type Span, union } from '../../../../core/time/index.ts';
 import type { JsonDoc } from '../../../cluster/crdt/index.ts';
 import type { Branch } from '../receiver.ts';
 

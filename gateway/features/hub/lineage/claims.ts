@@ -1,7 +1,7 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import type { Clock, Span } from '../../../../core/base/time/index.ts';
 import type { Admission, Claim, Renewal } from '../../../../core/hub/claim.ts';
 import { hashOf } from '../../../../core/hub/history.ts';
-import type { Clock, Span } from '../../../../core/time/index.ts';
 import type { JsonDoc } from '../../../cluster/crdt/index.ts';
 import type { Member } from '../members.ts';
 import { Branches, type SavedBranch, type Successor } from './branches.ts';

@@ -1,9 +1,9 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import type { Span } from '../../../../core/base/time/index.ts';
 import { decodeClaim, encodeAdmission } from '../../../../core/hub/claim.ts';
 import { SECTION, type Section } from '../../../../core/hub/sections.ts';
 import { HUB_MEMBERS } from '../../../../core/operations/hub.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import type { Span } from '../../../../core/time/index.ts';
 import { JsonDoc } from '../../../cluster/crdt/index.ts';
 import type { Finding, Needs } from '../../../wiring/index.ts';
 import type { Members } from '../members.ts';

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import { HOUR_MS, inBuckets, minus, type Span, union } from '../../../../core/base/time/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { fingerprintOf, keyOf, tokenOf } from '../../../../core/hub/history.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { HOUR_MS, inBuckets, minus, type Span, union } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 
 /*

@@ -1,7 +1,7 @@
+import { HOUR_MS, inBuckets, type Span } from '../../../../core/base/time/index.ts';
 import { ALL_TIME, msOf } from '../../../../core/history/index.ts';
 import { keyOf, relatedNames, valuesOf } from '../../../../core/hub/history.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { HOUR_MS, inBuckets, type Span } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 import type { JsonDoc } from '../../../cluster/crdt/index.ts';
 import { type Marks, wasMoved } from './merge-marks.ts';

@@ -1,5 +1,5 @@
-import { outputOf } from '../../../../core/store-client/index.ts';
-import { HOUR_MS, waitAtMost } from '../../../../core/time/index.ts';
+import { HOUR_MS, waitAtMost } from '../../../../core/base/time/index.ts';
+import { outputOf } from '../../../../core/clients/store/index.ts';
 import { Archive } from '../../../archive/archive.ts';
 import type { Needs } from '../../../wiring/index.ts';
 import type { Member } from '../members.ts';

@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import type { SharedState } from '../../../cluster/crdt/index.ts';
 import type { CopyQueue } from './copy-queue.ts';
 

@@ -1,11 +1,11 @@
 import { hash } from 'node:crypto';
 import { statfs } from 'node:fs/promises';
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
+import { type DurableLog, type LogCursor, type LogRecord, openLog } from '../../../../core/base/wal/index.ts';
 import { decodePoints, encodePoints } from '../../../../core/hub/points.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
-import { type DurableLog, type LogCursor, type LogRecord, openLog } from '../../../../core/wal/index.ts';
 import type { TimeSeriesStore } from '../../../outputs/index.ts';
 import type { Finding } from '../../../wiring/index.ts';
 

@@ -1,6 +1,6 @@
+import type { Span } from '../../../../core/base/time/index.ts';
 import type { PointEdit } from '../../../../core/history/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import type { Span } from '../../../../core/time/index.ts';
 
 /** Keeps a durable copy of the values that one site is about to remove. If a method rejects, the change must wait. */
 export interface Guard {

@@ -1,8 +1,8 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { serial } from '../../../../core/base/structures/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import type { Receipt } from '../../../../core/hub/readings.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { serial } from '../../../../core/structures/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../../outputs/index.ts';
 
 type Flush = NonNullable<Receipt['flush']>;

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { messageOf } from '../../../../core/errors/index.ts';
-import { stateFile } from '../../../../core/files/index.ts';
-import { serial } from '../../../../core/structures/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { stateFile } from '../../../../core/base/files/index.ts';
+import { serial } from '../../../../core/base/structures/index.ts';
 import { daysSchema, seriesSchema, type Usage } from './usage.ts';
 
 /** Loads the saved usage, and returns a function that saves what has changed. Errors are logged. */

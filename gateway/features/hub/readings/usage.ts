@@ -1,10 +1,10 @@
 import { z } from 'zod';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { Quota } from '../../../../core/base/structures/index.ts';
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import { HEADER_FIELDS, msOf } from '../../../../core/history/index.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { Quota } from '../../../../core/structures/index.ts';
-import { DAY_MS } from '../../../../core/time/units.ts';
 import type { Sender } from '../receiver.ts';
 
 /**

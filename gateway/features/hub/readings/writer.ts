@@ -1,9 +1,9 @@
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import { Quota } from '../../../../core/base/structures/index.ts';
+import { type Clock, HOUR_MS } from '../../../../core/base/time/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { printable, type Receipt } from '../../../../core/hub/readings.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { Quota } from '../../../../core/structures/index.ts';
-import { type Clock, HOUR_MS } from '../../../../core/time/index.ts';
 import { isBeyondRetention } from '../../../outputs/index.ts';
 import type { Sender } from '../receiver.ts';
 import type { Guard } from './guard.ts';

@@ -1,6 +1,6 @@
+import { minus, type Span } from '../../../../core/base/time/index.ts';
 import { ALL_TIME, type Price, priceText, withDevices } from '../../../../core/history/index.ts';
 import type { Recorded } from '../../../../core/hub/records.ts';
-import { minus, type Span } from '../../../../core/time/index.ts';
 import { DeviceNames, type Move } from '../../../edits/index.ts';
 import type { Head, RecordStore } from './store.ts';
 

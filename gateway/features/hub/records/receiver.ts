@@ -1,4 +1,4 @@
-import { decodeJson } from '../../../../core/bytes/index.ts';
+import { decodeJson } from '../../../../core/base/bytes/index.ts';
 import { recordsSectionSchema } from '../../../../core/hub/records.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';

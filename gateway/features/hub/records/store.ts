@@ -1,4 +1,5 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { minus, type Span, union } from '../../../../core/base/time/index.ts';
 import {
   type Cursor,
   type Kind,
@@ -10,7 +11,6 @@ import {
 } from '../../../../core/hub/records.ts';
 import { digestOf, hashOf, STATE_LIMITS } from '../../../../core/hub/state.ts';
 import { ALERT_HISTORY_MAX } from '../../../../core/protocol/index.ts';
-import { minus, type Span, union } from '../../../../core/time/index.ts';
 import type { SharedState, StateValue } from '../../../cluster/crdt/index.ts';
 import type { Branch } from '../receiver.ts';
 

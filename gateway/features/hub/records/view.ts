@@ -1,6 +1,6 @@
+import { minus } from '../../../../core/base/time/index.ts';
+import { minuteAt } from '../../../../core/history/report/index.ts';
 import { receivedSilence } from '../../../../core/hub/records.ts';
-import { minuteAt } from '../../../../core/report/index.ts';
-import { minus } from '../../../../core/time/index.ts';
 import type { Records, SiteView } from '../../../history/index.ts';
 import { deviceLog, eventsOf } from '../../alerts/index.ts';
 import { changesOf, namingOf, rulesOf } from '../../reports/index.ts';

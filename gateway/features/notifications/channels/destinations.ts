@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { decryptSecret, encryptSecret, type SiteKeyRing } from '../../../../core/auth/index.ts';
 import { hostOf } from '../../../../core/net/index.ts';
 import type { AlertDestination, AlertRule } from '../../../../core/protocol/index.ts';
-import { serviceOf } from '../../../../core/webhooks/index.ts';
+import { serviceOf } from '../../../../core/protocol/webhooks/index.ts';
 import { sendEmail } from './email.ts';
 import { DeliveryError, type Worded } from './message.ts';
 import { sendWebhook } from './webhook.ts';

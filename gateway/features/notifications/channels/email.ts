@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import type { ConnectionOptions } from 'node:tls';
 import type { SendMailOptions } from 'nodemailer';
-import { certificatesIn } from '../../../../core/files/index.ts';
+import { certificatesIn } from '../../../../core/base/files/index.ts';
 import { hostOf, isLoopback } from '../../../../core/net/index.ts';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
 import {

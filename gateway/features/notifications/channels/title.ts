@@ -1,4 +1,4 @@
-import { duration } from '../../../../core/command/output.ts';
+import { duration } from '../../../../core/base/command/output.ts';
 import { SITE_PROBLEM, type Worded } from './message.ts';
 
 const LEVELS = { critical: 'Alarm', warning: 'Warning', info: 'Note' };

@@ -1,6 +1,6 @@
 import { hostOf, isLoopback } from '../../../../core/net/index.ts';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
-import { serviceOf } from '../../../../core/webhooks/index.ts';
+import { serviceOf } from '../../../../core/protocol/webhooks/index.ts';
 import { callUrl } from './http.ts';
 import type { Worded } from './message.ts';
 import { titleOf } from './title.ts';

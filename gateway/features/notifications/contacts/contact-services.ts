@@ -1,11 +1,11 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type {
   ContactAddress,
   ContactServices,
   ServicesView,
 } from '../../../../core/protocol/alerts/contact-services.ts';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
-import { NTFY_SERVER, shownServer } from '../../../../core/webhooks/index.ts';
+import { NTFY_SERVER, shownServer } from '../../../../core/protocol/webhooks/index.ts';
 
 const PUSHOVER_SERVER = 'https://api.pushover.net';
 

@@ -1,5 +1,6 @@
 import { decryptSecret, encryptSecret } from '../../../../core/auth/index.ts';
-import { LatticeError, messageOf } from '../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import type {
   AlertContact,
@@ -12,8 +13,7 @@ import type {
   ContactServices,
   ServicesView,
 } from '../../../../core/protocol/alerts/contact-services.ts';
-import type { Clock } from '../../../../core/time/index.ts';
-import { NTFY_SERVER, shownServer } from '../../../../core/webhooks/index.ts';
+import { NTFY_SERVER, shownServer } from '../../../../core/protocol/webhooks/index.ts';
 import { type Collections, recordIn, revisionOf } from '../../../collections/index.ts';
 import { describeDestinations, encryptDestinations, type sendTo } from '../channels/index.ts';
 import { CONTACT_SERVICES, CONTACTS } from '../collection.ts';

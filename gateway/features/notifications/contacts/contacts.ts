@@ -1,5 +1,5 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import type {
   AlertContact,

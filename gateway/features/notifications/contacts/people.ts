@@ -1,5 +1,5 @@
 import type { AccountDirectory } from '../../../../core/auth/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { ContactRecord } from '../records.ts';
 
 /* A staff user's own contact, or one that an operator adds for a user, gets only the alerts that the user may see at each delivery. */

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
-import { messageOf } from '../../../../core/errors/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import { backoffMs, type Clock, delay, type TimeTrust } from '../../../../core/time/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import { backoffMs, type Clock, delay, type TimeTrust } from '../../../../core/base/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import { DeliveryError, PartialDelivery } from '../channels/index.ts';
 import type { Committer } from '../outbox/committer.ts';

@@ -1,5 +1,5 @@
+import { type Clock, OnDemandTimer } from '../../../../core/base/time/index.ts';
 import type { AlertDestination } from '../../../../core/protocol/index.ts';
-import { type Clock, OnDemandTimer } from '../../../../core/time/index.ts';
 import { cancellationOf, DeliveryError } from '../channels/index.ts';
 import type { Notification } from '../facts.ts';
 import type { Source } from '../source.ts';

@@ -1,4 +1,4 @@
-import { oneLine } from '../../../../core/command/output.ts';
+import { oneLine } from '../../../../core/base/command/output.ts';
 import type { Finding } from '../../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';

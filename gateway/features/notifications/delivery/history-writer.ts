@@ -1,6 +1,6 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
 import type { TimeSeriesStore, Volatility, WriteResult } from '../../../outputs/index.ts';
 
 export type HistoryStore = Pick<TimeSeriesStore, 'write' | 'volatility'>;

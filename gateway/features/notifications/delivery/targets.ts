@@ -1,5 +1,6 @@
 import type { SiteKeyRing } from '../../../../core/auth/index.ts';
-import { codeOf } from '../../../../core/errors/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import {
   ALERT_TOPIC_PREFIX,
   type AlertDestination,
@@ -7,8 +8,7 @@ import {
   MEASUREMENTS,
   type Point,
 } from '../../../../core/protocol/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
-import { serviceOf } from '../../../../core/webhooks/index.ts';
+import { serviceOf } from '../../../../core/protocol/webhooks/index.ts';
 import { DeliveryError, decryptDestinations } from '../channels/index.ts';
 import { accountOf, hasLeft, type People } from '../contacts/people.ts';
 import type { OutboxMirror } from '../outbox/mirror.ts';

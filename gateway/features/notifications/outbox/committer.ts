@@ -1,5 +1,5 @@
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { serial } from '../../../../core/structures/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { serial } from '../../../../core/base/structures/index.ts';
 import type { Coordinator, Operation } from '../../../cluster/coordination/index.ts';
 import { HEAD_KEY, type Head, put } from '../records.ts';
 import type { OutboxMirror } from './mirror.ts';

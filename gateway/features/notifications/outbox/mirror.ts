@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { messageOf } from '../../../../core/errors/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import { type Coordinator, follow, type KeyValue, type Operation } from '../../../cluster/coordination/index.ts';
 import { type ContactRecord, type EventRecord, type Head, PREFIX, type Route } from '../records.ts';
 

@@ -1,5 +1,5 @@
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { ALERT_HISTORY_MAX } from '../../../../core/protocol/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';
 import {
   type EventRecord,

@@ -1,8 +1,8 @@
+import type { Random } from '../../../../core/base/random/index.ts';
+import { bucketStart, DAY_MS, HOUR_MS, minus, type Span, union } from '../../../../core/base/time/index.ts';
 import { ALL_TIME, msOf } from '../../../../core/history/index.ts';
 import { byKey, digestOf, SUSPECTS_MAX, type Task, tokenOf, VERDICT, WINDOW } from '../../../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
-import { bucketStart, DAY_MS, HOUR_MS, minus, type Span, union } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 import type { Edit, EditLog } from '../../../edits/index.ts';
 import { deviceAtHub } from '../device-name.ts';

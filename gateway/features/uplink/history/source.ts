@@ -1,12 +1,12 @@
-import { messageOf } from '../../../../core/errors/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { serial } from '../../../../core/base/structures/index.ts';
+import { aborted, DAY_MS, delay, HOUR_MS, minus, type Span, union } from '../../../../core/base/time/index.ts';
+import { outputOf } from '../../../../core/clients/store/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
 import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import type { HistoryProgress } from '../../../../core/operations/hub-history.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { outputOf } from '../../../../core/store-client/index.ts';
-import { serial } from '../../../../core/structures/index.ts';
-import { aborted, DAY_MS, delay, HOUR_MS, minus, type Span, union } from '../../../../core/time/index.ts';
 import { Archive } from '../../../archive/archive.ts';
 import type { JsonDoc } from '../../../cluster/crdt/index.ts';
 import type { Edit } from '../../../edits/index.ts';

@@ -1,7 +1,7 @@
+import type { Span } from '../../../../core/base/time/index.ts';
 import { covers, msOf } from '../../../../core/history/index.ts';
 import { byKey, fingerprintOf, keyOf, relatedNames, type Suspect } from '../../../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
-import type { Span } from '../../../../core/time/index.ts';
 import type { Archive } from '../../../archive/archive.ts';
 import type { Edit } from '../../../edits/index.ts';
 import { deviceAtHub, pointForHub } from '../device-name.ts';

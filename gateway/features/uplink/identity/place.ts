@@ -2,7 +2,7 @@ import { hash, randomUUID } from 'node:crypto';
 import { readFile, readlink, realpath } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { machineBoot } from '../../../../core/files/index.ts';
+import { machineBoot } from '../../../../core/base/files/index.ts';
 import type { Claim, Identity } from '../../../../core/hub/claim.ts';
 import type { Plan } from '../history/reconciler.ts';
 

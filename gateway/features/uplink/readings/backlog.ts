@@ -1,8 +1,8 @@
 import { z } from 'zod';
+import type { Span } from '../../../../core/base/time/index.ts';
+import type { DurableLog } from '../../../../core/base/wal/index.ts';
 import type { ReadingCounts, Receipt } from '../../../../core/hub/readings.ts';
 import type { StampedReading } from '../../../../core/protocol/index.ts';
-import type { Span } from '../../../../core/time/index.ts';
-import type { DurableLog } from '../../../../core/wal/index.ts';
 import { decodeRecord, isCounted } from '../../../pipeline/buffer/index.ts';
 
 /*

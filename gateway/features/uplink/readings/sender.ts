@@ -1,6 +1,6 @@
+import { DEVICES_MAX } from '../../../../core/base/process/index.ts';
 import { BATCH_LIMITS } from '../../../../core/hub/points.ts';
 import { ReadingsEncoder } from '../../../../core/hub/readings.ts';
-import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import type { Point, StampedReading } from '../../../../core/protocol/index.ts';
 import type { Outgoing } from '../source.ts';
 import type { Backlog, Run } from './backlog.ts';

@@ -1,12 +1,12 @@
-import { tryParseJson } from '../../../../core/bytes/index.ts';
-import { messageOf } from '../../../../core/errors/index.ts';
-import { readProtectedFile, writeProtectedFile } from '../../../../core/files/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { readProtectedFile, writeProtectedFile } from '../../../../core/base/files/index.ts';
+import { serial } from '../../../../core/base/structures/index.ts';
+import { DAY_MS, type Span } from '../../../../core/base/time/index.ts';
 import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { MEASUREMENTS, type Point, type StampedReading } from '../../../../core/protocol/index.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { serial } from '../../../../core/structures/index.ts';
-import { DAY_MS, type Span } from '../../../../core/time/index.ts';
 import type { ReadingBatch } from '../../../series/index.ts';
 import type { Finding, Needs } from '../../../wiring/index.ts';
 import { pointForHub } from '../device-name.ts';

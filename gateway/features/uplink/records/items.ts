@@ -1,8 +1,8 @@
-import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
+import { union } from '../../../../core/base/time/index.ts';
 import { ALL_TIME, type Price, priceId } from '../../../../core/history/index.ts';
 import { type Cursor, type Kind, keyOf, type Past, RECORDS, START, sentSilence } from '../../../../core/hub/records.ts';
 import type { Note } from '../../../../core/operations/notes.ts';
-import { union } from '../../../../core/time/index.ts';
 import { type AuditEntry, auditLogLines } from '../../../cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../cluster/coordination/index.ts';
 import type { Needs } from '../../../wiring/index.ts';

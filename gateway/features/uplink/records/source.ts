@@ -1,5 +1,5 @@
-import { decodeJson } from '../../../../core/bytes/index.ts';
-import { codeOf } from '../../../../core/errors/index.ts';
+import { decodeJson } from '../../../../core/base/bytes/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
 import { type Cursor, cursorSchema, type Past } from '../../../../core/hub/records.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { digestOf, hashOf } from '../../../../core/hub/state.ts';

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
-import { withoutUrls } from '../../../../core/errors/index.ts';
+import { withoutUrls } from '../../../../core/base/errors/index.ts';
+import { inSlices } from '../../../../core/base/structures/index.ts';
 import { ITEMS, TIME_MS_MAX } from '../../../../core/hub/state.ts';
 import { isProbe } from '../../../../core/protocol/index.ts';
-import { inSlices } from '../../../../core/structures/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { isHeldState } from '../../../devices/registry/quantity.ts';
 import { factsOf } from '../../../history/index.ts';

@@ -1,6 +1,6 @@
-import { withoutUrls } from '../../../../core/errors/index.ts';
+import { withoutUrls } from '../../../../core/base/errors/index.ts';
+import { HttpClient, outputOf, readStoreDamage } from '../../../../core/clients/store/index.ts';
 import { clockFaults, type GatewayStatus, shardOf } from '../../../../core/protocol/index.ts';
-import { HttpClient, outputOf, readStoreDamage } from '../../../../core/store-client/index.ts';
 import type { Needs } from '../../../wiring/index.ts';
 
 const STORE_TIMEOUT_MS = 2_000;

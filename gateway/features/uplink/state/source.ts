@@ -1,10 +1,10 @@
+import { repeat, type Timer } from '../../../../core/base/time/index.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { CHECK_HEARTBEATS, ITEMS, STATE_LIMITS, timeIn } from '../../../../core/hub/state.ts';
 import { StateSender } from '../../../../core/hub/state-sender.ts';
 import type { SiteFigures } from '../../../../core/operations/sites.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';
-import { repeat, type Timer } from '../../../../core/time/index.ts';
 import { VERSION } from '../../../../core/version.ts';
 import { type Finding, holdsFloatingAddress, type Needs } from '../../../wiring/index.ts';
 import type { AlertService } from '../../alerts/index.ts';

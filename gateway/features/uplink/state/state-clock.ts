@@ -1,5 +1,5 @@
-import { duration } from '../../../../core/command/output.ts';
-import type { Clock } from '../../../../core/time/index.ts';
+import { duration } from '../../../../core/base/command/output.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 
 const OFFSET_MS_MAX = 60_000;
 /** A sample of the hub's time is ignored after this long, since the hub's clock may have been set meanwhile. */

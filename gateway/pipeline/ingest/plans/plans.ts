@@ -1,5 +1,5 @@
+import { DEVICES_MAX } from '../../../../core/base/process/index.ts';
 import { PAYLOAD_RULES } from '../../../../core/inputs/index.ts';
-import { DEVICES_MAX } from '../../../../core/process/index.ts';
 import {
   type Basis,
   type DecodeOptions,

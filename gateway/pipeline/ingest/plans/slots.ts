@@ -1,4 +1,4 @@
-import { tryParseJson } from '../../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../../core/base/bytes/index.ts';
 import { isHeaderKey, type PayloadRules } from '../../../../core/protocol/index.ts';
 import { SLOTS, SLOTS_MAX } from './template.ts';
 

@@ -1,5 +1,5 @@
 import { build } from 'hdr-histogram-js';
-import { delay, systemClock } from '../../../../core/time/index.ts';
+import { delay, systemClock } from '../../../../core/base/time/index.ts';
 import { cpuMs, machineBusyMs, residentBytes } from '../proc.ts';
 import type { LoadResult, LoadSpec } from './spec.ts';
 import { Traffic } from './traffic.ts';

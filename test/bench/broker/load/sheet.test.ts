@@ -1,6 +1,6 @@
 import { type IPublishPacket, parser } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { PacketSheet } from './sheet.ts';
 
 function decoded(bytes: Buffer): IPublishPacket[] {

@@ -1,5 +1,5 @@
 import { generate } from 'mqtt-packet';
-import { type Random, seededRandom } from '../../../../core/random/index.ts';
+import { type Random, seededRandom } from '../../../../core/base/random/index.ts';
 import { STAMP_DIGITS, telemetry, writeStamp } from './telemetry.ts';
 
 export interface SheetOptions {

@@ -1,4 +1,4 @@
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 
 export const STAMP_DIGITS = 13;
 /** Added to the microseconds since the generator started, so that timestamps have STAMP_DIGITS digits for 285 years. */

@@ -1,5 +1,5 @@
-import { seededRandom } from '../../../../core/random/index.ts';
-import { delay, systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { delay, systemClock } from '../../../../core/base/time/index.ts';
 import { Publisher } from './publisher.ts';
 import type { LoadSpec } from './spec.ts';
 import { Subscriber } from './subscriber.ts';

@@ -1,5 +1,5 @@
+import { type Clock, delay } from '../../../../core/base/time/index.ts';
 import { meshTopic } from '../../../../core/protocol/index.ts';
-import { type Clock, delay } from '../../../../core/time/index.ts';
 import { Connection } from '../../broker/load/connection.ts';
 import { publishPacket } from './packet.ts';
 import type { FleetSpec, Published, Stretch } from './spec.ts';

@@ -1,5 +1,5 @@
-import { messageOf } from '../../../../core/errors/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { messageOf } from '../../../../core/base/errors/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { Fleet } from './fleet.ts';
 import type { FromLoad, ToLoad } from './spec.ts';
 

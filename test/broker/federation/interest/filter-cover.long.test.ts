@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FilterCover } from '../../../../broker/federation/interest/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { cases } from '../../../support/tier.ts';
 import { covers, filter, isPrivateFilter, topic, wants } from './filters.ts';
 

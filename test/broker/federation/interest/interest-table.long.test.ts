@@ -7,7 +7,7 @@ import {
   interestFrameSchema,
   OwnInterest,
 } from '../../../../broker/federation/interest/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { cases } from '../../../support/tier.ts';
 import { filter, isPrivateFilter, sharesOf, topic, wants } from './filters.ts';
 

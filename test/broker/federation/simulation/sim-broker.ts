@@ -4,9 +4,9 @@ import type {
   FederationPort,
   RetainedEntry,
 } from '../../../../broker/federation/index.ts';
-import { decodeJson } from '../../../../core/bytes/index.ts';
+import { decodeJson } from '../../../../core/base/bytes/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { filterMatches } from '../../../../core/protocol/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
 import { SimDisk, SimLog } from './sim-disk.ts';
 
 interface SimRecord {

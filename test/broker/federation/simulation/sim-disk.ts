@@ -1,5 +1,5 @@
-import type { Clock } from '../../../../core/time/index.ts';
-import type { AppendWaiter, DurableLog, LogCursor, LogRecord, RecordRun } from '../../../../core/wal/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
+import type { AppendWaiter, DurableLog, LogCursor, LogRecord, RecordRun } from '../../../../core/base/wal/index.ts';
 import { appendEach } from '../../../support/append-each.ts';
 
 const SYNC_MS = 1;

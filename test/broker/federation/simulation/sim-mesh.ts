@@ -4,8 +4,8 @@ import { LinkFilters } from '../../../../broker/federation/link-filters.ts';
 import { Neighbour } from '../../../../broker/federation/neighbour.ts';
 import { FederationNode } from '../../../../broker/federation/node.ts';
 import { FRAME_BYTES_MAX, FrameReader } from '../../../../broker/federation/wire/index.ts';
-import { type Random, seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { type Random, seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { SimBroker } from './sim-broker.ts';
 
 /** LAN timeouts, slightly shortened. */

@@ -3,10 +3,10 @@ import { CommitQueue } from '../../../../broker/persistence/journal/commit-queue
 import type { Network } from '../../../../broker/replication/protocol.ts';
 import { Replication } from '../../../../broker/replication/replication.ts';
 import type { Copy, CopyFiles, CopyLabel } from '../../../../broker/replication/types.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { delay } from '../../../../core/base/time/index.ts';
+import type { RecordRun } from '../../../../core/base/wal/index.ts';
 import { appendRuns, type Runs } from '../../../../core/protocol/index.ts';
-import { delay } from '../../../../core/time/index.ts';
-import type { RecordRun } from '../../../../core/wal/index.ts';
 import { SimDisk, SimLog } from './sim-disk.ts';
 import { SimMesh } from './sim-mesh.ts';
 

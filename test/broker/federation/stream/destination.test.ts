@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { Cursor } from '../../../../core/wal/cursor.ts';
+import { Cursor } from '../../../../core/base/wal/cursor.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { cleanup, connect, startChain } from '../../support/harness.ts';
 

@@ -1,5 +1,5 @@
 import { type Advertisement, LinkStateDatabase, type Reception } from '../../../../broker/federation/topology/index.ts';
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 
 interface Flying {
   from: string;

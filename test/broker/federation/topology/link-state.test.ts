@@ -7,7 +7,7 @@ import {
   NEIGHBOURS_MAX,
   NODES_MAX,
 } from '../../../../broker/federation/topology/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { cases } from '../../../support/tier.ts';
 import { FloodingMesh } from './flooding.ts';
 

@@ -16,8 +16,8 @@ import {
   listen,
 } from '../../../../broker/federation/transport/index.ts';
 import { encodeFrame, type Frame } from '../../../../broker/federation/wire/index.ts';
-import type { LatticeError } from '../../../../core/errors/index.ts';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import type { LatticeError } from '../../../../core/base/errors/index.ts';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
 import { describeWithPeers, isInstalled } from '../../../support/peers.ts';
 import { firstOf } from '../../../support/tier.ts';
 

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { DATA_BYTES_MAX, type DataFrame, type DataMessage } from '../../../../broker/federation/wire/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 
 /** fast-check's `binary` unit is any code point but surrogates. */
 export const topic = fc

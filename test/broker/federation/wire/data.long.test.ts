@@ -3,7 +3,7 @@ import { zstdCompressSync } from 'node:zlib';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DATA_BYTES_MAX, DataDecoder, DataEncoder } from '../../../../broker/federation/wire/index.ts';
-import { ByteWriter } from '../../../../core/bytes/index.ts';
+import { ByteWriter } from '../../../../core/base/bytes/index.ts';
 import { cases } from '../../../support/tier.ts';
 import { dataFrame, frameOf, LINK_PROTOCOL, largeFrame, onlyProtocolErrors } from './arbitraries.ts';
 

@@ -1,7 +1,7 @@
 import type { IClientOptions } from 'mqtt';
 import { expect, it } from 'vitest';
 import { type Grants, hashPassword, mergeGrants } from '../../../../core/auth/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { SEED } from '../../../support/seed.ts';
 import { firstOf } from '../../../support/tier.ts';

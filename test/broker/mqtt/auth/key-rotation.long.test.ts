@@ -7,8 +7,8 @@ import {
   issuedPassword,
   loginPassword,
 } from '../../../../core/auth/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { KEY_OFFER_TOPIC } from '../../../../core/protocol/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { accountWriter } from '../../support/accounts.ts';
 import { connect, credentials, SITE_KEY, startBroker, startChain } from '../../support/harness.ts';
 import { newFolder } from '../../support/store.ts';

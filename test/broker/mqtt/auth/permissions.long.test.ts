@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Permissions } from '../../../../broker/mqtt/auth/index.ts';
-import { readRetained } from '../../../../core/accounts/index.ts';
 import { AccountDirectory, type Grants, mergeGrants } from '../../../../core/auth/index.ts';
+import { readRetained } from '../../../../core/site/accounts/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { Mosquitto } from '../../bridge/mosquitto.ts';

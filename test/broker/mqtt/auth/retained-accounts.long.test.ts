@@ -3,21 +3,21 @@ import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { createFederation } from '../../../../broker/federation/index.ts';
 import {
-  type AccountEditor,
-  addDevice,
-  followAccounts,
-  readAccounts,
-  removeDevice,
-  writeAccounts,
-} from '../../../../core/accounts/index.ts';
-import {
   type AccountChange,
   AccountDirectory,
   type AccountRecord,
   issuedPassword,
   NO_GRANTS,
 } from '../../../../core/auth/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import {
+  type AccountEditor,
+  addDevice,
+  followAccounts,
+  readAccounts,
+  removeDevice,
+  writeAccounts,
+} from '../../../../core/site/accounts/index.ts';
 import { adminAccount } from '../../../../gateway/admin/accounts.ts';
 import { editDevices } from '../../../../gateway/admin/index.ts';
 import { eventually } from '../../../support/eventually.ts';

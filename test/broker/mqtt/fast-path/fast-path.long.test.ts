@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { FederationOptions, LinkFederation } from '../../../../broker/federation/index.ts';
 import type { FederatedMessage } from '../../../../broker/federation/port.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { type LogOptions, openLog } from '../../../../core/base/wal/index.ts';
 import { shardOfTopic } from '../../../../core/protocol/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
-import { type LogOptions, openLog } from '../../../../core/wal/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { connect, credentials, startBroker } from '../../support/harness.ts';
 import { MemoryLog } from '../../support/memory-log.ts';

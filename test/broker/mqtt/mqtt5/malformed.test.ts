@@ -1,6 +1,6 @@
 import { generate, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { sweep } from '../../../support/tier.ts';
 import { startBroker } from '../../support/harness.ts';
 import { connectPacket, PacketClient, publishPacket } from '../../support/packet-client.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import net from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { adaptBacklog } from '../../../../broker/mqtt/server/accept-backlog.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 
 it('limits the backlog to two seconds of accepts while the broker is saturated, and keeps listening', async () => {
   const [server, clock] = [net.createServer().listen(0, '127.0.0.1'), new VirtualClock()];

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { LinkPacer, PACING_MS_MAX } from '../../../../broker/mqtt/server/link-pacer.ts';
 import { type BatchMessage, createDelivery, type Session } from '../../../../broker/persistence/state/index.ts';
 import { OutboundQueue } from '../../../../broker/persistence/state/outbound-queue.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 
 const QUEUE_MAX = 1_000;
 const BATCH = 100;

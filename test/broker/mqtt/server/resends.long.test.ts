@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Connection } from '../../../../broker/mqtt/server/index.ts';
 import { Resends } from '../../../../broker/mqtt/server/resends.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 
 let opened = 0;
 const login = (id = 'door') =>

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { RetainedStamps } from '../../../../broker/mqtt/server/retained-stamps.ts';
-import { type Clock, HlcClock } from '../../../../core/time/index.ts';
+import { type Clock, HlcClock } from '../../../../core/base/time/index.ts';
 
 function start() {
   const time = { nowMs: 1_000_000 };

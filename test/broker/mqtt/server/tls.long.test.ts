@@ -5,7 +5,7 @@ import { duplexPair } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { connectAsync, type IClientOptions } from 'mqtt';
 import { expect, it } from 'vitest';
-import { generateRsaKey, renewServerCertificate, rsaServerFile } from '../../../../core/tls/index.ts';
+import { generateRsaKey, renewServerCertificate, rsaServerFile } from '../../../../core/net/tls/index.ts';
 import { certificateFolder, ownCertificate, siteCertificates } from '../../../support/certificates.ts';
 import { cleanup, OPERATOR, startBroker } from '../../support/harness.ts';
 

@@ -5,8 +5,8 @@ import { Aedes } from 'aedes';
 import { connectAsync } from 'mqtt';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type StrictStream, strictDuplex, type ViolationContext } from '../../../../broker/mqtt/validation/index.ts';
-import type { LatticeError } from '../../../../core/errors/index.ts';
-import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
+import type { LatticeError } from '../../../../core/base/errors/index.ts';
+import { systemClock, VirtualClock } from '../../../../core/base/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { connect, field, LIMITS, packet, remainingLength } from './bytes.ts';
 

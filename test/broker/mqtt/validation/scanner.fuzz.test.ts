@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { generate, type Packet } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { PacketScanner } from '../../../../broker/mqtt/validation/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { cases } from '../../../support/tier.ts';
 import { connect, scan } from './bytes.ts';
 

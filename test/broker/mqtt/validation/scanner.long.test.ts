@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { PacketScanner } from '../../../../broker/mqtt/validation/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { connect, field, LIMITS, packet, remainingLength, scan } from './bytes.ts';
 
 const PING = packet(0xc0);

@@ -7,7 +7,7 @@ import {
   snapshotFrames,
   trimKnown,
 } from '../../../../broker/persistence/state/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { cases } from '../../../support/tier.ts';
 import { BOUNDS } from '../../support/store.ts';
 

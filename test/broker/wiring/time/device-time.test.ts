@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { derivedPassword } from '../../../../core/auth/index.ts';
-import { MqttTime } from '../../../../core/clock-sync/mesh-clock/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { MqttTime } from '../../../../core/device/clock-sync/mesh-clock/index.ts';
 import { DeviceLink } from '../../../../core/device/link/index.ts';
 import { meshTopic, shardOf, shardTopic } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { expectSameTime } from '../../../support/clock-reading.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { MqttTimeServer } from '../../../support/mqtt-time-server.ts';

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
-import { readSecrets } from '../../../../core/local-mesh/index.ts';
+import { readSecrets } from '../../../../core/site/local-mesh/index.ts';
 import { LogRing } from '../../../../firmware-shim/commands/index.ts';
 import { shimConfigSchema } from '../../../../firmware-shim/config.ts';
 import { startShim } from '../../../../firmware-shim/shim.ts';

@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { callGateways } from '../../../../core/gateway-client/index.ts';
-import { queryStore } from '../../../../core/local-mesh/store-query.ts';
+import { callGateways } from '../../../../core/clients/gateway/index.ts';
 import { DEVICE_BATCHES } from '../../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { deviceId } from '../../../../core/protocol/index.ts';
+import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { addDevices } from '../../../gateway/features/uses/site.ts';
 import { connect, mqttLogin } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';

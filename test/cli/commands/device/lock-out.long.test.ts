@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { loadEndpoints, saveEndpoints } from '../../../../core/local-mesh/index.ts';
+import { loadEndpoints, saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { PlainBroker } from '../../../support/plain-broker.ts';
 import { CliSite } from '../../support/site.ts';
 

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { queryStore } from '../../../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { digests } from '../../../compatibility/format-edits.ts';
 import { connectTo } from '../../../compatibility/scenario.ts';
-import { scratchFolder } from '../../../core/wal/support.ts';
+import { scratchFolder } from '../../../core/base/wal/support.ts';
 import { filesWith, newKeyFile } from '../../../support/encryption.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestNode } from '../../../support/in-process/index.ts';

@@ -4,7 +4,7 @@ import type { Accounts } from '../../../../cli/commands/grafana/accounts.ts';
 import { GrafanaApi } from '../../../../cli/commands/grafana/api.ts';
 import { accessTo } from '../../../../cli/commands/grafana/data-source.ts';
 import { pushDataSource } from '../../../../cli/commands/grafana/push-data-source.ts';
-import type { Endpoints } from '../../../../core/local-mesh/index.ts';
+import type { Endpoints } from '../../../../core/site/local-mesh/index.ts';
 import { storeUrlsOf } from '../../../../dashboards/grafana/setup.ts';
 import { MockGrafana, TOKENS } from './mock-grafana.ts';
 

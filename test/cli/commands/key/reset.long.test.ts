@@ -6,15 +6,15 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Exposure } from '../../../../cli/offline/keys/exposure.ts';
 import * as auth from '../../../../core/auth/index.ts';
 import { loadOrCreateSigningKey } from '../../../../core/auth/index.ts';
-import { gatewayRequest } from '../../../../core/gateway-client/index.ts';
+import { gatewayRequest } from '../../../../core/clients/gateway/index.ts';
+import { trustCa } from '../../../../core/net/tls/index.ts';
 import {
   loadEndpoints,
   loginLink,
   type MeshSecrets,
   readSecrets,
   saveBuiltInUser,
-} from '../../../../core/local-mesh/index.ts';
-import { trustCa } from '../../../../core/tls/index.ts';
+} from '../../../../core/site/local-mesh/index.ts';
 import { LINK_HEADER } from '../../../../dashboards/console/model/boards.ts';
 import { adminAccount } from '../../../../gateway/admin/accounts.ts';
 import { readArchive } from '../../../../server/backup/archive.ts';

@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest';
-import { commandBrokerUrl, loadEndpoints, readSecrets, updateBuiltInUser } from '../../../../core/local-mesh/index.ts';
+import {
+  commandBrokerUrl,
+  loadEndpoints,
+  readSecrets,
+  updateBuiltInUser,
+} from '../../../../core/site/local-mesh/index.ts';
 import { changeAccount } from '../../../../gateway/admin/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite } from '../../../support/in-process/index.ts';

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { delay, systemClock } from '../../../../core/time/index.ts';
+import { delay, systemClock } from '../../../../core/base/time/index.ts';
 import { lockPrefix } from '../../../../gateway/cluster/coordination/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { ENTRY } from '../../../support/mesh.ts';

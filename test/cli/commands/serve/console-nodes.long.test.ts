@@ -1,9 +1,9 @@
 import { hostname } from 'node:os';
 import { expect, it } from 'vitest';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
-import { nodeRequest } from '../../../../core/local-mesh/node-client.ts';
 import { pinnedTo } from '../../../../core/net/links/index.ts';
 import { tokenResponseSchema } from '../../../../core/operations/node-api.ts';
+import { nodeRequest } from '../../../../core/site/local-mesh/node-client.ts';
 import { type ConsoleSession, consoleUrlOf, logIn } from '../../../dashboards/support/session.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite } from '../../../support/in-process/index.ts';

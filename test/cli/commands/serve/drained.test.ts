@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { awaitDrained } from '../../../../cli/commands/serve/drained.ts';
 import type { MeshStatus } from '../../../../cli/offline/status/status.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 
 const DRAINED = {
   queued: 0,

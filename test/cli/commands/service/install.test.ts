@@ -4,7 +4,7 @@ import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type InstallOptions, installService } from '../../../../cli/commands/service/install.ts';
-import { useEncryption } from '../../../../core/encryption/index.ts';
+import { useEncryption } from '../../../../core/base/encryption/index.ts';
 import { tempFolder } from '../../../store/servers.ts';
 import { newKeyFile } from '../../../support/encryption.ts';
 import { ENTRY } from '../../../support/mesh.ts';

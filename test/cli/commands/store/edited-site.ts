@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { onTestFinished } from 'vitest';
-import type { Endpoints } from '../../../../core/local-mesh/index.ts';
+import type { Endpoints } from '../../../../core/site/local-mesh/index.ts';
 import { JSON_HEADERS } from '../../support/gateways.ts';
 
 /** A site whose gateway lists these finished edits. */

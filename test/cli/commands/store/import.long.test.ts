@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectTo } from '../../../compatibility/scenario.ts';
-import { sample } from '../../../core/data-files/read.ts';
+import { sample } from '../../../core/inputs/data-files/read.ts';
 import { logIn } from '../../../dashboards/support/session.ts';
 import { TestNode } from '../../../support/in-process/index.ts';
 import { lattice } from '../../../support/mesh.ts';

@@ -6,12 +6,12 @@ import { stringify } from 'yaml';
 import { type ImportOptions, storeImport } from '../../../../cli/commands/store/import.ts';
 import { storeBackup, storeCheck, storeCompact, storeExport } from '../../../../cli/commands/store/store.ts';
 import { storeRepair } from '../../../../cli/offline/store/repair.ts';
-import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
-import { type Series } from '../../../../core/store-client/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { type Series } from '../../../../core/clients/store/index.ts';
+import { saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { importedDevices } from '../../../../gateway/features/devices/imported-query.ts';
 import { type StoreService, startStore } from '../../../../store/index.ts';
-import { sample } from '../../../core/data-files/read.ts';
+import { sample } from '../../../core/inputs/data-files/read.ts';
 import { ask, PASSWORD, sendLines, storeConfig, tempFolder, USERNAME } from '../../../store/servers.ts';
 
 let folder: ReturnType<typeof tempFolder>;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { timeTarget } from '../../../../cli/commands/time/set.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { TimeTarget } from '../../../../core/protocol/index.ts';
 import { clockStatus, NEW_YEAR_MS } from '../../../support/clocks.ts';
 import { CliSite } from '../../support/site.ts';

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { CountingDevices } from '../../../../cli/clients/counting-devices.ts';
 import { countLost } from '../../../../cli/commands/up/faults/count-lost.ts';
-import { queryStore } from '../../../../core/local-mesh/store-query.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { PROBE_DEVICE_PREFIX } from '../../../../core/protocol/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { FAULTS_PATH } from '../../../../dashboards/console/model/faults.ts';
 import { logIn } from '../../../dashboards/support/session.ts';
 import { TestNode } from '../../../support/in-process/index.ts';

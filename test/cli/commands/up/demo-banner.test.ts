@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { demoBanner } from '../../../../cli/commands/up/demo-banner.ts';
-import type { Endpoints } from '../../../../core/local-mesh/index.ts';
+import type { Endpoints } from '../../../../core/site/local-mesh/index.ts';
 
 const SECRET = 'x'.repeat(22);
 const DEMO: Endpoints = {

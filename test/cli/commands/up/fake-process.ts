@@ -1,6 +1,6 @@
 import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { hostService } from '../../../../core/process/index.ts';
+import { hostService } from '../../../../core/base/process/index.ts';
 
 /** A stand-in for lattice.ts that is ready at once and records when it starts and stops. */
 const kind = process.argv[2] as string;

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MeshRun } from '../../../../cli/commands/up/mesh-run.ts';
-import { loadEndpoints, readCounts } from '../../../../core/local-mesh/index.ts';
+import { loadEndpoints, readCounts } from '../../../../core/site/local-mesh/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { freePortBase } from '../../../support/free-port.ts';
 

@@ -6,7 +6,7 @@ import { Supervised } from '../../../../cli/commands/up/supervised.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { isRunning } from '../../../support/mesh.ts';
 
-const HOST = new URL('../../../../core/process/index.ts', import.meta.url).href;
+const HOST = new URL('../../../../core/base/process/index.ts', import.meta.url).href;
 
 let directory: string;
 let supervised: Supervised;
@@ -91,7 +91,7 @@ describe('Supervised', () => {
   });
 
   it('propagates the coded error of a process that cannot start', async () => {
-    const errors = new URL('../../../../core/errors/index.ts', import.meta.url).href;
+    const errors = new URL('../../../../core/base/errors/index.ts', import.meta.url).href;
     supervised = child(
       `import { LatticeError } from '${errors}';\nawait hostService(async () => { throw new LatticeError('PORT_TAKEN', 'Port 1 is taken.'); });`,
     );

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { consoleOrigin } from '../../../../core/local-mesh/index.ts';
 import { linkBase } from '../../../../core/net/index.ts';
+import { consoleOrigin } from '../../../../core/site/local-mesh/index.ts';
 
 it('links to an address that other machines reach, without the login token', () => {
   const site = { console: 'http://127.0.0.1:8080/?token=secret', deviceHosts: ['2001:db8::1'] };

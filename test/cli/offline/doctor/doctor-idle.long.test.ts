@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
+import { saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { ENTRY } from '../../../support/mesh.ts';
 
 it('also ends when a gateway with no shard by hashing is silent, as gateway-1 of sixteen', async () => {

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { dashboardStatement, hasMark, probeDevices } from '../../../../cli/offline/doctor/trace.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
-import { queryStore } from '../../../../core/local-mesh/store-query.ts';
 import { MEASUREMENTS, SHARD_COUNT, shardPreference } from '../../../../core/protocol/index.ts';
+import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { PASSWORD, startEmbedded, type TestServer, USERNAME } from '../../../store/servers.ts';
 
 let server: TestServer;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Endpoints, loadEndpoints, saveEndpoints } from '../../../../core/local-mesh/index.ts';
+import { type Endpoints, loadEndpoints, saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { connect, credentials, OPERATOR, SITE, startBroker } from '../../../broker/support/harness.ts';
 import { newFolder } from '../../../broker/support/store.ts';
 import { eventually } from '../../../support/eventually.ts';

@@ -1,9 +1,9 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { cachesOfMesh } from '../../../../core/accounts/index.ts';
 import { allSiteKeys } from '../../../../core/auth/index.ts';
-import { readEngines, readSecrets, saveEngines } from '../../../../core/local-mesh/index.ts';
+import { cachesOfMesh } from '../../../../core/site/accounts/index.ts';
+import { readEngines, readSecrets, saveEngines } from '../../../../core/site/local-mesh/index.ts';
 import { readCheckpoint } from '../../../../gateway/cluster/crdt/storage/checkpoint.ts';
 import { checkSeparated } from '../../../../server/engines/separated.ts';
 import { call } from '../../../compatibility/feature-scenario.ts';

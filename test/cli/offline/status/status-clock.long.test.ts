@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { meshStatus } from '../../../../cli/offline/status/status.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { OPERATOR, startBroker } from '../../../broker/support/harness.ts';
 import { ShiftedClock } from '../../../support/shifted-clock.ts';
 

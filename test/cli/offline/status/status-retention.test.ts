@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, expect, it, vi } from 'vitest';
 import { status } from '../../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
-import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
+import { saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { PASSWORD, startEmbedded, tempFolder, USERNAME } from '../../../store/servers.ts';
 import { clusterStatus } from '../../../support/cluster-status.ts';
 import { plainStatus } from '../../support/gateways.ts';

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
 import {
   CHUNK_BYTES,
   checkedManifest,
@@ -7,7 +8,6 @@ import {
   signRelease,
   siteArtifactKey,
 } from '../../../../core/device/artifacts/index.ts';
-import { codeOf } from '../../../../core/errors/index.ts';
 
 const KEY = createSigningKey();
 const CHUNKS = ['one', 'two', 'three'].map((text) => chunkHash(Buffer.from(text)));

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import {
   builtInMethods,
   type CallRecords,
@@ -10,7 +11,6 @@ import {
   method,
 } from '../../../../core/device/calls/index.ts';
 import type { DeviceReply } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { nestedArrays } from '../../../support/nested.ts';
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));

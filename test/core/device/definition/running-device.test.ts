@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { defaultsOf, defineDevice, RunningDevice } from '../../../../core/device/definition/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 
 async function run(given, report = () => {}) {
   const definition = defineDevice({ metrics: { level: {} }, ...given });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { BrokerChoice } from '../../../../core/device/link/broker-choice.ts';
 import type { BrokerEntry } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 
 const A = 'mqtt://a:1883';
 const B = 'mqtt://b:1883';

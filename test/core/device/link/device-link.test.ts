@@ -1,9 +1,9 @@
 import { connectAsync } from 'mqtt';
 import { afterEach, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { DeviceLink, type DeviceLinkEvents } from '../../../../core/device/link/index.ts';
 import { BROKERS_TOPIC, type TopicKind } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { PlainBroker } from '../../../support/plain-broker.ts';
 

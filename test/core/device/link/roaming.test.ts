@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { BACKOFF, VirtualClock } from '../../../../core/base/time/index.ts';
 import { Roaming, type RoamingOptions } from '../../../../core/device/link/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { BACKOFF, VirtualClock } from '../../../../core/time/index.ts';
 
 const A = 'mqtt://a:1883';
 const B = 'mqtt://b:1883';

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { brokerClient, connectError } from '../../../../core/device/link/index.ts';
 import { readDeviceTls } from '../../../../core/device/tls/index.ts';
 import { fetchRelease } from '../../../../core/device/updates/fetch-release.ts';
-import { renewServerCertificate, siteCaFile, TlsAcceptor } from '../../../../core/tls/index.ts';
+import { renewServerCertificate, siteCaFile, TlsAcceptor } from '../../../../core/net/tls/index.ts';
 import { describeWithPeers } from '../../../support/peers.ts';
 import { PlainBroker } from '../../../support/plain-broker.ts';
 import { siteCertificate, tlsFront } from '../../../support/tls-front.ts';

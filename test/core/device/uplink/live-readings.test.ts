@@ -2,9 +2,9 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { LiveReadings } from '../../../../core/device/uplink/live-readings.ts';
 import { MARKER_DELAY_MS } from '../../../../core/device/uplink/loss-marker.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 
 let folder: string;

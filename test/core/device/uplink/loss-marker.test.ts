@@ -2,11 +2,11 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { LiveReadings } from '../../../../core/device/uplink/live-readings.ts';
 import { MARKER_DELAY_MS } from '../../../../core/device/uplink/loss-marker.ts';
 import { type MemoryLoss, memoryLossSchema } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { sweep } from '../../../support/tier.ts';
 
 /** A Pi's card and its broker. A run that is abandoned has had a power cut, since its clock stands still. */

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import type { Summary } from '../../../../core/history/aggregate.ts';
 import { countTotals, type TotalOptions, usagesOf } from '../../../../core/history/consumption/totals.ts';
 import { ALL_TIME, type TimeRange } from '../../../../core/history/index.ts';
 import { periodsOf } from '../../../../core/history/periods.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
 import { collect } from '../collect.ts';
 

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { Counter } from '../../../../core/history/consumption/counter.ts';
 import { WINDOW } from '../../../../core/history/consumption/window.ts';
 import { eventLine, readEvents } from '../../../../core/history/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
 import { collect } from '../collect.ts';
 import { consumption, DAY_MS, HOUR_MS, type Options, type Reading, START_MS } from './site.ts';

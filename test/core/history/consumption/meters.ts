@@ -1,4 +1,4 @@
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { DAY_MS, HOUR_MS, type Reading, START_MS } from './site.ts';
 
 export const KINDS = ['total', 'daily', 'net', 'amount'] as const;

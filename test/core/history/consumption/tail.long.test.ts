@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import {
   type Days,
   decodeSteps,
@@ -15,7 +16,6 @@ import {
   periodsOf,
   type Source,
 } from '../../../../core/history/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
 import { firstOf, sweep } from '../../../support/tier.ts';
 import { KINDS, meterOf } from './meters.ts';

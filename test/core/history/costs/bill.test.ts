@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { tableEncoder } from '../../../../cli/commands/data/table.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { pricesOf } from '../../../../core/history/costs/index.ts';
 import { csvEncoder, type ExportStart, eventLine, type Price, readEvents } from '../../../../core/history/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { collect } from '../collect.ts';
 import { consumption, DAY_MS, HOUR_MS, type Options, type Reading, START_MS } from '../consumption/site.ts';
 

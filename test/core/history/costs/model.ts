@@ -1,5 +1,5 @@
 /* A supplier's bill, worked out quarter hour by quarter hour. It shares no code with the product's. */
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 
 const QUARTER_MS = 900_000;
 

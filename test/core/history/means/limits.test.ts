@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import type { ExportRequest } from '../../../../core/history/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { consumption, DAY_MS, HOUR_MS, type Options, type Reading, START_MS } from '../consumption/site.ts';
 
 async function rowsOf(readings: Reading[], request: ExportRequest, options: Options = {}) {

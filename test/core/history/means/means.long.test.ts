@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { type Random, seededRandom } from '../../../../core/base/random/index.ts';
 import { exportMeans } from '../../../../core/history/means/index.ts';
 import { periodsOf } from '../../../../core/history/periods.ts';
-import { type Random, seededRandom } from '../../../../core/random/index.ts';
 import { chartMeans } from '../../../../dashboards/console/feed/chart-means.ts';
 import { SEED } from '../../../support/seed.ts';
 import { sweep } from '../../../support/tier.ts';

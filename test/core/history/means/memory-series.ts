@@ -1,7 +1,7 @@
+import { bucketStart } from '../../../../core/base/time/index.ts';
+import type { EngineReader } from '../../../../core/clients/store/index.ts';
 import type { FieldRow, Scan, Source } from '../../../../core/history/source.ts';
 import { ROLLUP_BUCKET_MS } from '../../../../core/protocol/index.ts';
-import type { EngineReader } from '../../../../core/store-client/index.ts';
-import { bucketStart } from '../../../../core/time/index.ts';
 
 export type Reading = [timeMs: number, value: number];
 type Row = [timeMs: number, min: number, max: number, sum: number, count: number, last: number];

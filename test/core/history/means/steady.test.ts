@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { exportMeans, periodsOf } from '../../../../core/history/index.ts';
 import { packSteady } from '../../../../core/history/means/steady.ts';
 import { stretchesOf } from '../../../../core/history/means/stretches.ts';
 import type { FieldRow, Scan, Source } from '../../../../core/history/source.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { collect } from '../collect.ts';
 import { memorySeries, type Reading, steady } from './memory-series.ts';
 

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { HTTP_KIND_NAMES } from '../../../../core/inputs/index.ts';
 import { cases } from '../../../support/tier.ts';
 import { NOW_MS } from '../support.ts';

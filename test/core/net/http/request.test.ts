@@ -3,9 +3,9 @@ import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { brotliCompressSync, gzipSync, zstdCompressSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { httpConnection } from '../../../../core/inputs/polling/http/client.ts';
 import { httpRequest, httpStream, ResponseTooLarge, readBody } from '../../../../core/net/http/request.ts';
-import { httpConnection } from '../../../../core/polling/http/client.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { callUrl } from '../../../../gateway/features/notifications/channels/http.ts';
 
 async function serve(server: Server): Promise<{ url: string; sockets: Socket[] }> {

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { BrokerConnector, type LocalFeed, routeInProcess } from '../../../../core/net/mqtt/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 
 const routes: (() => void)[] = [];

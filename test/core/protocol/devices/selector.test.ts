@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { attributeKeySchema, matchesWhere, splitTerms, whereSchema } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
 
 const FACTS = { location: 'Store 01', area: 'Shed', firmware: '1.2.3', attributes: { type: 'Freezer', max: '-15' } };

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { deviceId, fieldName, isFieldName, isMeshName, type NormalReading } from '../../../../core/protocol/index.ts';
 import { LooseJson } from '../../../../core/protocol/payload/loose-json.ts';
 import { canonicalReading, normaliseObject } from '../../../../core/protocol/payload/normalise.ts';

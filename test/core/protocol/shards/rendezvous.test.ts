@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { Placement } from '../../../../core/clients/store/index.ts';
 import { fnv1a, rendezvousOrder, rendezvousPick } from '../../../../core/protocol/index.ts';
-import { Placement } from '../../../../core/store-client/index.ts';
 
 const MEMBERS = ['a', 'b', 'c'];
 const KEYS = Array.from({ length: 24 }, (_, at) => `key-${at}`);

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { LatticeError, phrase } from '../../../../core/errors/index.ts';
+import { LatticeError, phrase } from '../../../../core/base/errors/index.ts';
 import { request } from '../../../../dashboards/console/web/api.ts';
 import { explain } from '../../../../dashboards/console/web/errors.ts';
 import { runExport } from '../../../../dashboards/console/web/export.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { z } from 'zod';
-import { ERROR_CODES, LatticeError, phrase, schemaFacts } from '../../../../core/errors/index.ts';
+import { ERROR_CODES, LatticeError, phrase, schemaFacts } from '../../../../core/base/errors/index.ts';
 import { explain, plainText } from '../../../../dashboards/console/web/errors.ts';
 import { numberOf } from '../../../../dashboards/console/web/input.ts';
 

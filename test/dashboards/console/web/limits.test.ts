@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { displayUnit } from '../../../../core/units/index.ts';
+import { displayUnit } from '../../../../core/protocol/units/index.ts';
 import { shownLimits, storedLimits, storedStates } from '../../../../dashboards/console/web/pages/alerts/limits.ts';
 
 const us = (name: string) => displayUnit('us', name.replace('any ', ''));

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { answerText } from '../../../../cli/commands/query/query.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { parseQuery } from '../../../../core/protocol/fleet-query/parser.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { answerQuery, type Fleet } from '../../../../gateway/analytics/queries/answer.ts';
 import { CountingGateway, readingOf } from '../statistics/gateways.ts';
 

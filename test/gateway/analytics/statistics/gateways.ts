@@ -1,6 +1,6 @@
 import pino from 'pino';
+import type { VirtualClock } from '../../../../core/base/time/index.ts';
 import { type StampedReading, shardOf } from '../../../../core/protocol/index.ts';
-import type { VirtualClock } from '../../../../core/time/index.ts';
 import { countLeftOver, Gatherer, Statistics } from '../../../../gateway/analytics/statistics/index.ts';
 import { State } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { DocRef } from '../../../../gateway/cluster/crdt/types/index.ts';

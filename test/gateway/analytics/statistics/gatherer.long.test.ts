@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { parseQuery } from '../../../../core/protocol/fleet-query/parser.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { answerQuery } from '../../../../gateway/analytics/queries/answer.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
 import { cases } from '../../../support/tier.ts';

@@ -1,4 +1,4 @@
-import type { ClockStep } from '../../../../core/time/index.ts';
+import type { ClockStep } from '../../../../core/base/time/index.ts';
 import {
   CLOCK_NODE_DEFAULTS,
   type ClockEffect,

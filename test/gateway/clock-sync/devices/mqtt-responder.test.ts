@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { decodeTimeAnswer, encodeTimeQuestion } from '../../../../core/clock-sync/mesh-time/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
+import { decodeTimeAnswer, encodeTimeQuestion } from '../../../../core/device/clock-sync/mesh-time/index.ts';
 import { MqttResponder } from '../../../../gateway/clock-sync/devices/index.ts';
 
 const MESH_MS = 1_763_800_000_000;

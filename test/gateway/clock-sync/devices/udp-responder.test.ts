@@ -3,15 +3,15 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { derivedPassword } from '../../../../core/auth/index.ts';
-import { UdpTime } from '../../../../core/clock-sync/mesh-clock/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { UdpTime } from '../../../../core/device/clock-sync/mesh-clock/index.ts';
 import {
   decodeAnswerPacket,
   encodeQuestionPacket,
   TIME_PACKET_BYTES,
   timePacketKey,
-} from '../../../../core/clock-sync/mesh-time/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+} from '../../../../core/device/clock-sync/mesh-time/index.ts';
 import { UdpResponder } from '../../../../gateway/clock-sync/devices/index.ts';
 import { expectSameTime } from '../../../support/clock-reading.ts';
 import { eventually } from '../../../support/eventually.ts';

@@ -2,7 +2,7 @@ import { createSocket, Socket } from 'node:dgram';
 import { once } from 'node:events';
 import pino from 'pino';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { Association, type MeshReading, NtpServer } from '../../../../gateway/clock-sync/ntp/index.ts';
 import { readWallClock } from '../../../../gateway/clock-sync/reference/wall-clock.ts';
 import { eventually } from '../../../support/eventually.ts';

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { type Exchange, MqttProbes, randomToken, TransportProbes } from '../../../../gateway/clock-sync/probe/index.ts';
 import { encodeProbe } from '../../../../gateway/clock-sync/probe/packet.ts';
 import { MemoryNetwork } from '../../../support/memory-transport.ts';

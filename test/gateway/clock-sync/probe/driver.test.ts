@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { ProbeDriver, type ProbeDriverOptions } from '../../../../gateway/clock-sync/probe/driver.ts';
 import { encodeProbe, probeKey } from '../../../../gateway/clock-sync/probe/packet.ts';
 import type { Exchange, Unanswered } from '../../../../gateway/clock-sync/probe/types.ts';

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { PROBE_LIMITS } from '../../../../gateway/clock-sync/probe/limits.ts';
 import type { Probe } from '../../../../gateway/clock-sync/probe/packet.ts';
 import { Prober } from '../../../../gateway/clock-sync/probe/prober.ts';

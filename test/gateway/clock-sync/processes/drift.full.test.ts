@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { ClockSite, type Member } from '../../../bench/clock/site.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { describeWithPeers } from '../../../support/peers.ts';

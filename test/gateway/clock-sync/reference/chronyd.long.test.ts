@@ -1,7 +1,7 @@
 import pino from 'pino';
 import { afterEach, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import {
   NtpReference,
   ntpReferenceSchema,

@@ -1,6 +1,6 @@
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { once } from 'node:events';
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 import { decodePacket, encodePacket, type NtpPacket } from '../../../../gateway/clock-sync/ntp/packet.ts';
 import { stampOfMs } from '../../../../gateway/clock-sync/ntp/timestamp.ts';
 

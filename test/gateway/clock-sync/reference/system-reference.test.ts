@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pino from 'pino';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { type ReferenceSample, SystemReference } from '../../../../gateway/clock-sync/reference/index.ts';
 import { type CommandOutcome, runCommand } from '../../../../gateway/clock-sync/reference/run-command.ts';
 import { eventually } from '../../../support/eventually.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import type { CommandOutcome } from '../../../../gateway/clock-sync/reference/run-command.ts';
 import { askTimesyncd, parseTimesyncStatus } from '../../../../gateway/clock-sync/reference/timesyncd.ts';
 

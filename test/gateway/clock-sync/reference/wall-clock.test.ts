@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { type Clock, systemClock, VirtualClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { type Clock, systemClock, VirtualClock } from '../../../../core/base/time/index.ts';
 import { readWallClock } from '../../../../gateway/clock-sync/reference/wall-clock.ts';
 
 /** A clock that advances on every read. */

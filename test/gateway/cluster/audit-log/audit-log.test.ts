@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { verifyAuditLogBytes, verifyAuditLogFile } from '../../../../cli/commands/audit/ndjson.ts';
-import { signEntry } from '../../../../core/audit/entry.ts';
-import { auditLogError, type Trust } from '../../../../core/audit/verify.ts';
+import { signEntry } from '../../../../core/auth/audit/entry.ts';
+import { auditLogError, type Trust } from '../../../../core/auth/audit/verify.ts';
 import { createSigningKey } from '../../../../core/auth/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import {
   type AuditEntry,
   type AuditLogOptions,

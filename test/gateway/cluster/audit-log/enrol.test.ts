@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createSigningKey, siteRootKey } from '../../../../core/auth/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import {
   addAuditAuthor,
   auditedTransaction,

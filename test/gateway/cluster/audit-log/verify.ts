@@ -1,4 +1,4 @@
-import { AuditVerifier, type Trust, type Verdict } from '../../../../core/audit/verify.ts';
+import { AuditVerifier, type Trust, type Verdict } from '../../../../core/auth/audit/verify.ts';
 import type { Coordinator } from '../../../../core/coordination/types.ts';
 import { auditLogLines } from '../../../../gateway/cluster/audit-log/read.ts';
 

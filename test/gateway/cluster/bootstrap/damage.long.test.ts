@@ -2,8 +2,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { codeOf } from '../../../../core/errors/index.ts';
-import { acknowledgeDamage, damageProblems } from '../../../../core/files/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import { acknowledgeDamage, damageProblems } from '../../../../core/base/files/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { useFastClock } from '../../../support/fast-clock.ts';

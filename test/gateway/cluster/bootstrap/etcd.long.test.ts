@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { consensusText, consensusWarnings } from '../../../../cli/views/cluster-table.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { membershipConfigSchema, openMembership } from '../../../../gateway/cluster/membership/index.ts';
 import { eventually } from '../../../support/eventually.ts';

@@ -3,7 +3,7 @@ import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { codeOf } from '../../../../core/errors/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { useFastClock } from '../../../support/fast-clock.ts';

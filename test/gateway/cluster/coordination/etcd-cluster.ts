@@ -1,5 +1,5 @@
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { etcdDriverSchema, openEtcdCoordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import type { RecipeCluster } from '../../../contract/recipes.ts';
 import { startEtcd } from './etcd-server.ts';

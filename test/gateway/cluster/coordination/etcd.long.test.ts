@@ -1,6 +1,6 @@
 import { afterAll, beforeAll } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { etcdDriverSchema, openEtcdCoordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import { coordinatorContract } from '../../../contract/coordinator.ts';
 import { recipesContract } from '../../../contract/recipes.ts';

@@ -1,9 +1,9 @@
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify';
 import { Authenticator, createSigningKey, hashPassword } from '../../../../core/auth/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { GatewaysCaller, type HttpTarget } from '../../../../core/coordination/http/caller.ts';
 import { HttpCoordinator } from '../../../../core/coordination/http/coordinator.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { type ApiOptions, createApi, type TimeService } from '../../../../gateway/api/index.ts';
 import { selfEnrolling } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Consensus } from '../../../../gateway/cluster/bootstrap/index.ts';

@@ -1,4 +1,4 @@
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import type { RecipeCluster } from '../../../contract/recipes.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 

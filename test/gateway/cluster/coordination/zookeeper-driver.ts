@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { promisify } from 'node:util';
 import zookeeper from 'node-zookeeper-client';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { seedState } from '../../../../gateway/cluster/bootstrap/seed.ts';
 import {
   type Coordinator,

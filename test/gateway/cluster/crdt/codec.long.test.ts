@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { codeOf } from '../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { decodeDelta, encodeDelta } from '../../../../gateway/cluster/crdt/codec/index.ts';
 import { NO_FLOOR, type StateValue } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { decodeMessage, encodeMessage, type SyncMessage } from '../../../../gateway/cluster/crdt/sync/index.ts';

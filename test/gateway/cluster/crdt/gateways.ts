@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pino from 'pino';
 import { onTestFinished } from 'vitest';
-import { systemRandom } from '../../../../core/random/index.ts';
-import { HlcClock, systemClock } from '../../../../core/time/index.ts';
+import { systemRandom } from '../../../../core/base/random/index.ts';
+import { HlcClock, systemClock } from '../../../../core/base/time/index.ts';
 import { SharedState, type SharedStateOptions, type SyncMessage } from '../../../../gateway/cluster/crdt/index.ts';
 
 export async function folder(): Promise<string> {

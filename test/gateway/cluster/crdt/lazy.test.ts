@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { StateStore } from '../../../../gateway/cluster/crdt/storage/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { folder, gateway } from './gateways.ts';

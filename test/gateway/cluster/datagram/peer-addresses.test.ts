@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { PeerAddresses } from '../../../../gateway/cluster/datagram/index.ts';
 
 const B = { name: 'b', host: 'gw-b.local', port: 7_000 };

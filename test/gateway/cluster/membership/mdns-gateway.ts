@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { MdnsDiscovery } from '../../../../gateway/cluster/membership/discovery/mdns.ts';
 
 /* Announces each SITE/NAME argument and prints the gateways that the first one finds. Run it only in a network namespace. */

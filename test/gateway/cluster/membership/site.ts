@@ -1,8 +1,8 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { pino } from 'pino';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { Membership, membershipConfigSchema } from '../../../../gateway/cluster/membership/index.ts';
 import type { TcpTransport } from '../../../../gateway/cluster/transport/index.ts';
 import { elapse } from '../../../support/fast-clock.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { TRANSACTIONS_PREFIX } from '../../../../gateway/cluster/transactions/core/index.ts';
 import {
   KEYS_PER_SITE_MAX,

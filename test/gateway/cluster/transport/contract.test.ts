@@ -1,4 +1,4 @@
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import type { GatewayIdentity, TcpTransport, Transport } from '../../../../gateway/cluster/transport/index.ts';
 import { transportContract } from '../../../contract/transport.ts';
 import { FaultProxy } from '../../../support/fault-proxy.ts';

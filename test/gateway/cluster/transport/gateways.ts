@@ -1,6 +1,6 @@
 import { pino } from 'pino';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import {
   type GatewayIdentity,
   TcpTransport,

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import {
   gatewayAddresses,
   keepAddressesAnnounced,

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { chunkHash } from '../../../../core/device/artifacts/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { ChunkFiles } from '../../../../gateway/devices/artifacts/chunk-files.ts';
 import { ChunkReconciler } from '../../../../gateway/devices/artifacts/chunk-reconciler.ts';
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import { lockKey } from '../../../../gateway/cluster/transactions/index.ts';
 import type { DesiredEvent, Settings } from '../../../../gateway/devices/desired-config/index.ts';

@@ -1,6 +1,6 @@
 import { createSigningKey } from '../../../../core/auth/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { type AuditEntry, auditLogLines, beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import { Fleet } from '../../../../gateway/devices/desired-config/index.ts';

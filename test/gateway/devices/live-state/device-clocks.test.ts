@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/base/time/units.ts';
 import { volatileStore } from '../../../../core/inputs/declarations.ts';
 import { createInputs, inputsSchema } from '../../../../core/inputs/index.ts';
 import { decodeMessage, type NormalReading } from '../../../../core/protocol/index.ts';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/time/units.ts';
 import { DeviceClocks } from '../../../../gateway/devices/live-state/device-clocks.ts';
 
 const NOW_MS = Date.parse('2027-01-10T06:20:30Z');

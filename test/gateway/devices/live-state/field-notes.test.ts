@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import pino from 'pino';
 import { describe, expect, it } from 'vitest';
-import { systemRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { FleetState, stateConfigSchema } from '../../../../gateway/devices/live-state/index.ts';
 import { loneConsensus } from '../../../support/lone-consensus.ts';
 import { folder } from '../../cluster/crdt/gateways.ts';

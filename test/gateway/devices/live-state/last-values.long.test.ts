@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { SHARD_COUNT } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { LastValues, restartLagMs } from '../../../../gateway/devices/live-state/last-values.ts';
 import { liveRegistry } from '../registry/live-registry.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { countWork } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { MetricBudget } from '../../../../gateway/devices/live-state/metric-budget.ts';
 import {
   ADDRESS_LEAF,

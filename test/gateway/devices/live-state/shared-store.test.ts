@@ -1,7 +1,7 @@
 import { cp } from 'node:fs/promises';
 import { expect, test, vi } from 'vitest';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { FeedMessages } from '../../../../core/protocol/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import type { SharedState } from '../../../../gateway/cluster/crdt/index.ts';
 import { SharedStore } from '../../../../gateway/devices/live-state/index.ts';
 import { folder, gateway, open } from '../../cluster/crdt/gateways.ts';

@@ -1,7 +1,7 @@
 import pino from 'pino';
 import { expect, test } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { parseMeshTopic } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import type { SyncMessage } from '../../../../gateway/cluster/crdt/index.ts';
 import { SiteLink } from '../../../../gateway/devices/live-state/index.ts';
 import { at, replicaNamed } from '../../cluster/crdt/replicas.ts';

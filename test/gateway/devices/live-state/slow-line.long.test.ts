@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import pino from 'pino';
 import { expect, test } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import type { State } from '../../../../gateway/cluster/crdt/core/index.ts';
 import type { SyncMessage } from '../../../../gateway/cluster/crdt/index.ts';
 import { SiteLink } from '../../../../gateway/devices/live-state/index.ts';

@@ -1,5 +1,5 @@
-import type { Random } from '../../../../core/random/index.ts';
-import type { Clock } from '../../../../core/time/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
+import type { Clock } from '../../../../core/base/time/index.ts';
 
 export interface SlowLineOptions {
   clock: Clock;

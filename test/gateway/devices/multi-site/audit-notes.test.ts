@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { beginAuditLog, HEAD_KEY } from '../../../../gateway/cluster/audit-log/index.ts';
 import { NOTES_PREFIX } from '../../../../gateway/devices/desired-config/index.ts';
 import { AuditNotes } from '../../../../gateway/devices/multi-site/audit-notes.ts';

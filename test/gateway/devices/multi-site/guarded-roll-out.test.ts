@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
-import { codeOf, LatticeError } from '../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { delay } from '../../../../core/time/index.ts';
+import { codeOf, LatticeError } from '../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { delay } from '../../../../core/base/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import {
   preparedKey,

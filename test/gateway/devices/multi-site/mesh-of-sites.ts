@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { createSigningKey } from '../../../../core/auth/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { parseAddress } from '../../../../core/net/host-port.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { type OtherSite, Sites } from '../../../../gateway/devices/multi-site/index.ts';
 import { RaftSite, type SiteMember } from '../../../support/raft-site.ts';

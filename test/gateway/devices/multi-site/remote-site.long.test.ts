@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { pino } from 'pino';
 import { afterEach, describe, expect, test } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { parseAddress } from '../../../../core/net/host-port.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import type { SiteGroup } from '../../../../gateway/cluster/transactions/index.ts';
 import { Rpc } from '../../../../gateway/cluster/transport/rpc/index.ts';
 import { RemoteSite } from '../../../../gateway/devices/multi-site/remote-site.ts';

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { codeOf } from '../../../../core/errors/index.ts';
+import { codeOf } from '../../../../core/base/errors/index.ts';
 import { auditLogLines } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transaction } from '../../../../gateway/cluster/coordination/index.ts';
 import type { Settings } from '../../../../gateway/devices/desired-config/index.ts';

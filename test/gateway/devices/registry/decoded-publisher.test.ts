@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { DecodedPublisher } from '../../../../gateway/devices/registry/index.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
 import { liveRegistry } from './live-registry.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { type MetricValue, shardOf } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
 import { liveRegistry } from './live-registry.ts';
 

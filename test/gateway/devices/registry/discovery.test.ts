@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { Discovery } from '../../../../gateway/devices/registry/index.ts';
 import { liveRegistry } from './live-registry.ts';
 

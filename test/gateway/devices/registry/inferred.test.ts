@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { displayUnit, markedUnit } from '../../../../core/units/index.ts';
+import { displayUnit, markedUnit } from '../../../../core/protocol/units/index.ts';
 import { asExported, type DeviceEntry, withInferred } from '../../../../gateway/devices/registry/index.ts';
 import { levelOf } from '../../../../gateway/features/alerts/core/comparison.ts';
 import { gaugeOf, quantityOf } from '../../../../gateway/features/alerts/core/index.ts';

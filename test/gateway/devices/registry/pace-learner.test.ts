@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { learnedLimitMs } from '../../../../core/liveness/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { learnedLimitMs } from '../../../../core/protocol/liveness/index.ts';
 import { PaceLearner } from '../../../../gateway/devices/registry/pace-learner.ts';
 import { sweep } from '../../../support/tier.ts';
 

@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
 import { Rollouts, type RolloutsOptions } from '../../../../gateway/devices/rollouts/index.ts';
 import { createRollout, readRollouts, saveProgress } from '../../../../gateway/devices/rollouts/records.ts';
 import { MemorySite, memoryCoordinator } from '../../../support/memory-site.ts';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
 import type { Sites } from '../../../../gateway/devices/multi-site/index.ts';
 import { FIRST_PROGRESS, halted } from '../../../../gateway/devices/rollouts/core/index.ts';
 import { createRollout, readRollouts, saveProgress } from '../../../../gateway/devices/rollouts/records.ts';

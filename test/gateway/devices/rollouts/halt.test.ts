@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
 import { lockKey } from '../../../../gateway/cluster/transactions/index.ts';
 import { Rollouts, type RolloutsOptions } from '../../../../gateway/devices/rollouts/index.ts';
 import { createRollout, readRollouts } from '../../../../gateway/devices/rollouts/records.ts';

@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { type SiteGroup, Transactor } from '../../../../gateway/cluster/transactions/index.ts';
 import { desiredIn, desiredKey, Fleet } from '../../../../gateway/devices/desired-config/index.ts';

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { systemRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { NEW_DEVICE, Updater } from '../../../../core/device/updates/index.ts';
 import { deviceMetaSchema, mergePatch, type ShadowState } from '../../../../core/protocol/index.ts';
-import { systemRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { MemoryReleases } from '../../../../device-sim/updates/memory-releases.ts';
 import { FIRST_PROGRESS } from '../../../../gateway/devices/rollouts/core/index.ts';
 import { canUpdate, type Evidence, outcomeIn } from '../../../../gateway/devices/rollouts/index.ts';

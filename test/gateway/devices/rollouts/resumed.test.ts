@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
 import type { Sites } from '../../../../gateway/devices/multi-site/index.ts';
 import { FIRST_PROGRESS, isOver } from '../../../../gateway/devices/rollouts/core/index.ts';
 import { createRollout, readRollouts, saveProgress } from '../../../../gateway/devices/rollouts/records.ts';

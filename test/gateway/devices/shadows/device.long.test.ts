@@ -6,7 +6,7 @@ import { expect, test, vi } from 'vitest';
 import { fleetSet } from '../../../../cli/commands/fleet/fleet.ts';
 import { shadowSet } from '../../../../cli/commands/shadow/shadow.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
-import { saveEndpoints } from '../../../../core/local-mesh/index.ts';
+import { saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { connect } from '../../../../library/index.ts';
 import { cleanup, credentials, SITE, startBroker } from '../../../broker/support/harness.ts';
 import { eventually } from '../../../support/eventually.ts';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import pino from 'pino';
 import { createSigningKey } from '../../../../core/auth/index.ts';
+import { systemRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { parseMeshTopic } from '../../../../core/protocol/index.ts';
-import { systemRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { SharedState } from '../../../../gateway/cluster/crdt/index.ts';
 import { ShadowService, type Shadows } from '../../../../gateway/devices/shadows/index.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import mqtt from 'mqtt';
 import { expect, it, onTestFinished } from 'vitest';
-import { HOUR_MS, MINUTE_MS } from '../../../../core/time/units.ts';
+import { HOUR_MS, MINUTE_MS } from '../../../../core/base/time/units.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, TestNode } from '../../../support/in-process/index.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';

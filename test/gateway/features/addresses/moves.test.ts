@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/units.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/base/time/units.ts';
 import {
   type Addresses,
   hasOnlyShrunk,

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
 import { EventArchive } from '../../../../gateway/features/alerts/past/archive.ts';
 import { createStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
 import { PASSWORD, startEmbedded, startInfluxd, type TestServer, USERNAME } from '../../../store/servers.ts';

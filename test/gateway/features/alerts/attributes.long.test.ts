@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { RECORDS } from '../../../../core/hub/records.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { displayUnit } from '../../../../core/units/index.ts';
+import { displayUnit } from '../../../../core/protocol/units/index.ts';
 import { isSilenced, selectorText } from '../../../../gateway/features/alerts/core/index.ts';
 import { rulesOf } from '../../../../gateway/features/reports/index.ts';
 import { Site } from './site.ts';

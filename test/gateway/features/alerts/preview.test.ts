@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { DAY_MS, MINUTE_MS } from '../../../../core/base/time/units.ts';
 import type { FieldRow, Scan } from '../../../../core/history/index.ts';
 import type { AlertPreviewRequest } from '../../../../core/operations/alerts.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { DAY_MS, MINUTE_MS } from '../../../../core/time/units.ts';
 import { Site } from './site.ts';
 
 let site: Site;

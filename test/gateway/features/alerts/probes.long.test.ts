@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/base/time/index.ts';
 import { Site } from './site.ts';
 
 let site: Site;

@@ -1,10 +1,10 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { consensusWarnings } from '../../../../cli/views/cluster-table.ts';
-import { LatticeError, type Part } from '../../../../core/errors/index.ts';
-import { errorOf } from '../../../../core/gateway-client/index.ts';
+import { LatticeError, type Part } from '../../../../core/base/errors/index.ts';
+import { errorOf } from '../../../../core/clients/gateway/index.ts';
 import { consensusCauseOf } from '../../../../core/protocol/status/consensus-status.ts';
-import { newNtfyTopic } from '../../../../core/webhooks/index.ts';
+import { newNtfyTopic } from '../../../../core/protocol/webhooks/index.ts';
 import { explain } from '../../../../dashboards/console/web/errors.ts';
 import { checked, describeError } from '../../../../gateway/api/errors.ts';
 import { SENTENCES } from '../../../../gateway/features/alerts/core/sentences.ts';

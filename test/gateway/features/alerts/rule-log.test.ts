@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { DAY_MS } from '../../../../core/time/units.ts';
+import { DAY_MS } from '../../../../core/base/time/units.ts';
 import { HEAD_KEY, markRollback } from '../../../../gateway/cluster/audit-log/index.ts';
 import { ruleOf, settingsOf } from '../../../../gateway/features/alerts/core/index.ts';
 import { replay } from '../../../../gateway/features/alerts/past/replay.ts';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { type AlertRuleChange, alertRuleChangeSchema } from '../../../../core/protocol/alerts/alert-rules.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { decryptDestinations } from '../../../../gateway/features/notifications/channels/index.ts';
 import { Site } from './site.ts';
 

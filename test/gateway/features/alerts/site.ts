@@ -1,7 +1,9 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { pino } from 'pino';
 import { type AccountDirectory, createSigningKey, type Scope } from '../../../../core/auth/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { aborted, delay, StepLog, VirtualClock } from '../../../../core/base/time/index.ts';
 import type { SiteContacts } from '../../../../core/operations/sites.ts';
 import {
   type AlertNotification,
@@ -14,8 +16,6 @@ import {
   SHARD_COUNT,
   type StampedReading,
 } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { aborted, delay, StepLog, VirtualClock } from '../../../../core/time/index.ts';
 import { changeLabel, LABELS, LabelMirror } from '../../../../gateway/admin/index.ts';
 import { Detector } from '../../../../gateway/analytics/anomalies/index.ts';
 import { beginAuditLog, selfEnrolling } from '../../../../gateway/cluster/audit-log/index.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/base/time/index.ts';
 import { type AlertNotification, parseMeshTopic, parseReading } from '../../../../core/protocol/index.ts';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/time/index.ts';
 import { dryRun, parseScenario, type Truth } from '../../../../device-sim/index.ts';
 import { sweep } from '../../../support/tier.ts';
 import { Site } from './site.ts';

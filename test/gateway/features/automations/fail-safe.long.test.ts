@@ -2,7 +2,7 @@ import { globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { readMirrored, writeMirrored } from '../../../../core/files/index.ts';
+import { readMirrored, writeMirrored } from '../../../../core/base/files/index.ts';
 import { connect as connectDevice, defineDevice } from '../../../../library/index.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';

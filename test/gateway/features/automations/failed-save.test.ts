@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { delay } from '../../../../core/time/index.ts';
+import { delay } from '../../../../core/base/time/index.ts';
 import { Site } from './site.ts';
 
 const [A, B] = ['gateway-1', 'gateway-2'];

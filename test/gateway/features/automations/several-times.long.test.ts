@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { runsFrom } from '../../../../cli/commands/automation/times.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { MINUTE_MS } from '../../../../core/base/time/units.ts';
 import { DAYS } from '../../../../core/protocol/automations/automation-runs.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { MINUTE_MS } from '../../../../core/time/units.ts';
 import { sweep } from '../../../support/tier.ts';
 import { Site } from './site.ts';
 

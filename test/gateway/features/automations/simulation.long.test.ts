@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { FLAGS } from '../../../../gateway/series/index.ts';
 import { firstOf, sweep } from '../../../support/tier.ts';
 import { Site } from './site.ts';

@@ -1,10 +1,10 @@
 import { pino } from 'pino';
 import { createSigningKey } from '../../../../core/auth/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { type Clock, delay, type Timer, VirtualClock } from '../../../../core/base/time/index.ts';
 import { Switch } from '../../../../core/device/calls/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
 import { type AutomationRequest, automationRequestSchema } from '../../../../core/protocol/automations/automations.ts';
 import type { MetricValue } from '../../../../core/protocol/index.ts';
-import { type Clock, delay, type Timer, VirtualClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Transport } from '../../../../gateway/cluster/transport/index.ts';
 import { followName } from '../../../../gateway/collections/index.ts';

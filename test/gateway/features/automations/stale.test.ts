@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/base/time/index.ts';
 import { DeviceLimits } from '../../../../gateway/devices/live-state/limits.ts';
 import { staleMsOf } from '../../../../gateway/features/automations/core/inputs.ts';
 

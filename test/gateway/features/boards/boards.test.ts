@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { AccountDirectory, createSigningKey } from '../../../../core/auth/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { BOARDS } from '../../../../core/operations/boards.ts';
 import { BOARD_LIMITS, type BoardItem } from '../../../../core/protocol/boards.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import type { Move } from '../../../../gateway/edits/log.ts';
 import { DeviceNames } from '../../../../gateway/edits/names.ts';

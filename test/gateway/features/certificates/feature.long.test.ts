@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { editAccounts } from '../../../../cli/offline/accounts/brokers.ts';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/base/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, type TestNode } from '../../../support/in-process/index.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';

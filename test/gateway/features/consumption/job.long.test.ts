@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import type { Target } from '../../../../gateway/features/consumption/targets.ts';
 import { KINDS, meterOf } from '../../../core/history/consumption/meters.ts';
 import { DAY_MS, HOUR_MS, type Reading, START_MS } from '../../../core/history/consumption/site.ts';

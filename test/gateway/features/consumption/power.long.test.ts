@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { clampOf, SAMPLINGS } from '../../../core/history/consumption/powers.ts';
 import { HOUR_MS } from '../../../core/history/consumption/site.ts';
 import { PASSWORD, startEmbedded, startInfluxd, USERNAME } from '../../../store/servers.ts';

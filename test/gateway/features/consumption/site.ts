@@ -1,5 +1,7 @@
 import { expect } from 'vitest';
 import { ownLogin } from '../../../../core/auth/index.ts';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
+import { MetricsQlReader } from '../../../../core/clients/store/index.ts';
 import {
   type ExportRequest,
   type ExportSite,
@@ -9,8 +11,6 @@ import {
   periodsOf,
 } from '../../../../core/history/index.ts';
 import type { NumberKind } from '../../../../core/protocol/index.ts';
-import { MetricsQlReader } from '../../../../core/store-client/index.ts';
-import { systemClock as clock } from '../../../../core/time/index.ts';
 import { ConsumptionJob, openStored, openTargets } from '../../../../gateway/features/consumption/index.ts';
 import type { Target } from '../../../../gateway/features/consumption/targets.ts';
 import { createStore, rollupMembers, storeTargetSchema } from '../../../../gateway/outputs/index.ts';

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { builtInMethods, CallServer, logText } from '../../../../core/device/calls/index.ts';
 import { parseLogLine } from '../../../../core/device/calls/log-line.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { LogRing } from '../../../../firmware-shim/commands/index.ts';
 import { readLog } from '../../../../gateway/features/devices/read-log.ts';
 

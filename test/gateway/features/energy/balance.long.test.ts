@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { type Price, type Source, treeOf } from '../../../../core/history/index.ts';
 import { meterKeyOf, type Role } from '../../../../core/history/meters.ts';
 import type { Scan } from '../../../../core/history/source.ts';
 import type { Balance } from '../../../../core/operations/energy.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { balanceOf } from '../../../../gateway/features/energy/balance.ts';
 import { METER_LIST } from '../../../../gateway/features/energy/collection.ts';
 import { windowsOf } from '../../../../gateway/features/energy/windows.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { SEED } from '../../../support/seed.ts';
 import { firstOf, sweep } from '../../../support/tier.ts';
 import { houseOf, priceOf, type Spec } from './house.ts';

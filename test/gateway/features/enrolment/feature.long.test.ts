@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/base/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, TestNode } from '../../../support/in-process/index.ts';
 import { addOperator, auditEntries, direct } from '../tokens/support.ts';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { HubClock } from '../../../../gateway/features/uplink/state/state-clock.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startHub, startSite } from '../../../support/hub.ts';

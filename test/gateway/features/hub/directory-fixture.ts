@@ -1,8 +1,8 @@
-import { decodeJson } from '../../../../core/bytes/index.ts';
+import { decodeJson } from '../../../../core/base/bytes/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { stateSectionSchema } from '../../../../core/hub/state.ts';
 import { StateSender } from '../../../../core/hub/state-sender.ts';
 import type { HubMember } from '../../../../core/operations/hub.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { State } from '../../../../gateway/cluster/crdt/core/index.ts';
 import { SiteDirectory } from '../../../../gateway/features/hub/directory.ts';
 import { NodeStates } from '../../../../gateway/features/hub/node-states.ts';

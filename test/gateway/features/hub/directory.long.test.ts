@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { StateSender } from '../../../../core/hub/state-sender.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { sweep } from '../../../support/tier.ts';
 import { ABOUT, TestHub } from './directory-fixture.ts';
 

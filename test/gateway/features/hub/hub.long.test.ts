@@ -1,13 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { expect, it, vi } from 'vitest';
 import { decryptSecret } from '../../../../core/auth/index.ts';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { HubClient } from '../../../../core/hub/client.ts';
 import { SECTIONS_BYTES_MAX } from '../../../../core/hub/sections.ts';
 import { type Credential, credentialOf, parseToken } from '../../../../core/hub/token.ts';
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import { HUB, HUB_KEYS } from '../../../../core/operations/hub.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { withClaims } from '../../../../device-sim/sites/claims.ts';
 import type { Coordinator } from '../../../../gateway/cluster/coordination/index.ts';
 import type { Receiver } from '../../../../gateway/features/hub/receiver.ts';

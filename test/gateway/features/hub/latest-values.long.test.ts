@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
 import type { Item } from '../../../../core/hub/state.ts';
-import { systemClock as clock } from '../../../../core/time/index.ts';
 import { latestValues, withValues } from '../../../../gateway/features/hub/latest-values.ts';
 import { createStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';
 import type { Services } from '../../../../gateway/wiring/index.ts';

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { type Span, systemClock } from '../../../../core/base/time/index.ts';
 import { type Source, sourceWithin } from '../../../../core/history/index.ts';
 import type { Scan } from '../../../../core/history/source.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { LAST_KEY } from '../../../../core/hub/state.ts';
-import { type Span, systemClock } from '../../../../core/time/index.ts';
 import { openTargets } from '../../../../gateway/features/consumption/index.ts';
 import { describeHistory } from '../../../../gateway/features/hub/eras.ts';
 import { SiteConsumption } from '../../../../gateway/features/hub/grafana/site-consumption.ts';

@@ -1,9 +1,9 @@
 import { expect, it, vi } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { KeyPair } from '../../../../core/hub/cipher.ts';
 import { packSections, unpackResults } from '../../../../core/hub/envelope.ts';
 import { greet, HEADER_BYTES, REQUEST, SESSION_GONE } from '../../../../core/hub/handshake.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import type { Member } from '../../../../gateway/features/hub/members.ts';
 import { Sessions } from '../../../../gateway/features/hub/sessions.ts';
 

@@ -1,10 +1,10 @@
 import { expect, it, vi } from 'vitest';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { reportFileName, reportHtml } from '../../../../core/history/report/index.ts';
 import { HubClient } from '../../../../core/hub/client.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { LAST_KEY } from '../../../../core/hub/state.ts';
 import { credentialOf, parseToken } from '../../../../core/hub/token.ts';
-import { reportFileName, reportHtml } from '../../../../core/report/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { withClaims } from '../../../../device-sim/sites/claims.ts';
 import { siteViewOf } from '../../../../gateway/features/export/site-view.ts';
 import { reportOf } from '../../../../gateway/features/reports/report.ts';

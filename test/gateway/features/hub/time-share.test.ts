@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { TimeShare } from '../../../../gateway/features/hub/time-share.ts';
 
 it('delays only the site whose work took long', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { Notes } from '../../../../gateway/features/notes/notes.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';

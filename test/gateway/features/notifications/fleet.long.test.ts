@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { newNtfyTopic } from '../../../../core/webhooks/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { newNtfyTopic } from '../../../../core/protocol/webhooks/index.ts';
 import { stubHttp } from '../../../support/stub-http.ts';
 import { firstOf } from '../../../support/tier.ts';
 import { Site } from '../alerts/site.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock as clock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock as clock } from '../../../../core/base/time/index.ts';
 import { Mirror } from '../../../../gateway/features/alerts/state/mirror.ts';
 import { DeliveryError, PartialDelivery } from '../../../../gateway/features/notifications/channels/index.ts';
 import { Dispatcher } from '../../../../gateway/features/notifications/delivery/dispatcher.ts';

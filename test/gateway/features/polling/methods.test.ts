@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
-import { registerMapSchema } from '../../../../core/modbus/index.ts';
-import type { Point, ScheduledJob } from '../../../../core/polling/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
+import { registerMapSchema } from '../../../../core/inputs/modbus/index.ts';
+import type { Point, ScheduledJob } from '../../../../core/inputs/polling/index.ts';
 import type { DeviceCommand } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { methodsOf } from '../../../../gateway/features/polling/methods.ts';
 
 it("accepts a point's name in decomposed Unicode in a map", () => {

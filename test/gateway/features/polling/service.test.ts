@@ -1,8 +1,8 @@
 import pino from 'pino';
 import { expect, it } from 'vitest';
 import { AccountDirectory } from '../../../../core/auth/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { BrokerConnector } from '../../../../core/net/mqtt/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { PollingService } from '../../../../gateway/features/polling/service.ts';
 
 it('has a timer only while a device is to be polled, and reports settings that it cannot use', () => {

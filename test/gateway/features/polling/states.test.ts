@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decodePoll } from '../../../../core/polling/index.ts';
+import { decodePoll } from '../../../../core/inputs/polling/index.ts';
 import { valuesOf } from '../../../../core/protocol/index.ts';
 import { StateMessages } from '../../../../gateway/features/polling/states.ts';
 

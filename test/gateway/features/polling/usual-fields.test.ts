@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Poll } from '../../../../core/polling/index.ts';
+import type { Poll } from '../../../../core/inputs/polling/index.ts';
 import { UsualFields } from '../../../../gateway/features/polling/usual-fields.ts';
 
 test.each<[Poll['values'], Poll['values'][], boolean[]]>([

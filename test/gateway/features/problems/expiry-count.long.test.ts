@@ -2,8 +2,8 @@ import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { fullStatus } from '../../../../cli/offline/status/status.ts';
-import { DAY_MS, HOUR_MS } from '../../../../core/time/index.ts';
-import { scratchFolder } from '../../../core/wal/support.ts';
+import { DAY_MS, HOUR_MS } from '../../../../core/base/time/index.ts';
+import { scratchFolder } from '../../../core/base/wal/support.ts';
 import { startSite } from '../../../support/in-process/index.ts';
 
 const POLL = { timeout: 60_000, interval: 100 };

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { recordDamage } from '../../../../core/files/index.ts';
+import { recordDamage } from '../../../../core/base/files/index.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, type TestNode } from '../../../support/in-process/index.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { storeTargetSchema } from '../../../../core/store-client/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { storeTargetSchema } from '../../../../core/clients/store/index.ts';
 import { StoreCheck } from '../../../../gateway/features/problems/store-check.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 

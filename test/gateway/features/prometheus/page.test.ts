@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { UNKNOWN_PACE } from '../../../../core/liveness/index.ts';
 import { METRICS, rolesOf } from '../../../../core/protocol/index.ts';
+import { UNKNOWN_PACE } from '../../../../core/protocol/liveness/index.ts';
 import { DeviceLimits, leastLimitMs } from '../../../../gateway/devices/live-state/limits.ts';
 import { type PageSource, readingsPage } from '../../../../gateway/features/prometheus/page.ts';
 import { describeWithPeers } from '../../../support/peers.ts';

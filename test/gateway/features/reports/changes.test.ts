@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { displayUnit } from '../../../../core/units/index.ts';
+import { displayUnit } from '../../../../core/protocol/units/index.ts';
 import { changesOf } from '../../../../gateway/features/reports/index.ts';
 import type { Subject } from '../../../../gateway/history/index.ts';
 

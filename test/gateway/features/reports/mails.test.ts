@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
 import { createSigningKey } from '../../../../core/auth/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import type { ReportMail } from '../../../../core/operations/reports.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { ReportMails } from '../../../../gateway/features/reports/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';

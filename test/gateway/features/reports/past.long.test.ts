@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { alertLines } from '../../../../cli/views/alert-lines.ts';
-import { queryStore } from '../../../../core/local-mesh/store-query.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { type Report, reportHtml } from '../../../../core/report/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { type Report, reportHtml } from '../../../../core/history/report/index.ts';
+import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { isSilenced } from '../../../../gateway/features/alerts/core/index.ts';
 import { EventArchive } from '../../../../gateway/features/alerts/past/archive.ts';
 import { ARCHIVE_KEY } from '../../../../gateway/features/alerts/state/records.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { exportEvents } from '../../../../core/history/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { type Limit, type Report, reportHtml } from '../../../../core/report/index.ts';
-import { displayUnit, type UnitSystem } from '../../../../core/units/index.ts';
+import { type Limit, type Report, reportHtml } from '../../../../core/history/report/index.ts';
+import { displayUnit, type UnitSystem } from '../../../../core/protocol/units/index.ts';
 import { sectionOf } from '../../../../gateway/features/reports/section.ts';
 import { collect } from '../../../core/history/collect.ts';
 import { memorySeries, type Reading, type Storage, steady } from '../../../core/history/means/memory-series.ts';

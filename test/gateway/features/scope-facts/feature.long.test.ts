@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { followAccounts } from '../../../../core/accounts/index.ts';
 import { AccountDirectory, FACTS_ACCOUNT, type ScopeFacts, scopeViewOf } from '../../../../core/auth/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { followAccounts } from '../../../../core/site/accounts/index.ts';
 import { scopeFacts } from '../../../../gateway/features/scope-facts/feature.ts';
 import type { Services } from '../../../../gateway/wiring/index.ts';
 import { cleanup, SITE, SITE_KEY, startBroker } from '../../../broker/support/harness.ts';

@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { AccountEditor } from '../../../../core/accounts/index.ts';
 import { AccountDirectory, type AccountRecord } from '../../../../core/auth/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import type { SsoSettings } from '../../../../core/operations/sso.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { AccountEditor } from '../../../../core/site/accounts/index.ts';
 import { admit, readmit, reconcile } from '../../../../gateway/features/sso/index.ts';
 
 const issuer = 'https://id.example';

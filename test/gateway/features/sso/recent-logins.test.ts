@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { groupsText } from '../../../../core/operations/sso.text.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { RecentLogins } from '../../../../gateway/features/sso/recent-logins.ts';
 
 it('keeps the last 20 people and one error, without control characters', () => {

@@ -1,10 +1,10 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { delay, VirtualClock } from '../../../../core/base/time/index.ts';
 import { RequestTimeout } from '../../../../core/hub/connection.ts';
 import type { Section } from '../../../../core/hub/sections.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { delay, VirtualClock } from '../../../../core/time/index.ts';
 import { SendLoop } from '../../../../gateway/features/uplink/send-loop.ts';
 import type { Source } from '../../../../gateway/features/uplink/source.ts';
 import { SEED } from '../../../support/seed.ts';

@@ -6,7 +6,7 @@ import {
   createSigningKey,
   hashPassword,
 } from '../../../../core/auth/index.ts';
-import { DAY_MS, VirtualClock } from '../../../../core/time/index.ts';
+import { DAY_MS, VirtualClock } from '../../../../core/base/time/index.ts';
 import { Collection, restoredEntry } from '../../../../gateway/collections/index.ts';
 import { COLLECTIONS } from '../../../../gateway/features/collections.ts';
 import { RECOVERY_CODES, recoveryCodes } from '../../../../gateway/features/users/recovery-codes.ts';

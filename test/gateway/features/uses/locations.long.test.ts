@@ -1,10 +1,10 @@
 import { MqttClient } from 'mqtt';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { callGateways } from '../../../../core/clients/gateway/index.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { USERS } from '../../../../core/operations/users.ts';
 import { USES } from '../../../../core/operations/uses.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { Collection } from '../../../../gateway/collections/index.ts';
 import { CLIENT, startProvider } from '../../../dashboards/support/oidc-provider.ts';
 import { eventually } from '../../../support/eventually.ts';

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { awaitEdits } from '../../../../cli/clients/store-edits.ts';
 import { migrationTarget } from '../../../../cli/offline/store/migration-target.ts';
-import { callGateways } from '../../../../core/gateway-client/index.ts';
+import { systemClock as clock, waitAtMost } from '../../../../core/base/time/index.ts';
+import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { type StoreConfig, storeTargetSchema } from '../../../../core/clients/store/index.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
-import { type StoreConfig, storeTargetSchema } from '../../../../core/store-client/index.ts';
-import { systemClock as clock, waitAtMost } from '../../../../core/time/index.ts';
 import { EditRunner, editedStores } from '../../../../gateway/edits/index.ts';
 import { addTouched } from '../../../../gateway/jobs/rollups/book.ts';
 import { TouchedMinutes } from '../../../../gateway/jobs/rollups/index.ts';

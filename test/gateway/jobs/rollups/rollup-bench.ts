@@ -1,6 +1,6 @@
 import { pino } from 'pino';
+import { type Span, systemClock, VirtualClock } from '../../../../core/base/time/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { type Span, systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import { claimFence } from '../../../../gateway/cluster/coordination/index.ts';
 import { addTouched } from '../../../../gateway/jobs/rollups/book.ts';
 import { retentionConfigSchema, StoreMaintenance } from '../../../../gateway/jobs/rollups/index.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { addTouched, readPending } from '../../../../gateway/jobs/rollups/book.ts';
 import { sweep } from '../../../support/tier.ts';
 import { HOUR, MINUTE, RollupBench } from './rollup-bench.ts';

@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { claimFence } from '../../../../gateway/cluster/coordination/index.ts';
 import { addTouched, readPending, savePending, takeTouched } from '../../../../gateway/jobs/rollups/book.ts';
 import { TouchedMinutes, TouchReporter } from '../../../../gateway/jobs/rollups/index.ts';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { type Clock, VirtualClock } from '../../../../core/base/time/index.ts';
 import type { JobRecord } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { type Clock, VirtualClock } from '../../../../core/time/index.ts';
 import { type Job, type JobContext, JobRunner, readJobRecords } from '../../../../gateway/jobs/scheduler/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';
 

@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { Registry } from 'prom-client';
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { fillJobMetrics, JobRunner, readJobRecords } from '../../../../gateway/jobs/scheduler/index.ts';
 import { MapReconciler } from '../../../../gateway/pipeline/shards/index.ts';

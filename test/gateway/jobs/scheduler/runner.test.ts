@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { JobBench, MINUTE_MS, SCOPE, settled } from './bench.ts';
 
 let bench: JobBench;

@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Verdict } from '../../../../core/audit/verify.ts';
+import type { Verdict } from '../../../../core/auth/audit/verify.ts';
 import { createSigningKey } from '../../../../core/auth/index.ts';
-import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
+import { systemClock, VirtualClock } from '../../../../core/base/time/index.ts';
 import { auditedTransaction, beginAuditLog } from '../../../../gateway/cluster/audit-log/index.ts';
 import { auditVerifyJob, type Job, storeUsageJob } from '../../../../gateway/jobs/scheduler/index.ts';
 import { asFencedStore, createStore, storeTargetSchema } from '../../../../gateway/outputs/index.ts';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, it, vi } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { StoreRepairs } from '../../../../gateway/jobs/scheduler/index.ts';
 import type { RepairSide } from '../../../../gateway/outputs/index.ts';
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { type Point, ReadingPoint, type StampedReading } from '../../../../core/protocol/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import {
   createStore,
   storeTargetSchema,

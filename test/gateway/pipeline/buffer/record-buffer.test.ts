@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { type StampedReading, shardOf, TIME_QUALITIES } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import {
   decodeRecord,
   encodeRecord,

@@ -2,8 +2,8 @@ import { mkdtemp, open, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
-import { type LogGap, openLog } from '../../../../core/wal/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
+import { type LogGap, openLog } from '../../../../core/base/wal/index.ts';
 import { Scrubber } from '../../../../gateway/pipeline/buffer/index.ts';
 
 it('reports damage in unread data once, and continues past it', async () => {

@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pino from 'pino';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../core/time/index.ts';
-import { type DurableLog, openLog } from '../../../../core/wal/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
+import { type DurableLog, openLog } from '../../../../core/base/wal/index.ts';
 import { encodeRecord } from '../../../../gateway/pipeline/buffer/index.ts';
 import { saveProgress } from '../../../../gateway/pipeline/checkpoint/file.ts';
 import { recover } from '../../../../gateway/pipeline/checkpoint/index.ts';
 import { progressBelow } from '../../../../gateway/pipeline/replication/index.ts';
-import { endOfFrames } from '../../../core/wal/support.ts';
+import { endOfFrames } from '../../../core/base/wal/support.ts';
 import { wholeAccount } from '../accounting/whole-account.ts';
 
 const SILENT = pino({ level: 'silent' });

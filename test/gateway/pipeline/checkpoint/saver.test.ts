@@ -1,12 +1,12 @@
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
-import { openLog } from '../../../../core/wal/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
+import { openLog } from '../../../../core/base/wal/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { loadProgress } from '../../../../gateway/pipeline/checkpoint/file.ts';
 import { type GatewayProgress, ProgressSaver } from '../../../../gateway/pipeline/checkpoint/index.ts';
-import { scratchFolder } from '../../../core/wal/support.ts';
+import { scratchFolder } from '../../../core/base/wal/support.ts';
 
 function progressOf(takenPosition: number, ledger: GatewayProgress['ledger']): GatewayProgress {
   return {

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import type { Readable } from '../../../../gateway/pipeline/buffer/index.ts';
 import { DeadLetterStore, discard, replay } from '../../../../gateway/pipeline/dead-letters/index.ts';

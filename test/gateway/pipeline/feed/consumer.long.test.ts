@@ -1,9 +1,9 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import type { DeliveryCounts } from '../../../../core/protocol/index.ts';
 import { deviceId, shardOf } from '../../../../core/protocol/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { useFastClock } from '../../../support/fast-clock.ts';
 import { firstOf } from '../../../support/tier.ts';

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { lossLines } from '../../../../cli/views/delivery-lines.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import {
   decodeFeedRequest,
   encodeFeedResponse,
@@ -9,7 +10,6 @@ import {
   type FeedResult,
   meshDelivery,
 } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { Delivery } from '../../../../gateway/pipeline/accounting/index.ts';
 import { FeedClient, FeedConsumer } from '../../../../gateway/pipeline/feed/index.ts';
 import type { Fetched } from '../../../../gateway/pipeline/ingest/fetched.ts';

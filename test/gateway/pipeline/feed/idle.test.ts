@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
+import { delay, VirtualClock } from '../../../../core/base/time/index.ts';
 import type { LocalFeed } from '../../../../core/net/mqtt/index.ts';
-import { delay, VirtualClock } from '../../../../core/time/index.ts';
 import { Delivery, isCaughtUp, type Journal } from '../../../../gateway/pipeline/accounting/index.ts';
 import { FeedClient, FeedConsumer } from '../../../../gateway/pipeline/feed/index.ts';
 import { MemoryLog } from '../../../broker/support/memory-log.ts';

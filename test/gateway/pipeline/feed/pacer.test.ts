@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { FetchPacer } from '../../../../gateway/pipeline/feed/pacer.ts';
 
 it.each([

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type MeshStatus, statusText, withStore } from '../../../../cli/offline/status/status.ts';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { elapse, useFastClock } from '../../../support/fast-clock.ts';
 import { type GatewayOptions, SHARD, TestOrigin, type TestPipeline, testSite } from './support.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { systemClock } from '../../../../core/time/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { SlowRules } from '../../../../gateway/pipeline/feed/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { testSite } from './support.ts';

@@ -2,6 +2,9 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import type { ClockEras } from '../../../../broker/clock-eras/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { type Clock, systemClock } from '../../../../core/base/time/index.ts';
+import { type LogFs, nodeLogFs, openLog } from '../../../../core/base/wal/index.ts';
 import { createInputs } from '../../../../core/inputs/index.ts';
 import {
   decodeFeedRequest,
@@ -15,9 +18,6 @@ import {
   SHARD_COUNT,
   shardOf,
 } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { type Clock, systemClock } from '../../../../core/time/index.ts';
-import { type LogFs, nodeLogFs, openLog } from '../../../../core/wal/index.ts';
 import { gatewayConfigSchema } from '../../../../gateway/config.ts';
 import { DeviceNames, type EditLog } from '../../../../gateway/edits/index.ts';
 import type { TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
@@ -28,7 +28,7 @@ import { EditFilter } from '../../../../gateway/pipeline/edit-filter.ts';
 import { FeedClient } from '../../../../gateway/pipeline/feed/index.ts';
 import type { Features } from '../../../../gateway/wiring/features.ts';
 import { Readings } from '../../../../gateway/wiring/index.ts';
-import { scratchFolder } from '../../../core/wal/support.ts';
+import { scratchFolder } from '../../../core/base/wal/support.ts';
 import { wholeAccount } from '../accounting/whole-account.ts';
 import { PointStore } from '../overflow/buffered-gateway.ts';
 

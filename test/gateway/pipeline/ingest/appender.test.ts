@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
 import { RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { Appender } from '../../../../gateway/pipeline/ingest/appender.ts';

@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { createInputs, inputsSchema } from '../../../../core/inputs/index.ts';
 import { countWork, FeedMessages } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { SharedStore } from '../../../../gateway/devices/live-state/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
 import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';

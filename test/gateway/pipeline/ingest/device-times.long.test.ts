@@ -1,6 +1,6 @@
 import type { MqttClient } from 'mqtt';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { queryStore } from '../../../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestSite } from '../../../support/in-process/index.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { DeviceRegistry } from '../../../../gateway/devices/registry/index.ts';
 import { DedupIndex, Tally } from '../../../../gateway/pipeline/accounting/index.ts';
 import { decodeRecord, type Readable, RecordBuffer, recordPoint } from '../../../../gateway/pipeline/buffer/index.ts';

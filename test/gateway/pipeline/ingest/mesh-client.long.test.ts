@@ -1,10 +1,10 @@
 import { pino } from 'pino';
 import { describe, expect, it } from 'vitest';
 import { loginPassword } from '../../../../core/auth/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { BrokerConnector } from '../../../../core/net/mqtt/index.ts';
 import { shardOf } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { MeshClient } from '../../../../gateway/pipeline/ingest/index.ts';
 import { cleanup, connect, SITE_KEY, startBroker, type TestBroker } from '../../../broker/support/harness.ts';
 import { eventually } from '../../../support/eventually.ts';

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { createInputs, inputsSchema, RuleHistory, ruleSchema } from '../../../../core/inputs/index.ts';
 import {
   type ClockEra,
@@ -9,7 +10,6 @@ import {
   issuesWithRanges,
   shardOf,
 } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
 import { DedupIndex } from '../../../../gateway/pipeline/accounting/index.ts';
 import { Decoder } from '../../../../gateway/pipeline/ingest/decoder.ts';
 import { keyOf, type ShardProgress } from '../../../../gateway/pipeline/ingest/index.ts';

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import type { Bounds } from '../../../../gateway/pipeline/overflow/buffer-limits.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { sweep } from '../../../support/tier.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import { Placement, partOf, type TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import {
   encodeRecord,

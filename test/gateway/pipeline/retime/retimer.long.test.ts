@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { LatticeError } from '../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { gapText, type Point, ReadingPoint } from '../../../../core/protocol/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { HOUR_MS, YEAR_MS } from '../../../support/fake-clock.ts';

@@ -2,11 +2,11 @@ import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import { ClockEras } from '../../../../broker/clock-eras/index.ts';
 import { loginPassword } from '../../../../core/auth/index.ts';
+import { type Clock, StepLog, systemClock } from '../../../../core/base/time/index.ts';
 import type { ClockEra } from '../../../../core/protocol/index.ts';
-import { type Clock, StepLog, systemClock } from '../../../../core/time/index.ts';
 import { createStore, storeTargetSchema, type TimeSeriesStore } from '../../../../gateway/outputs/index.ts';
 import { startStore, storeConfigSchema } from '../../../../store/index.ts';
-import { scratchFolder } from '../../../core/wal/support.ts';
+import { scratchFolder } from '../../../core/base/wal/support.ts';
 import { type GatewayOptions, startPipeline, TestOrigin } from '../feed/support.ts';
 
 /** The true time at which each test begins. */

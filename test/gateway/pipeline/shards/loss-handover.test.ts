@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { meshDelivery } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { Delivery } from '../../../../gateway/pipeline/accounting/index.ts';
 import { handOverLosses, shareLostCounts } from '../../../../gateway/pipeline/shards/index.ts';
 import { MemoryNetwork } from '../../../support/memory-transport.ts';

@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock, VirtualClock } from '../../../../core/base/time/index.ts';
 import type { ShardMap } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock, VirtualClock } from '../../../../core/time/index.ts';
 import { LoadMeter, MapReconciler, reportKey } from '../../../../gateway/pipeline/shards/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../support/memory-coordinator.ts';

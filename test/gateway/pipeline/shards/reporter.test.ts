@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, it, vi } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { Reporter } from '../../../../gateway/pipeline/shards/reporter.ts';
 
 it('reports a light load once, and a heavy one every time', async () => {

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../core/base/time/index.ts';
 import { encodeShardMap, type ShardMap, shardOf } from '../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { systemClock } from '../../../../core/time/index.ts';
 import {
   exchangeMaps,
   loadMap,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { watchUnreachable } from '../../../../gateway/pipeline/shards/index.ts';
 
 it('reports a gateway only after an unbroken outage', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
 import { shardOf } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
 import { DedupIndex, Delivery } from '../../../../gateway/pipeline/accounting/index.ts';
 import { Watermarks } from '../../../../gateway/pipeline/shards/index.ts';
 import { MemoryNetwork } from '../../../support/memory-transport.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { VirtualClock } from '../../../../core/base/time/index.ts';
+import { DeviceMatcher } from '../../../../core/inputs/trace/index.ts';
 import type { BrokerFindings, Inquiry, Sighting, StampedReading } from '../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../core/time/index.ts';
-import { DeviceMatcher } from '../../../../core/trace/index.ts';
 import type { Readable } from '../../../../gateway/pipeline/buffer/index.ts';
 import { type Findings, mergeTrace } from '../../../../gateway/pipeline/trace/findings.ts';
 import { PipelineWatch } from '../../../../gateway/pipeline/trace/index.ts';

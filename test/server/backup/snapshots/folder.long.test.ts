@@ -15,7 +15,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { addressOf } from '../../../../core/operations/backup-remote.ts';
 import { Repository } from '../../../../server/backup/snapshots/repository.ts';
 import { folderTarget } from '../../../../server/backup/snapshots/target.ts';
-import { scratchFolder } from '../../../core/wal/support.ts';
+import { scratchFolder } from '../../../core/base/wal/support.ts';
 import { writeSealedMonths, zeroSector } from '../../../store/sealed-months.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, TestCommand, TestNode } from '../../../support/in-process/index.ts';

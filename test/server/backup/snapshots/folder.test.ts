@@ -24,7 +24,7 @@ import { bytesOnMedium } from '../../../../server/backup/medium.ts';
 import { heldOf } from '../../../../server/backup/snapshots/holds.ts';
 import { handOver } from '../../../../server/backup/snapshots/owner.ts';
 import type { RunOptions } from '../../../../server/backup/snapshots/run.ts';
-import { scratchFolder } from '../../../core/wal/support.ts';
+import { scratchFolder } from '../../../core/base/wal/support.ts';
 import { DAY_MS, MemoryTarget, openSite } from './support.ts';
 
 const ONLY_ONE = { keep: 1, history: false };

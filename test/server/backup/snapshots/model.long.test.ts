@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { EncryptionKey } from '../../../../core/files/index.ts';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { EncryptionKey } from '../../../../core/base/files/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { refsOf } from '../../../../server/backup/snapshots/manifest.ts';
 import { contentsOf, type Model } from '../../../store/engine/engine-support.ts';
 import { firstOf, sweep } from '../../../support/tier.ts';

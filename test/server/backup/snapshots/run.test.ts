@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
-import { EncryptionKey } from '../../../../core/files/index.ts';
+import { EncryptionKey } from '../../../../core/base/files/index.ts';
 import { bytesOf, refsOf } from '../../../../server/backup/snapshots/manifest.ts';
 import { SnapshotReader } from '../../../../server/backup/snapshots/reader.ts';
 import { keptOf } from '../../../../server/backup/snapshots/thinning.ts';

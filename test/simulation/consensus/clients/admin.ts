@@ -1,4 +1,4 @@
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 import type { Member, MemberChange } from '../../../../gateway/cluster/consensus/replica/index.ts';
 import type { Boot } from '../../world/index.ts';
 import { type Ask, addressOf, nameOf, type Stored, type Wire } from '../types.ts';

@@ -1,4 +1,4 @@
-import type { Timer } from '../../../../core/time/index.ts';
+import type { Timer } from '../../../../core/base/time/index.ts';
 import type { Machine, ProcessEvent } from '../../world/index.ts';
 import type { Ask, Outcome, Stored, Wire } from '../types.ts';
 

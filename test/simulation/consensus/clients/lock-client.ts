@@ -1,4 +1,4 @@
-import type { Timer } from '../../../../core/time/index.ts';
+import type { Timer } from '../../../../core/base/time/index.ts';
 import type { Command, CommandResult } from '../../../../gateway/cluster/coordination/state/index.ts';
 import type { Boot, Machine, ProcessEvent, Program } from '../../world/index.ts';
 import type { Holder } from '../lock-watch.ts';

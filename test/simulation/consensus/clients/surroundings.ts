@@ -1,4 +1,4 @@
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 import type { History } from '../history.ts';
 import type { LockWatch } from '../lock-watch.ts';
 import type { Observer } from '../observer.ts';

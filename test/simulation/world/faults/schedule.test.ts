@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { FAULT_PROFILES, type Fault, type FaultProfile, faultSchedule } from './index.ts';
 
 const PLACE = { members: [1, 2, 3, 4, 5], others: [6, 7], endMs: 10_000 };

@@ -1,4 +1,4 @@
-import type { Random } from '../../../../core/random/index.ts';
+import type { Random } from '../../../../core/base/random/index.ts';
 import type { ProcessId } from '../types.ts';
 import { FAULT_PROFILES, type FaultPattern, type FaultProfile } from './profiles.ts';
 import type { Fault } from './types.ts';

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { linesOf, type ScanRow } from '../../../../store/engine/index.ts';
 import { Points } from '../../../../store/engine/points.ts';
 import { Reserve } from '../../../../store/engine/reserve.ts';

@@ -1,4 +1,4 @@
-import { type Clock, VirtualClock } from '../../../../core/time/index.ts';
+import { type Clock, VirtualClock } from '../../../../core/base/time/index.ts';
 import type { Engine, EngineLimits } from '../../../../store/engine/index.ts';
 import type { Progress } from '../../../../store/engine/types.ts';
 import { tempFolder } from '../../servers.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { HOUR_MS } from '../../../../core/time/units.ts';
+import { HOUR_MS } from '../../../../core/base/time/units.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite } from '../../../support/in-process/index.ts';

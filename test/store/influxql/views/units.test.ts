@@ -1,5 +1,5 @@
 import { beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
 import { Stored } from '../../../../store/influxql/views/stored.ts';
 import { ask, sendLines, startEmbedded } from '../../servers.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { seededRandom } from '../../../../core/random/index.ts';
-import { MINUTE_MS } from '../../../../core/time/units.ts';
+import { seededRandom } from '../../../../core/base/random/index.ts';
+import { MINUTE_MS } from '../../../../core/base/time/units.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { startSite, TestNode } from '../../../support/in-process/index.ts';

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { SETTINGS } from '../../../../../core/operations/settings.ts';
-import type { UnitSystem } from '../../../../../core/units/display.ts';
+import type { UnitSystem } from '../../../../../core/protocol/units/display.ts';
 import { api, gateway, queryString, renewSession } from '../../api.ts';
 import {
   Badge,

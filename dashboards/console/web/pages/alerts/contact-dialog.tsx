@@ -2,7 +2,7 @@ import { useRef, useState } from 'preact/hooks';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { AlertContact } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import type { ContactAddress, ServicesView } from '../../../../../core/protocol/alerts/contact-services.ts';
-import { newNtfyTopic } from '../../../../../core/webhooks/index.ts';
+import { newNtfyTopic } from '../../../../../core/protocol/webhooks/index.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';
 import { Dialog, ErrorMessage, FormDialog, Segmented, TextField, UsedBy } from '../../components/index.ts';

@@ -1,5 +1,5 @@
 import type { AlertDestination } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { WEBHOOK_SERVICES, type WebhookFormat } from '../../../../../core/webhooks/index.ts';
+import { WEBHOOK_SERVICES, type WebhookFormat } from '../../../../../core/protocol/webhooks/index.ts';
 import { SelectField, TextField } from '../../components/index.ts';
 
 export const NO_DESTINATIONS = { webhook: '', format: '' as WebhookFormat | '', to: '', smtp: '', from: '', ca: '' };

@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
 import { amountAs } from '../../../../../core/protocol/amounts.ts';
 import { selects } from '../../../../../core/protocol/devices/selector.ts';
-import { withAttributes } from '../../../../../core/units/attributes.ts';
-import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
-import { displayUnit } from '../../../../../core/units/display.ts';
+import { withAttributes } from '../../../../../core/protocol/units/attributes.ts';
+import { COMPARISON, unquoted } from '../../../../../core/protocol/units/conditions.ts';
+import { displayUnit } from '../../../../../core/protocol/units/display.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { reloadCharts } from '../../chart/index.ts';

@@ -1,7 +1,7 @@
 import { amountAs } from '../../../../../core/protocol/amounts.ts';
-import { amountIn, unquoted } from '../../../../../core/units/conditions.ts';
-import type { DisplayUnit } from '../../../../../core/units/display.ts';
-import { conversionFor, mapLimits } from '../../../../../core/units/limits.ts';
+import { amountIn, unquoted } from '../../../../../core/protocol/units/conditions.ts';
+import type { DisplayUnit } from '../../../../../core/protocol/units/display.ts';
+import { conversionFor, mapLimits } from '../../../../../core/protocol/units/limits.ts';
 
 /* Converts the limits in an alert condition, such as the 30 in `temperature > 30`, between the stored units and the viewer's units. */
 

@@ -1,5 +1,5 @@
 import { encode } from 'uqr';
-import { ntfyAppLink, shownServer } from '../../../../../core/webhooks/index.ts';
+import { ntfyAppLink, shownServer } from '../../../../../core/protocol/webhooks/index.ts';
 import { CodeBlock } from '../../components/index.ts';
 
 /** Shows how to subscribe a phone to an ntfy topic: by a link if this page is open on that phone, or else by a QR code. */

@@ -1,11 +1,11 @@
 import { useRef, useState } from 'preact/hooks';
-import { isKnownLimit, shortWaitWarning, silenceText } from '../../../../../core/liveness/words.ts';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import type { ALERT_CONDITIONS, AlertRule } from '../../../../../core/protocol/alerts/alert-rules.ts';
 import { selectionText, silentForMs } from '../../../../../core/protocol/alerts/alert-selection.ts';
 import { selects } from '../../../../../core/protocol/devices/selector.ts';
+import { isKnownLimit, shortWaitWarning, silenceText } from '../../../../../core/protocol/liveness/words.ts';
 import { isSameText } from '../../../../../core/protocol/same-text.ts';
-import { asWritten, COMPARISON } from '../../../../../core/units/conditions.ts';
+import { asWritten, COMPARISON } from '../../../../../core/protocol/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { gateway } from '../../api.ts';

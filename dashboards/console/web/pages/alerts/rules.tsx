@@ -15,7 +15,7 @@ import {
   targetKey,
   targetText,
 } from '../../../../../core/protocol/alerts/alert-selection.ts';
-import { amountIn, asWritten } from '../../../../../core/units/conditions.ts';
+import { amountIn, asWritten } from '../../../../../core/protocol/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { missingText, toneOf } from '../../alert-tone.ts';
 import { countsOf, sumOf } from '../../alerts.tsx';

@@ -1,5 +1,11 @@
 import { useMemo, useState } from 'preact/hooks';
-import { COMPARISON, RELATIONS, stateIndex, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
+import {
+  COMPARISON,
+  RELATIONS,
+  stateIndex,
+  unquoted,
+  type Wording,
+} from '../../../../../core/protocol/units/conditions.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { Picker, TextField } from '../../components/index.ts';
 import { statesIn } from '../../components/pickers.tsx';

@@ -1,5 +1,5 @@
-import { isKnownLimit } from '../../../../../core/liveness/words.ts';
-import { COMPARISON, unquoted } from '../../../../../core/units/conditions.ts';
+import { isKnownLimit } from '../../../../../core/protocol/liveness/words.ts';
+import { COMPARISON, unquoted } from '../../../../../core/protocol/units/conditions.ts';
 import { OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { rowsFor, sentenceOf, wordingOf } from './wording.ts';

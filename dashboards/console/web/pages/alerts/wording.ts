@@ -1,7 +1,7 @@
 import type { DeviceFacts } from '../../../../../core/protocol/devices/selector.ts';
+import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../../core/protocol/units/conditions.ts';
+import { CELSIUS } from '../../../../../core/protocol/units/display.ts';
 import { metricLabel, stateWord } from '../../../../../core/protocol/wording/words.ts';
-import { COMPARISON, conditionText, unquoted, type Wording } from '../../../../../core/units/conditions.ts';
-import { CELSIUS } from '../../../../../core/units/display.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { useAlerts } from '../../alerts.tsx';
 import { statesIn } from '../../components/pickers.tsx';

@@ -1,8 +1,8 @@
 import { DAYS } from '../../../../../core/protocol/automations/automation-runs.ts';
 import type { Automation } from '../../../../../core/protocol/automations/automations.ts';
+import { amountIn, asWritten, RELATIONS } from '../../../../../core/protocol/units/conditions.ts';
 import { triggerText } from '../../../../../core/protocol/wording/automation-text.ts';
 import { outputText, stateWord } from '../../../../../core/protocol/wording/words.ts';
-import { amountIn, asWritten, RELATIONS } from '../../../../../core/units/conditions.ts';
 import { labelIn, unitSystem } from '../../units.ts';
 import * as alerts from '../alerts/wording.ts';
 import { type Form, formOf, isStateTest, offTest, type Rows, sensorOf } from './form.ts';

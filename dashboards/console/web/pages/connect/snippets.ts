@@ -1,4 +1,4 @@
-import { shellQuote } from '../../../../../core/command/shell-quote.ts';
+import { shellQuote } from '../../../../../core/base/command/shell-quote.ts';
 
 export interface Login {
   username: string;

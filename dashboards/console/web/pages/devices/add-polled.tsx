@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { SHIPPED_MAPS } from '../../../../../core/modbus/shipped-maps.ts';
+import { SHIPPED_MAPS } from '../../../../../core/inputs/modbus/shipped-maps.ts';
 import { POLLING } from '../../../../../core/operations/adding.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { gateway } from '../../api.ts';

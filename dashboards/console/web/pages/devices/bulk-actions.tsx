@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
+import { chunksOf } from '../../../../../core/base/structures/chunks-of.ts';
 import { DEVICE_BATCHES, type DeviceLogin } from '../../../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { BATCH_ROWS_MAX } from '../../../../../core/protocol/devices/selector.ts';
-import { chunksOf } from '../../../../../core/structures/chunks-of.ts';
 import { gateway } from '../../api.ts';
 import { Dialog, ErrorMessage, FormDialog, UsedBy } from '../../components/index.ts';
 import { LocationField } from '../../components/locations.tsx';

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { IMPORT_FIELDS } from '../../../../../core/data-files/form.ts';
+import { IMPORT_FIELDS } from '../../../../../core/inputs/data-files/form.ts';
 import {
   applyFile,
   changesText,

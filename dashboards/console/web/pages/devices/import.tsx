@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
-import { IMPORT_FIELDS, UPLOAD_MB_MAX } from '../../../../../core/data-files/form.ts';
-import { saveUnits, type UnitChange } from '../../../../../core/data-files/units.ts';
+import { IMPORT_FIELDS, UPLOAD_MB_MAX } from '../../../../../core/inputs/data-files/form.ts';
+import { saveUnits, type UnitChange } from '../../../../../core/inputs/data-files/units.ts';
 import { IMPORT, type ImportResult } from '../../../../../core/operations/adding.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { gateway } from '../../api.ts';

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { MetricChanged, MetricView } from '../../../../../core/operations/metrics.ts';
 import { METRIC_SETTINGS } from '../../../../../core/operations/metrics.ts';
 import { statedKindOf } from '../../../../../core/protocol/devices/number-kinds.ts';
-import type { Conversion } from '../../../../../core/units/display.ts';
+import type { Conversion } from '../../../../../core/protocol/units/display.ts';
 import { ApiError, type DeviceParams, gateway } from '../../api.ts';
 import { Card, FormDialog, Loaded, SelectField, Table, TextField, Time, UsedBy } from '../../components/index.ts';
 import { count, exactDuration, metricLabel, withUnit } from '../../format.ts';

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import { isFailure, outcomeText } from '../../../../../core/device/setup/report.ts';
 import type { SetupItem } from '../../../../../core/device/setup/schemas.ts';
-import { SHIPPED_MAPS } from '../../../../../core/modbus/shipped-maps.ts';
+import { SHIPPED_MAPS } from '../../../../../core/inputs/modbus/shipped-maps.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { PI, type PiSetup, type SetupOptions } from '../../../../../core/operations/pi.ts';
 import { inputTone } from '../../alert-tone.ts';

@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
-import { silenceText } from '../../../../../core/liveness/words.ts';
 import type { DeviceSnapshot } from '../../../../../core/operations/device-view.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
+import { silenceText } from '../../../../../core/protocol/liveness/words.ts';
 import { gateway } from '../../api.ts';
 import { FormDialog, TextField } from '../../components/index.ts';
 import { exactDuration } from '../../format.ts';

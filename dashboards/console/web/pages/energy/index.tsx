@@ -1,8 +1,8 @@
+import { DAY_MS } from '../../../../../core/base/time/units.ts';
 import { daysText } from '../../../../../core/history/energy/text.ts';
 import type { MeterKey } from '../../../../../core/history/meters.ts';
 import { localTime } from '../../../../../core/history/text-formats.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
-import { DAY_MS } from '../../../../../core/time/units.ts';
 import { Problems } from '../../chart/index.ts';
 import { Card, Empty, Page, Segmented, useDeviceChoices } from '../../components/index.ts';
 import { useGateway } from '../../hooks.ts';

@@ -14,7 +14,7 @@ import {
   type Role,
 } from '../../../../../core/history/meters.ts';
 import { METERS } from '../../../../../core/operations/energy.ts';
-import { displayUnit } from '../../../../../core/units/display.ts';
+import { displayUnit } from '../../../../../core/protocol/units/display.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';

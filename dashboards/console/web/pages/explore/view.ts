@@ -1,5 +1,5 @@
-import { parseDuration } from '../../../../../core/time/duration.ts';
-import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../../core/time/units.ts';
+import { parseDuration } from '../../../../../core/base/time/duration.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../../core/base/time/units.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import type { TimeRange } from '../../chart/index.ts';

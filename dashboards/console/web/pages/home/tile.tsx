@@ -1,8 +1,8 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
+import { DAY_MS } from '../../../../../core/base/time/units.ts';
 import { AUTOMATIONS } from '../../../../../core/operations/automations.ts';
 import type { ActiveAlert } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { DAY_MS } from '../../../../../core/time/units.ts';
 import { type OrderedMetric, OUTPUT, orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceDay, DeviceRow, TileData } from '../../../model/types.ts';
 import { missingText, toneOf } from '../../alert-tone.ts';

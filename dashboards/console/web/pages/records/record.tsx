@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
+import { addMonths, monthAt, monthName } from '../../../../../core/history/report/calendar.ts';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import { REPORTS } from '../../../../../core/operations/reports.ts';
 import { SETTINGS } from '../../../../../core/operations/settings.ts';
-import { addMonths, monthAt, monthName } from '../../../../../core/report/calendar.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway, queryString } from '../../api.ts';

@@ -1,5 +1,5 @@
+import { addMonths, monthName } from '../../../../../core/history/report/calendar.ts';
 import { REPORTS, type ReportMail } from '../../../../../core/operations/reports.ts';
-import { addMonths, monthName } from '../../../../../core/report/calendar.ts';
 import { gateway } from '../../api.ts';
 import { Card, ErrorMessage, useDeviceRows } from '../../components/index.ts';
 import { plainText } from '../../errors.ts';

@@ -14,7 +14,7 @@ import {
 import { RATES_MAX } from '../../../../../core/history/costs/rates.ts';
 import { meterKeyOf } from '../../../../../core/history/meters.ts';
 import { PRICES } from '../../../../../core/operations/prices.ts';
-import { displayUnit } from '../../../../../core/units/display.ts';
+import { displayUnit } from '../../../../../core/protocol/units/display.ts';
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { gateway } from '../../api.ts';

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { decodeText } from '../../../../../core/bytes/text.ts';
+import { decodeText } from '../../../../../core/base/bytes/text.ts';
 import { INPUTS } from '../../../../../core/operations/inputs.ts';
 import { gateway } from '../../api.ts';
 import { ErrorMessage, Field, FormDialog, TextField } from '../../components/index.ts';

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
 import type { NodeSet } from '../quorum/index.ts';
 import { type Members, Progress, type ProgressTracker, type TrackerConfig, trackerConfig } from '../tracker/index.ts';
 import type { ConfChangeSingle, NodeId } from '../types.ts';

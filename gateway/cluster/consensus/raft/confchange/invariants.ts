@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
 import type { ProgressMap, TrackerConfig } from '../tracker/index.ts';
 
 /** Checks that configuration and progress are consistent. Throws INTERNAL, since no valid change can break this. */

@@ -1,4 +1,4 @@
-import { LatticeError } from '../../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
 
 /**
  * The appends in flight to one follower, oldest first. When it is full, the leader sends no more entries until one is

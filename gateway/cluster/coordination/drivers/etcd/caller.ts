@@ -1,7 +1,7 @@
+import { LatticeError, messageOf } from '../../../../../core/base/errors/index.ts';
+import type { Random } from '../../../../../core/base/random/index.ts';
+import { backoffMs, type Clock, delay } from '../../../../../core/base/time/index.ts';
 import type { CallOptions } from '../../../../../core/coordination/types.ts';
-import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
-import type { Random } from '../../../../../core/random/index.ts';
-import { backoffMs, type Clock, delay } from '../../../../../core/time/index.ts';
 import { faultOf } from './faults.ts';
 
 const TIMEOUT_MS_DEFAULT = 5_000;

@@ -1,11 +1,11 @@
 import type { Etcd3, ILeaseKeepAliveRequest, ILeaseKeepAliveResponse, IRequestStream } from 'etcd3';
+import { LatticeError, messageOf } from '../../../../../core/base/errors/index.ts';
 import type {
   CallOptions,
   Coordinator,
   CoordinatorStatus,
   ReadOptions,
 } from '../../../../../core/coordination/types.ts';
-import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
 import type {
   KeyRange,
   KeyValue,

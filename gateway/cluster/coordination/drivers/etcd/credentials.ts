@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import type { Etcd3, IOptions } from 'etcd3';
+import { LatticeError, messageOf } from '../../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../../core/base/time/index.ts';
 import { readDeviceTls } from '../../../../../core/device/tls/index.ts';
-import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
-import type { Clock } from '../../../../../core/time/index.ts';
 import type { EtcdDriverConfig } from './config.ts';
 
 /** Login timeout. etcd3 tries the members in order without a deadline, so a member that hangs would block every login. */

@@ -1,4 +1,4 @@
-import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../../core/base/errors/index.ts';
 
 /** A failed call as a LatticeError. `isRetrySafe` means that etcd changed nothing, so the call can be retried. */
 export interface Fault {

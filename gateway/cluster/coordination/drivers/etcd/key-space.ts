@@ -1,5 +1,5 @@
 import type { IEvent, IKeyValue } from 'etcd3';
-import { LatticeError } from '../../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
 import type { KeyRange, KeyValue, WatchEvent } from '../../../../../core/protocol/kv-store.ts';
 
 /** An etcd key range [key, range_end) in byte order; a single key without range_end. */

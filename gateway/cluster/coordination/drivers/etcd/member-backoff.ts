@@ -1,6 +1,6 @@
 import type { IOptions } from 'etcd3';
-import { messageOf } from '../../../../../core/errors/index.ts';
-import type { Clock } from '../../../../../core/time/index.ts';
+import { messageOf } from '../../../../../core/base/errors/index.ts';
+import type { Clock } from '../../../../../core/base/time/index.ts';
 
 type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 

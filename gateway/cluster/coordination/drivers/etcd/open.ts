@@ -1,6 +1,6 @@
 import type { IOptions } from 'etcd3';
+import type { Clock } from '../../../../../core/base/time/index.ts';
 import type { Coordinator } from '../../../../../core/coordination/types.ts';
-import type { Clock } from '../../../../../core/time/index.ts';
 import type { CallerDeps } from './caller.ts';
 import type { EtcdDriverConfig } from './config.ts';
 import { EtcdCoordinator } from './coordinator.ts';

@@ -1,7 +1,7 @@
 import type { Etcd3, IRequestStream, IWatchRequest, IWatchResponse } from 'etcd3';
-import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../../core/base/errors/index.ts';
+import { backoffMs, delay } from '../../../../../core/base/time/index.ts';
 import type { KeyRange, WatchBatch, WatchEvent } from '../../../../../core/protocol/kv-store.ts';
-import { backoffMs, delay } from '../../../../../core/time/index.ts';
 import { type CallerDeps, RETRY_BACKOFF } from './caller.ts';
 import { TOKEN_FORGOTTEN, TOKEN_OUTDATED } from './credentials.ts';
 import { faultOf } from './faults.ts';

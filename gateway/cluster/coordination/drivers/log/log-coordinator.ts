@@ -1,3 +1,6 @@
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
+import type { Random } from '../../../../../core/base/random/index.ts';
+import type { Clock } from '../../../../../core/base/time/index.ts';
 import { RequestWindow } from '../../../../../core/coordination/request-window.ts';
 import { TransactionWrites } from '../../../../../core/coordination/transaction-writes.ts';
 import type {
@@ -6,7 +9,6 @@ import type {
   CoordinatorStatus,
   ReadOptions,
 } from '../../../../../core/coordination/types.ts';
-import { LatticeError } from '../../../../../core/errors/index.ts';
 import type {
   Consistency,
   KeyRange,
@@ -16,8 +18,6 @@ import type {
   TransactionResult,
   WatchBatch,
 } from '../../../../../core/protocol/kv-store.ts';
-import type { Random } from '../../../../../core/random/index.ts';
-import type { Clock } from '../../../../../core/time/index.ts';
 import {
   type Command,
   type CommandResult,

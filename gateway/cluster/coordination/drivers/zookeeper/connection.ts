@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
-import { messageOf } from '../../../../../core/errors/index.ts';
+import { messageOf } from '../../../../../core/base/errors/index.ts';
+import { type Clock, repeat, type Timer } from '../../../../../core/base/time/index.ts';
 import { parseAddress } from '../../../../../core/net/host-port.ts';
-import { type Clock, repeat, type Timer } from '../../../../../core/time/index.ts';
 import { type JuteRecord, jute, ZooKeeperError } from './wire.ts';
 
 const { OP_CODES, protocol } = jute;

@@ -1,5 +1,5 @@
+import type { Clock } from '../../../../../core/base/time/index.ts';
 import type { Coordinator } from '../../../../../core/coordination/types.ts';
-import type { Clock } from '../../../../../core/time/index.ts';
 import type { ZooKeeperDriverConfig } from './config.ts';
 import type { ZooKeeperDeps } from './log.ts';
 

@@ -1,9 +1,9 @@
 import { EventEmitter, once } from 'node:events';
 import type { Logger } from 'pino';
-import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../../core/base/errors/index.ts';
+import type { Random } from '../../../../../core/base/random/index.ts';
+import { backoffMs, type Clock, delay, repeat } from '../../../../../core/base/time/index.ts';
 import type { Consistency } from '../../../../../core/protocol/kv-store.ts';
-import type { Random } from '../../../../../core/random/index.ts';
-import { backoffMs, type Clock, delay, repeat } from '../../../../../core/time/index.ts';
 import { decodeRequest } from '../../state/index.ts';
 import { type GroupMachine, type LogEvents, type ReplicatedLog, requestKey } from '../log/index.ts';
 import { Compactor } from './compactor.ts';

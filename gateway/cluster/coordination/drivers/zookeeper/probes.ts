@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { LatticeError, messageOf } from '../../../../../core/errors/index.ts';
+import { LatticeError, messageOf } from '../../../../../core/base/errors/index.ts';
+import { type Clock, waitAtMost } from '../../../../../core/base/time/index.ts';
 import { parseAddress } from '../../../../../core/net/host-port.ts';
-import { type Clock, waitAtMost } from '../../../../../core/time/index.ts';
 import type { ZooKeeperDriverConfig } from './config.ts';
 import { isRefusal } from './wire.ts';
 import { Znodes } from './znodes.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { z } from 'zod';
-import { tryParseJson } from '../../../../../core/bytes/index.ts';
+import { tryParseJson } from '../../../../../core/base/bytes/index.ts';
 import { ignoring, NODE_EXISTS } from './wire.ts';
 import type { Znodes } from './znodes.ts';
 

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import type { Clock } from '../../../../../core/time/index.ts';
+import type { Clock } from '../../../../../core/base/time/index.ts';
 import type { ZooKeeperDriverConfig } from './config.ts';
 import { Connection } from './connection.ts';
 import { ignoring, jute, NO_NODE, NODE_EXISTS } from './wire.ts';

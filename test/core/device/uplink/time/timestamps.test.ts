@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { FollowedClock } from '../../../../../core/clock-sync/mesh-clock/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
+import { FollowedClock } from '../../../../../core/device/clock-sync/mesh-clock/index.ts';
 import { encodeRecord, lastRecordOf } from '../../../../../core/device/uplink/time/record.ts';
 import { type LastRecord, withCurrentBoot } from '../../../../../core/device/uplink/time/time-lines.ts';
 import { Timestamps } from '../../../../../core/device/uplink/time/timestamps.ts';
 import { decodeState } from '../../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
 
 const T = 1_763_800_000_000;
 const LIFE = 'a1b2c3d4e5f6';

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../../../../../core/time/index.ts';
+import { systemClock } from '../../../../../core/base/time/index.ts';
 import type { Exchange, ProbeLimits, ProbeSocket, Unanswered } from '../../../../../gateway/clock-sync/probe/index.ts';
 import { encodeProbe, PACKET_BYTES, probeKey } from '../../../../../gateway/clock-sync/probe/packet.ts';
 import { eventually } from '../../../../support/eventually.ts';

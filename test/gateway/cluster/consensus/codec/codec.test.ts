@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ByteWriter } from '../../../../../core/bytes/index.ts';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { ByteWriter } from '../../../../../core/base/bytes/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
 import { readEntry, writeEntry } from '../../../../../gateway/cluster/consensus/codec/entry.ts';
 import { decodeWhole } from '../../../../../gateway/cluster/consensus/codec/fault.ts';
 import {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
 import { Calls } from '../../../../../gateway/cluster/consensus/node/calls.ts';
 
 test('each call settles once, with its own response', async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { LatticeError } from '../../../../../core/errors/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import { DiskQueue } from '../../../../../gateway/cluster/consensus/node/disk-queue.ts';
 import type { PersistBatch } from '../../../../../gateway/cluster/consensus/replica/index.ts';
 import { entryAt, snapshotAt } from '../storage/script.ts';

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FailingDisk } from '../../../../support/failing-disk.ts';
 import { elapse, useFastClock } from '../../../../support/fast-clock.ts';

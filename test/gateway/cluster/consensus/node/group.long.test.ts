@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
 import { decodeMessage } from '../../../../../gateway/cluster/consensus/codec/index.ts';
 import type { WatchBatch } from '../../../../../gateway/cluster/coordination/index.ts';
 import { eventually } from '../../../../support/eventually.ts';

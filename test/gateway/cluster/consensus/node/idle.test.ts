@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { systemClock } from '../../../../../core/time/index.ts';
+import { systemClock } from '../../../../../core/base/time/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { useFastClock } from '../../../../support/fast-clock.ts';
 import { RaftSite } from '../../../../support/raft-site.ts';

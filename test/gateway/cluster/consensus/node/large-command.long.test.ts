@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { useFastClock } from '../../../../support/fast-clock.ts';
 import { RaftSite, type SiteMember } from '../../../../support/raft-site.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
 import { decodeMessage } from '../../../../../gateway/cluster/consensus/codec/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { FailingDisk } from '../../../../support/failing-disk.ts';

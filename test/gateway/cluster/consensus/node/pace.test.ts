@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { Pace } from '../../../../../gateway/cluster/consensus/node/pace.ts';
 
 const TICK_MS = 15;

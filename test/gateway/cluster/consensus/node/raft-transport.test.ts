@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import { encodeMessage } from '../../../../../gateway/cluster/consensus/codec/index.ts';
 import { RaftTransport } from '../../../../../gateway/cluster/consensus/node/raft-transport.ts';
 import { newMessage } from '../../../../../gateway/cluster/consensus/raft/message.ts';

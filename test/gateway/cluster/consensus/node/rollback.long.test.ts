@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { systemClock as clock } from '../../../../../core/time/index.ts';
+import { systemClock as clock } from '../../../../../core/base/time/index.ts';
 import { salvageSoleMember } from '../../../../../gateway/cluster/consensus/index.ts';
 import { openRaftStorage } from '../../../../../gateway/cluster/consensus/storage/index.ts';
 import { eventually } from '../../../../support/eventually.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import type { Message } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { ELECTION_TICK, Member, message } from './member.ts';
 import { Network } from './network.ts';

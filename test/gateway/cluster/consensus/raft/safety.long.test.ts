@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import type { Entry, Message, NodeId } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { RaftError } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { cases } from '../../../../support/tier.ts';

@@ -1,4 +1,4 @@
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import type { Entry, Message, NodeId, Snapshot } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import {
   type Applied,

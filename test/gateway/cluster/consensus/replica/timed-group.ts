@@ -1,5 +1,5 @@
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import { Pace } from '../../../../../gateway/cluster/consensus/node/pace.ts';
 import type { Message, NodeId } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
 import { entryAt, openOn, snapshotAt } from './script.ts';
 

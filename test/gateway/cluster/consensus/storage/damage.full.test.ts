@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import * as fc from 'fast-check';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { decodeRecord, encodeRecord } from '../../../../../gateway/cluster/consensus/storage/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
 import { sweep } from '../../../../support/tier.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import type { PersistBatch } from '../../../../../gateway/cluster/consensus/replica/index.ts';
 import type { RaftStorage } from '../../../../../gateway/cluster/consensus/storage/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { type Random, seededRandom } from '../../../../../core/random/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { type Random, seededRandom } from '../../../../../core/base/random/index.ts';
 import type { RaftStorage } from '../../../../../gateway/cluster/consensus/storage/index.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../../../support/power-cut-fs.ts';
 import { firstOf } from '../../../../support/tier.ts';

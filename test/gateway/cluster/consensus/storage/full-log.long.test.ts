@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
-import type { LogFile, LogFs } from '../../../../../core/wal/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
+import type { LogFile, LogFs } from '../../../../../core/base/wal/index.ts';
 import { openRaftStorage } from '../../../../../gateway/cluster/consensus/storage/index.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../../../support/power-cut-fs.ts';
 import { DIRECTORY, entryAt, snapshotAt } from './script.ts';

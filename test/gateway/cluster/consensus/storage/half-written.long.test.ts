@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
-import type { LogFs } from '../../../../../core/wal/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
+import type { LogFs } from '../../../../../core/base/wal/index.ts';
 import type { Entry, HardState } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import { openRaftStorage } from '../../../../../gateway/cluster/consensus/storage/index.ts';
 import { PowerCutFs, SEGMENT_PATH } from '../../../../support/power-cut-fs.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
 import { firstOf, sweep } from '../../../../support/tier.ts';
 import { type Confirmed, entryAt, lostOf, nothingConfirmed, openOn, ScriptedMember, snapshotAt } from './script.ts';

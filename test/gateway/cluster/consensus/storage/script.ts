@@ -1,5 +1,5 @@
-import type { Random } from '../../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import type { Random } from '../../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import type { ConfState, Entry, HardState, Snapshot } from '../../../../../gateway/cluster/consensus/raft/index.ts';
 import type { Recovered } from '../../../../../gateway/cluster/consensus/replica/index.ts';
 import { openRaftStorage, type RaftStorage } from '../../../../../gateway/cluster/consensus/storage/index.ts';

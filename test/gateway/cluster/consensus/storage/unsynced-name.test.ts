@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { PowerCutFs } from '../../../../support/power-cut-fs.ts';
 import { entryAt, openOn, snapshotAt } from './script.ts';
 

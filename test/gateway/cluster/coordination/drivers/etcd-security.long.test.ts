@@ -3,9 +3,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, onTestFinished, test } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { systemClock } from '../../../../../core/time/index.ts';
-import { generateKeys, issueCertificate } from '../../../../../core/tls/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../../core/base/time/index.ts';
+import { generateKeys, issueCertificate } from '../../../../../core/net/tls/index.ts';
 import {
   type Coordinator,
   etcdDriverSchema,

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { type Clock, systemClock } from '../../../../../core/time/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { type Clock, systemClock } from '../../../../../core/base/time/index.ts';
 import { RETRY_BACKOFF } from '../../../../../gateway/cluster/coordination/drivers/etcd/caller.ts';
 import {
   type Coordinator,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import { MemberBackoff } from '../../../../../gateway/cluster/coordination/drivers/etcd/member-backoff.ts';
 
 test('a failed etcd member is skipped while others remain, and retried when all have failed', async () => {

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
 import { claimFence, fencedTransaction } from '../../../../../gateway/cluster/coordination/index.ts';
 import { MemorySite, memoryCoordinator } from '../../../../support/memory-site.ts';
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { LatticeError } from '../../../../../core/errors/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import { type FollowDeps, type Followed, follow } from '../../../../../gateway/cluster/coordination/index.ts';
 import { MemoryCoordinator, MemoryStore } from '../../../../support/memory-coordinator.ts';
 

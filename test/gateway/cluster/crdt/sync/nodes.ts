@@ -1,4 +1,4 @@
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import type { Delta, State } from '../../../../../gateway/cluster/crdt/core/index.ts';
 import {
   decodeMessage,

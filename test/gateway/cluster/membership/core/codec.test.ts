@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LatticeError } from '../../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
 import { claimBytes, updateBytes } from '../../../../../gateway/cluster/membership/core/codec.ts';
 import {
   decodeMessage,

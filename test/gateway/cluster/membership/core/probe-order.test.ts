@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { ProbeOrder, sample } from '../../../../../gateway/cluster/membership/core/probe-order.ts';
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, nth) => `g${nth}`);

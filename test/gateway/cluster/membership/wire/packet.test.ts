@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import {
   type Content,
   decodeContent,

@@ -1,5 +1,5 @@
+import { type Random, seededRandom } from '../../../../../core/base/random/index.ts';
 import type { TransactionResult } from '../../../../../core/protocol/kv-store.ts';
-import { type Random, seededRandom } from '../../../../../core/random/index.ts';
 import {
   type Ask,
   beginRecovery,

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { LatticeError } from '../../../../../core/errors/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { LatticeError } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import {
   type CallOptions,
   defineMethod,

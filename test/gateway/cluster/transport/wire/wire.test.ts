@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
-import { HLC_COUNTS } from '../../../../../core/time/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { HLC_COUNTS } from '../../../../../core/base/time/index.ts';
 import {
   decodeFrame,
   encodeHead,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { ALERT_CONDITIONS, matchesPattern as matches } from '../../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
 import { levelOf, parseCondition, settingsOf } from '../../../../../gateway/features/alerts/core/index.ts';
 
 describe('parseCondition', () => {

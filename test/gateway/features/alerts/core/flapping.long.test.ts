@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { ruleOf, step } from '../../../../../gateway/features/alerts/core/index.ts';
 
 const INTERVAL_MS = 900_000;

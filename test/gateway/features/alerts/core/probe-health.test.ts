@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
-import { HOUR_MS } from '../../../../../core/time/index.ts';
+import { HOUR_MS } from '../../../../../core/base/time/index.ts';
 import { ProbeHealth, type ProbeState } from '../../../../../gateway/features/alerts/core/index.ts';
 
 const TRACES = process.env['LATTICE_TRACES'] ?? '../shared/traces';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { randomDigits, seededRandom } from '../../../../../core/base/random/index.ts';
 import { alertSilenceRequestSchema } from '../../../../../core/protocol/index.ts';
-import { randomDigits, seededRandom } from '../../../../../core/random/index.ts';
 import {
   isSilenced,
   isSilencedThroughout,

@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import type { KeyValue } from '../../../../../gateway/cluster/coordination/index.ts';
 import type { Report } from '../../../../../gateway/features/alerts/core/index.ts';
 import { Heartbeat } from '../../../../../gateway/features/alerts/delivery/heartbeat.ts';

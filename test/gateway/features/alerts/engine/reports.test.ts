@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import { Reports } from '../../../../../gateway/features/alerts/engine/reports.ts';
 
 it("has a peer's latest report, whichever of its fields changed", () => {

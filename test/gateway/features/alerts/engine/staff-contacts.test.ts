@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { newNtfyTopic } from '../../../../../core/webhooks/index.ts';
+import { newNtfyTopic } from '../../../../../core/protocol/webhooks/index.ts';
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 import { Site } from '../site.ts';
 

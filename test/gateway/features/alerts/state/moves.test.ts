@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { DeviceNames } from '../../../../../gateway/edits/index.ts';
 import { movedAlerts } from '../../../../../gateway/features/alerts/state/moves.ts';
 

@@ -1,9 +1,9 @@
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { DAY_MS, HOUR_MS } from '../../../../../core/base/time/units.ts';
 import { SECTION } from '../../../../../core/hub/sections.ts';
 import { HUB } from '../../../../../core/operations/hub.ts';
 import type { Point } from '../../../../../core/protocol/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../../../core/time/units.ts';
 import { Archive } from '../../../../../gateway/archive/archive.ts';
 import { Deletions } from '../../../../../gateway/features/hub/deletions/deletions.ts';
 import type { Edit } from '../../../../../gateway/features/hub/deletions/pages.ts';

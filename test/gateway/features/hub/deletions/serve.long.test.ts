@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { DAY_MS } from '../../../../../core/time/units.ts';
+import { DAY_MS } from '../../../../../core/base/time/units.ts';
 import { rows } from '../../../../compatibility/serve-scenario.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { TestNode } from '../../../../support/in-process/index.ts';

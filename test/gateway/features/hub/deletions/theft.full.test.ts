@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { queryStore } from '../../../../../core/local-mesh/store-query.ts';
+import { queryStore } from '../../../../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { IS_FULL } from '../../../../support/tier.ts';
 import { Estate, type Row, rowsOf } from '../lineage/estate.ts';

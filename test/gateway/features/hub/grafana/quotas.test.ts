@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
+import { systemClock, VirtualClock } from '../../../../../core/base/time/index.ts';
+import { outputOf, storeTargetSchema } from '../../../../../core/clients/store/index.ts';
 import type { Item } from '../../../../../core/hub/state.ts';
 import type { Point } from '../../../../../core/protocol/index.ts';
-import { outputOf, storeTargetSchema } from '../../../../../core/store-client/index.ts';
-import { systemClock, VirtualClock } from '../../../../../core/time/index.ts';
 import { openTargets } from '../../../../../gateway/features/consumption/index.ts';
 import { SiteConsumption } from '../../../../../gateway/features/hub/grafana/site-consumption.ts';
 import { SiteList } from '../../../../../gateway/features/hub/grafana/site-list.ts';

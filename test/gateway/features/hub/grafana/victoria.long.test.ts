@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { systemClock, VirtualClock } from '../../../../../core/base/time/index.ts';
+import { MetricsQlReader, storeTargetSchema } from '../../../../../core/clients/store/index.ts';
 import type { Item } from '../../../../../core/hub/state.ts';
-import { MetricsQlReader, storeTargetSchema } from '../../../../../core/store-client/index.ts';
-import { systemClock, VirtualClock } from '../../../../../core/time/index.ts';
 import { openTargets } from '../../../../../gateway/features/consumption/index.ts';
 import { SiteConsumption } from '../../../../../gateway/features/hub/grafana/site-consumption.ts';
 import { cleanup } from '../../../../broker/support/harness.ts';

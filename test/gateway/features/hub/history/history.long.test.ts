@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { DAY_MS, HOUR_MS } from '../../../../../core/base/time/units.ts';
 import { digestOf } from '../../../../../core/hub/history.ts';
-import { DAY_MS, HOUR_MS } from '../../../../../core/time/units.ts';
 import { newPlan } from '../../../../../gateway/features/uplink/history/reconciler.ts';
 import { startEmbedded, type TestServer } from '../../../../store/servers.ts';
 import { SEED } from '../../../../support/seed.ts';

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { applyEdits, msOf } from '../../../../../core/history/index.ts';
 import type { Point } from '../../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
 import type { Edit } from '../../../../../gateway/edits/index.ts';
 import { wrongSpanOf } from '../../../../../gateway/features/uplink/history/reconciler.ts';
 import type { Retiming } from '../../../../../gateway/features/uplink/history/window.ts';

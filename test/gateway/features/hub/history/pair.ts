@@ -1,12 +1,12 @@
 import { expect, onTestFinished } from 'vitest';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { type Clock, systemClock } from '../../../../../core/base/time/index.ts';
+import { HOUR_MS } from '../../../../../core/base/time/units.ts';
+import { type StoreConfig, storeTargetSchema } from '../../../../../core/clients/store/index.ts';
 import { msOf } from '../../../../../core/history/index.ts';
 import { requestSchema, type Task } from '../../../../../core/hub/history.ts';
 import { decodePoints, encodePoints } from '../../../../../core/hub/points.ts';
 import type { Point } from '../../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { type StoreConfig, storeTargetSchema } from '../../../../../core/store-client/index.ts';
-import { type Clock, systemClock } from '../../../../../core/time/index.ts';
-import { HOUR_MS } from '../../../../../core/time/units.ts';
 import { Archive } from '../../../../../gateway/archive/archive.ts';
 import { type Edit, editedStores } from '../../../../../gateway/edits/index.ts';
 import { type Caller, HistoryTasks } from '../../../../../gateway/features/hub/history/tasks.ts';

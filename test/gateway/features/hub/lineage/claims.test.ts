@@ -1,6 +1,8 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { codeOf } from '../../../../../core/errors/index.ts';
+import { codeOf } from '../../../../../core/base/errors/index.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { DAY_MS, HOUR_MS } from '../../../../../core/base/time/units.ts';
 import {
   type Claim,
   decodeAdmission,
@@ -8,8 +10,6 @@ import {
   encodeAdmission,
   encodeClaim,
 } from '../../../../../core/hub/claim.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { DAY_MS, HOUR_MS } from '../../../../../core/time/units.ts';
 import { Claims } from '../../../../../gateway/features/hub/lineage/claims.ts';
 import { SEED } from '../../../../support/seed.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { HOUR_MS } from '../../../../../core/time/units.ts';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { HOUR_MS } from '../../../../../core/base/time/units.ts';
 import type { TestNode } from '../../../../support/in-process/index.ts';
 import { SEED } from '../../../../support/seed.ts';
 import { IS_FULL } from '../../../../support/tier.ts';

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
+import type { Span } from '../../../../../core/base/time/index.ts';
+import { HOUR_MS } from '../../../../../core/base/time/units.ts';
 import { keyOf, type Task } from '../../../../../core/hub/history.ts';
 import type { Point } from '../../../../../core/protocol/index.ts';
-import type { Span } from '../../../../../core/time/index.ts';
-import { HOUR_MS } from '../../../../../core/time/units.ts';
 import { Archive } from '../../../../../gateway/archive/archive.ts';
 import { State } from '../../../../../gateway/cluster/crdt/core/index.ts';
 import { JsonDoc } from '../../../../../gateway/cluster/crdt/index.ts';

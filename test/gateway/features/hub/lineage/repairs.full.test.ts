@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { HOUR_MS } from '../../../../../core/time/units.ts';
+import { HOUR_MS } from '../../../../../core/base/time/units.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { lattice } from '../../../../support/mesh.ts';
 import { firstOf } from '../../../../support/tier.ts';

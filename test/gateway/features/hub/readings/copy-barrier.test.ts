@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../../../../core/time/index.ts';
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import { State } from '../../../../../gateway/cluster/crdt/core/index.ts';
 import { type BarrierOptions, copyBarrier } from '../../../../../gateway/features/hub/readings/copy-barrier.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { Point } from '../../../../../core/protocol/index.ts';
 import { CopyQueue } from '../../../../../gateway/features/hub/readings/copy-queue.ts';
-import { scratchFolder } from '../../../../core/wal/support.ts';
+import { scratchFolder } from '../../../../core/base/wal/support.ts';
 import { FLUSH_MS, ModelStore } from './support.ts';
 
 const PATIENT = { timeout: 60_000 };

@@ -1,5 +1,5 @@
+import { VirtualClock } from '../../../../../core/base/time/index.ts';
 import type { Point } from '../../../../../core/protocol/index.ts';
-import { VirtualClock } from '../../../../../core/time/index.ts';
 import { HubOutputs } from '../../../../../gateway/features/hub/readings/outputs.ts';
 import { Usage } from '../../../../../gateway/features/hub/readings/usage.ts';
 import { HubWriter } from '../../../../../gateway/features/hub/readings/writer.ts';

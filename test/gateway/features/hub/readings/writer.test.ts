@@ -5,7 +5,7 @@ import type { Point } from '../../../../../core/protocol/index.ts';
 import { toucherOf } from '../../../../../gateway/features/hub/readings/receiver.ts';
 import { openUsageFiles } from '../../../../../gateway/features/hub/readings/usage-files.ts';
 import { TouchedMinutes } from '../../../../../gateway/jobs/rollups/index.ts';
-import { scratchFolder } from '../../../../core/wal/support.ts';
+import { scratchFolder } from '../../../../core/base/wal/support.ts';
 import { FLUSH_MS, from, hubOn, ModelStore } from './support.ts';
 
 const DAY_MS = 86_400_000;

@@ -1,8 +1,8 @@
 import { cpSync, rmSync } from 'node:fs';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { HubClient } from '../../../../../core/hub/client.ts';
 import { SECTION } from '../../../../../core/hub/sections.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
 import { connect } from '../../../../server/served-node.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import { startSite, TestNode } from '../../../../support/in-process/index.ts';

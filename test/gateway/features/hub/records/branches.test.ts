@@ -3,7 +3,7 @@ import { billOf, pricesOf, SpotPrices } from '../../../../../core/history/costs/
 import { ALL_TIME } from '../../../../../core/history/index.ts';
 import { recordsSectionSchema } from '../../../../../core/hub/records.ts';
 import { digestOf, hashOf, LAST_KEY } from '../../../../../core/hub/state.ts';
-import { displayUnit } from '../../../../../core/units/index.ts';
+import { displayUnit } from '../../../../../core/protocol/units/index.ts';
 import { State } from '../../../../../gateway/cluster/crdt/core/index.ts';
 import type { Branch } from '../../../../../gateway/features/hub/receiver.ts';
 import { RecordStore } from '../../../../../gateway/features/hub/records/store.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Limit } from '../../../../../core/report/index.ts';
+import type { Limit } from '../../../../../core/history/report/index.ts';
 import { eventually } from '../../../../support/eventually.ts';
 import type { TestNode } from '../../../../support/in-process/index.ts';
 import { Estate, type Row } from '../lineage/estate.ts';

@@ -10,7 +10,7 @@ import {
   type AlertNotification,
   alertRuleRequestSchema,
 } from '../../../../../core/protocol/index.ts';
-import { serviceOf } from '../../../../../core/webhooks/index.ts';
+import { serviceOf } from '../../../../../core/protocol/webhooks/index.ts';
 import {
   decryptDestinations,
   encryptDestinations,

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { SMTPServer } from 'smtp-server';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader } from '../../../../../core/auth/index.ts';
-import { newNtfyTopic } from '../../../../../core/webhooks/index.ts';
+import { newNtfyTopic } from '../../../../../core/protocol/webhooks/index.ts';
 import { awaitDisk } from '../../../../../server/disk-wait.ts';
 import { connect } from '../../../../server/served-node.ts';
 import { eventually } from '../../../../support/eventually.ts';

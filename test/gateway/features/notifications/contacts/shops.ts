@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import type { AlertContactRequest } from '../../../../../core/protocol/alerts/alert-rules.ts';
-import { newNtfyTopic } from '../../../../../core/webhooks/index.ts';
+import { newNtfyTopic } from '../../../../../core/protocol/webhooks/index.ts';
 import { WebhookReceiver } from '../../../../support/webhook.ts';
 import { Site } from '../../alerts/site.ts';
 

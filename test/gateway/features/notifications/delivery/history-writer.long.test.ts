@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { systemClock as clock } from '../../../../../core/time/index.ts';
+import { systemClock as clock } from '../../../../../core/base/time/index.ts';
 import { HistoryWriter } from '../../../../../gateway/features/notifications/delivery/history-writer.ts';
 import { createStore, storeTargetSchema } from '../../../../../gateway/outputs/index.ts';
 import { describeWithPeers } from '../../../../support/peers.ts';

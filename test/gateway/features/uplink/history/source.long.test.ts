@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { DAY_MS } from '../../../../../core/base/time/units.ts';
 import { EDITS } from '../../../../../core/operations/edits.ts';
 import { HUB } from '../../../../../core/operations/hub.ts';
 import { HUB_HISTORY } from '../../../../../core/operations/hub-history.ts';
 import { SITES } from '../../../../../core/operations/sites.ts';
-import { DAY_MS } from '../../../../../core/time/units.ts';
 import { cleanup, SITE } from '../../../../broker/support/harness.ts';
 import { PASSWORD, startEmbedded, USERNAME } from '../../../../store/servers.ts';
 import { eventually } from '../../../../support/eventually.ts';

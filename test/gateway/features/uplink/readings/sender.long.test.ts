@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
+import { seededRandom } from '../../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../../core/base/time/index.ts';
+import { openLog } from '../../../../../core/base/wal/index.ts';
 import { SECTION } from '../../../../../core/hub/sections.ts';
 import { ReadingPoint, type StampedReading } from '../../../../../core/protocol/index.ts';
-import { seededRandom } from '../../../../../core/random/index.ts';
-import { systemClock } from '../../../../../core/time/index.ts';
-import { openLog } from '../../../../../core/wal/index.ts';
 import { State } from '../../../../../gateway/cluster/crdt/core/index.ts';
 import { sectionReceiver } from '../../../../../gateway/features/hub/readings/receiver.ts';
 import { pointForHub } from '../../../../../gateway/features/uplink/device-name.ts';
@@ -15,7 +15,7 @@ import { Takeovers } from '../../../../../gateway/features/uplink/readings/takeo
 import { encodeRecord } from '../../../../../gateway/pipeline/buffer/index.ts';
 import { BufferHold } from '../../../../../gateway/pipeline/checkpoint/index.ts';
 import { DeviceRow, FLAGS, ReadingBatch } from '../../../../../gateway/series/index.ts';
-import { scratchFolder } from '../../../../core/wal/support.ts';
+import { scratchFolder } from '../../../../core/base/wal/support.ts';
 import { SEED } from '../../../../support/seed.ts';
 import { FLUSH_MS, from, hubOn, ModelStore } from '../../hub/readings/support.ts';
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { LatticeError } from '../../../../../../core/errors/index.ts';
+import { LatticeError } from '../../../../../../core/base/errors/index.ts';
 import { Changer } from '../../../../../../gateway/cluster/consensus/raft/confchange/index.ts';
 import { type Members, ProgressTracker } from '../../../../../../gateway/cluster/consensus/raft/tracker/index.ts';
 import { type DataDrivenCase, describeRecorded, readDataDriven } from '../../../../../support/datadriven.ts';

@@ -1,5 +1,5 @@
-import { seededRandom } from '../../../../../../core/random/index.ts';
-import { systemClock } from '../../../../../../core/time/index.ts';
+import { seededRandom } from '../../../../../../core/base/random/index.ts';
+import { systemClock } from '../../../../../../core/base/time/index.ts';
 import { RaftCoordinator } from '../../../../../../gateway/cluster/coordination/drivers/raft/index.ts';
 import { coordinatorContract } from '../../../../../contract/coordinator.ts';
 import { type RecipeCluster, recipesContract } from '../../../../../contract/recipes.ts';

@@ -1,4 +1,4 @@
-import { type Random, seededRandom } from '../../../../../../../core/random/index.ts';
+import { type Random, seededRandom } from '../../../../../../../core/base/random/index.ts';
 import {
   LOCAL_APPEND_THREAD,
   LOCAL_APPLY_THREAD,
