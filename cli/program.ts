@@ -1,6 +1,6 @@
 import { type CommandIo, io } from '../core/base/command/io.ts';
 import { commandTree, pasteableText } from '../core/base/command/pasteable-command.ts';
-import { gatewayWarnings } from '../core/clients/gateway/warnings.ts';
+import { gatewayWarnings } from '../core/clients/gateway-client/warnings.ts';
 import { VERSION } from '../core/version.ts';
 import { Command } from './arguments/lattice-command.ts';
 import { addAlertCommands } from './commands/alert/command.ts';

@@ -8,7 +8,7 @@ import {
 } from '../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../core/base/encryption/index.ts';
 import { LatticeError } from '../core/base/errors/index.ts';
-import { mainStoreSchema, outputOf } from '../core/clients/store/index.ts';
+import { mainStoreSchema, outputOf } from '../core/clients/store-client/index.ts';
 import { inputsSchema } from '../core/inputs/index.ts';
 import { tlsSchema } from '../core/net/tls/index.ts';
 import { brokerUrlSchema, DISCOVERY_FORMS, isMeshName, isTimeZone } from '../core/protocol/index.ts';

@@ -1,5 +1,5 @@
 import { LatticeError, textOf } from '../core/base/errors/index.ts';
-import { checkVersion, errorOf, type Input, readResponse, tryGateways } from '../core/clients/gateway/index.ts';
+import { checkVersion, errorOf, type Input, readResponse, tryGateways } from '../core/clients/gateway-client/index.ts';
 import { readDeviceTls } from '../core/device/tls/index.ts';
 import { AGGREGATE_COLUMNS, type ExportRow, readEvents } from '../core/history/events.ts';
 import { urlForLogin } from '../core/net/http/plaintext.ts';

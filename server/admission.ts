@@ -2,7 +2,7 @@ import { type AccountDirectory, type Authority, issuerOf } from '../core/auth/in
 import { LatticeError, messageOf } from '../core/base/errors/index.ts';
 import { serial } from '../core/base/structures/serial.ts';
 import { systemClock } from '../core/base/time/index.ts';
-import { withoutLogin } from '../core/clients/store/index.ts';
+import { withoutLogin } from '../core/clients/store-client/index.ts';
 import { hostOf, isLoopback } from '../core/net/index.ts';
 import { keyPinOf } from '../core/net/links/index.ts';
 import { fingerprintOf, issueCertificate, readSiteAuthority } from '../core/net/tls/index.ts';

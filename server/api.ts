@@ -5,7 +5,7 @@ import { Authenticator } from '../core/auth/index.ts';
 import { codeOf, LatticeError, messageOf } from '../core/base/errors/index.ts';
 import { listenError } from '../core/base/process/index.ts';
 import { systemClock as clock } from '../core/base/time/index.ts';
-import type { Operation } from '../core/clients/gateway/index.ts';
+import type { Operation } from '../core/clients/gateway-client/index.ts';
 import { announceProtocol, isLocalRequest, letReadersIn, limitBodyNesting } from '../core/net/http/index.ts';
 import { hostOf } from '../core/net/index.ts';
 import { peerKeyPin } from '../core/net/links/index.ts';

@@ -1,4 +1,4 @@
-import { operation } from '../core/clients/gateway/index.ts';
+import { operation } from '../core/clients/gateway-client/index.ts';
 
 /** The operations of a node's own API that change the site. A token yields the site's keys, as a backup does. */
 export const NODE_API = {

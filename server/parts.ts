@@ -8,7 +8,7 @@ import { LatticeError, messageOf } from '../core/base/errors/index.ts';
 import type { ChildMessage } from '../core/base/process/index.ts';
 import { systemRandom } from '../core/base/random/index.ts';
 import { systemClock as clock, type Timer } from '../core/base/time/index.ts';
-import { LocalStore } from '../core/clients/store/index.ts';
+import { LocalStore } from '../core/clients/store-client/index.ts';
 import { hostPort, isWildcard } from '../core/net/index.ts';
 import { type AcceptInProcess, openBrokerChannel, routeInProcess } from '../core/net/mqtt/index.ts';
 import { merged } from '../core/site/local-mesh/index.ts';

@@ -14,7 +14,7 @@ import net from 'node:net';
 import { resolve, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import threads from 'node:worker_threads';
-import { PortSocket } from '../core/clients/store/index.ts';
+import { PortSocket } from '../core/clients/store-client/index.ts';
 import { hostPort, isLoopback } from '../core/net/index.ts';
 import { runningTrial, type Trial, trialRefusal } from '../core/site/trial/index.ts';
 

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { accountSchema, hasKeys, KEYS_REQUIRED, keySourceShape } from '../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../core/base/encryption/index.ts';
 import { DEVICES_MAX } from '../core/base/process/index.ts';
-import { PLACED_BY, storeGroupSchema } from '../core/clients/store/index.ts';
+import { PLACED_BY, storeGroupSchema } from '../core/clients/store-client/index.ts';
 import { tlsSchema } from '../core/net/tls/index.ts';
 import { brokerUrlSchema } from '../core/protocol/index.ts';
 

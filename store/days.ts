@@ -1,5 +1,5 @@
 import type { Clock } from '../core/base/time/index.ts';
-import { type DaySummary, Placement, partOf, type StoreDays } from '../core/clients/store/index.ts';
+import { type DaySummary, Placement, partOf, type StoreDays } from '../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../core/protocol/index.ts';
 import type { StoreProcessConfig } from './config.ts';
 import type { DaysRequest, Engine } from './engine/index.ts';

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { LatticeError } from '../../core/base/errors/index.ts';
-import { callGateways, type Input, raceGateways } from '../../core/clients/gateway/index.ts';
-import { gatewayWarnings } from '../../core/clients/gateway/warnings.ts';
+import { callGateways, type Input, raceGateways } from '../../core/clients/gateway-client/index.ts';
+import { gatewayWarnings } from '../../core/clients/gateway-client/warnings.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { EDITS } from '../../core/operations/edits.ts';
 import { QUICK_READ } from '../../core/operations/gateway.ts';

@@ -1,7 +1,13 @@
 import { resolve } from 'node:path';
 import { io } from '../../core/base/command/io.ts';
 import { codeOf, LatticeError } from '../../core/base/errors/index.ts';
-import { type Call, callGateways, type Input, type Operation, siteRequest } from '../../core/clients/gateway/index.ts';
+import {
+  type Call,
+  callGateways,
+  type Input,
+  type Operation,
+  siteRequest,
+} from '../../core/clients/gateway-client/index.ts';
 import { DEVICE_VIEW, type Device } from '../../core/operations/device-view.ts';
 import { loadEndpoints } from '../../core/site/local-mesh/endpoints.ts';
 

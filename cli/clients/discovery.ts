@@ -5,7 +5,7 @@ import { io } from '../../core/base/command/io.ts';
 import { shellQuote } from '../../core/base/command/shell-quote.ts';
 import { codeOf, LatticeError } from '../../core/base/errors/index.ts';
 import { writeFileAtomic } from '../../core/base/files/index.ts';
-import { readResponse, siteRequest, tryGateways } from '../../core/clients/gateway/index.ts';
+import { readResponse, siteRequest, tryGateways } from '../../core/clients/gateway-client/index.ts';
 import { remoteTlsUrl } from '../../core/net/index.ts';
 import { SITE } from '../../core/operations/site.ts';
 import {

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
-import { outputOf, type StoreConfig, type StoreTask } from '../../core/clients/store/index.ts';
+import { outputOf, type StoreConfig, type StoreTask } from '../../core/clients/store-client/index.ts';
 import {
   type Endpoints,
   loadSettings,

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { type Call, callGateways, type Operation } from '../../core/clients/gateway/index.ts';
+import { type Call, callGateways, type Operation } from '../../core/clients/gateway-client/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import { type Endpoints, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { type InputRule, sourceOf } from '../../core/inputs/index.ts';
 import { INPUTS, type InputsView } from '../../core/operations/inputs.ts';
 import { type Endpoints, loadEndpoints } from '../../core/site/local-mesh/index.ts';

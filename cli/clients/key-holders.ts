@@ -1,5 +1,5 @@
 import { systemClock as clock, delay } from '../../core/base/time/index.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { nodeListSchema } from '../../core/operations/node-api.ts';
 import type { Endpoints } from '../../core/site/local-mesh/index.ts';

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import { printOtherSites } from './device-view.ts';

@@ -1,7 +1,7 @@
 import { codeOf } from '../../core/base/errors/index.ts';
 import { delay, systemClock } from '../../core/base/time/index.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
-import { outputOf } from '../../core/clients/store/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
+import { outputOf } from '../../core/clients/store-client/index.ts';
 import { printWarning } from '../../core/inputs/data-files/index.ts';
 import { GATEWAY } from '../../core/operations/gateway.ts';
 import { HUB_HISTORY } from '../../core/operations/hub-history.ts';

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { derivedPassword, issuedPassword, siteRootKey } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/base/errors/index.ts';
-import type { Output } from '../../core/clients/gateway/index.ts';
+import type { Output } from '../../core/clients/gateway-client/index.ts';
 import { type Release, signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { readSecrets } from '../../core/site/local-mesh/index.ts';

@@ -4,7 +4,7 @@ import { io } from '../../core/base/command/io.ts';
 import { type ErrorCode, LatticeError } from '../../core/base/errors/index.ts';
 import { systemRandom } from '../../core/base/random/index.ts';
 import { systemClock } from '../../core/base/time/index.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { GatewaysCaller, type HttpTarget } from '../../core/coordination/http/caller.ts';
 import { HttpCoordinator } from '../../core/coordination/http/coordinator.ts';
 import { urlForLogin } from '../../core/net/http/plaintext.ts';

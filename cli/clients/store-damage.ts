@@ -1,6 +1,6 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { HOUR_MS, systemClock } from '../../core/base/time/index.ts';
-import { HttpClient, outputOf, readStoreDamage } from '../../core/clients/store/index.ts';
+import { HttpClient, outputOf, readStoreDamage } from '../../core/clients/store-client/index.ts';
 import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 
 const READ_TIMEOUT_MS = 5_000;

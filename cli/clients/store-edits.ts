@@ -1,5 +1,5 @@
 import { bucketStart, systemClock as clock, delay } from '../../core/base/time/index.ts';
-import { raceGateways } from '../../core/clients/gateway/index.ts';
+import { raceGateways } from '../../core/clients/gateway-client/index.ts';
 import { applyEdits, msOf, ofRollup } from '../../core/history/index.ts';
 import { lineEditor, parseEditLog } from '../../core/imports/edited.ts';
 import type { Select } from '../../core/imports/stored-times.ts';

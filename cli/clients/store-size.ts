@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { agreedDays, type Days, readDays } from '../../core/clients/store/index.ts';
+import { agreedDays, type Days, readDays } from '../../core/clients/store-client/index.ts';
 import type { Endpoints } from '../../core/site/local-mesh/index.ts';
 import { eachStore } from './store-damage.ts';
 

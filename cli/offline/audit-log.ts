@@ -11,7 +11,7 @@ import {
   writeProtectedFile,
 } from '../../core/base/files/index.ts';
 import { systemClock } from '../../core/base/time/index.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { COORDINATION } from '../../core/operations/coordination.ts';
 import { loadEndpoints, readSecrets } from '../../core/site/local-mesh/index.ts';

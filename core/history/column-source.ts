@@ -1,6 +1,6 @@
 import { nextTurn } from '../base/structures/index.ts';
 import { DAY_MS } from '../base/time/units.ts';
-import { type ReadScan, SCAN_VALUES_MAX } from '../clients/store/index.ts';
+import { type ReadScan, SCAN_VALUES_MAX } from '../clients/store-client/index.ts';
 import { ALL_TIME } from './selection.ts';
 import { type FieldRow, PAGE_STEPS, PAGE_VALUES, type Scan, type SurveySource } from './source.ts';
 

@@ -1,6 +1,6 @@
 import { messageOf } from '../base/errors/index.ts';
 import { bucketStart, DAY_MS } from '../base/time/index.ts';
-import { quoteIdentifier, quoteLiteral, type ReadScan, type Series } from '../clients/store/index.ts';
+import { quoteIdentifier, quoteLiteral, type ReadScan, type Series } from '../clients/store-client/index.ts';
 import { columnSource, type PlainSource } from './column-source.ts';
 import { type FieldRow, PAGE_STEPS, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
 

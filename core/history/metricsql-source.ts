@@ -1,5 +1,5 @@
 import { DAY_MS } from '../base/time/units.ts';
-import type { MetricsQlReader } from '../clients/store/index.ts';
+import type { MetricsQlReader } from '../clients/store-client/index.ts';
 import { type FieldRow, PAGE_VALUES, READING, type Scan, type SurveySource } from './source.ts';
 
 const WINDOW_MS = { min: 1_000, first: 3_600_000, max: 7 * DAY_MS };

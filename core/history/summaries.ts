@@ -1,5 +1,5 @@
 import { bucketStart, DAY_MS, HOUR_MS } from '../base/time/index.ts';
-import { STEP_PARTS } from '../clients/store/index.ts';
+import { STEP_PARTS } from '../clients/store-client/index.ts';
 import { ROLLUP_BUCKET_MS, ROLLUP_LEVELS, type RollupLevel, rollupField } from '../protocol/index.ts';
 import type { Summary } from './aggregate.ts';
 import { holesIn } from './holes.ts';

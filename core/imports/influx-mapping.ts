@@ -1,4 +1,4 @@
-import { escapeName, quoteString } from '../clients/store/index.ts';
+import { escapeName, quoteString } from '../clients/store-client/index.ts';
 import { BOOKKEEPING } from '../history/export.ts';
 import {
   ColumnChoices,

@@ -3,7 +3,7 @@
 
 import { shellQuote } from '../base/command/shell-quote.ts';
 import { MINUTE_MS } from '../base/time/index.ts';
-import { escapeName, quoteString } from '../clients/store/index.ts';
+import { escapeName, quoteString } from '../clients/store-client/index.ts';
 import { ColumnChoices, type FileReport, parseNumber } from '../inputs/data-files/index.ts';
 import type { MetricUnit } from '../inputs/data-files/units.ts';
 import { converterOf, deviceId, fieldName, metricOf, standardUnit, textField } from '../protocol/index.ts';

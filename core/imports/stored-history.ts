@@ -2,7 +2,7 @@
 /* Compares a file's rows with the history that the site already has, in readings or in rollups. */
 
 import { bucketStart } from '../base/time/index.ts';
-import { quoteIdentifier } from '../clients/store/index.ts';
+import { quoteIdentifier } from '../clients/store-client/index.ts';
 import { ROLLUP_BUCKET_MS, rollupField } from '../protocol/index.ts';
 import type { lineEditor } from './edited.ts';
 import type { Select } from './stored-times.ts';

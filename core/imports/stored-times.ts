@@ -4,7 +4,7 @@
  * site's own readings would therefore be stored twice.
  */
 
-import { quoteIdentifier, type Series } from '../clients/store/index.ts';
+import { quoteIdentifier, type Series } from '../clients/store-client/index.ts';
 import { encodeLine } from '../inputs/line-protocol/encode.ts';
 import { type FieldValue, type ParsedLine, parseLines } from '../inputs/line-protocol/index.ts';
 

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { UPLOAD_MB_MAX } from '../inputs/data-files/form.ts';
 import { DATE_FORMATS, DECIMAL_MARKS, PRECISIONS } from '../inputs/data-files/options.ts';
 import { NUMBER_KINDS } from '../protocol/devices/number-kinds.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { accountRecordSchema, accountSchema } from '../auth/index.ts';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { hashSchema, manifestSchema, releaseSchema } from '../device/artifacts/manifest.ts';
 import { isMeshName } from '../protocol/index.ts';
 import { certificateRequestSchema } from './accounts.ts';

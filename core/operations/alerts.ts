@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import * as rules from '../protocol/alerts/alert-rules.ts';
 import { contactAddressSchema, servicesChangeSchema, servicesViewSchema } from '../protocol/alerts/contact-services.ts';
 import { heartbeatRequestSchema, heartbeatSchema } from '../protocol/alerts/heartbeat.ts';

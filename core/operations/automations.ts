@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { alertNameSchema } from '../protocol/alerts/alert-rules.ts';
 import * as schemas from '../protocol/automations/automations.ts';
 import { revisionQuery } from '../protocol/records.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { errorSchema, operation } from '../clients/gateway/index.ts';
+import { errorSchema, operation } from '../clients/gateway-client/index.ts';
 import { addressSchema } from '../net/host-port.ts';
 import {
   LEASE_TTL_MS_MAX,

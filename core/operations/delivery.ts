@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
-import { storeCountSchema, storeProbesSchema } from '../clients/store/answers.ts';
+import { operation } from '../clients/gateway-client/index.ts';
+import { storeCountSchema, storeProbesSchema } from '../clients/store-client/answers.ts';
 import { anyJson, deliveryGapSchema } from '../protocol/index.ts';
 
 const PAGE_MAX = 1_000;

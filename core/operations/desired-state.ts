@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { whereSchema } from '../protocol/devices/device-labels.ts';
 import { requestSchema, SHADOW_BYTES_MAX, shadowDocumentSchema } from '../protocol/shadow/document.ts';
 import { deviceFilterSchema } from './device-view.ts';

@@ -1,7 +1,7 @@
 /* The client's side of a batch, shared by the command line and the console's browser code. */
 
 import { chunksOf } from '../base/structures/chunks-of.ts';
-import type { Input, Output } from '../clients/gateway/index.ts';
+import type { Input, Output } from '../clients/gateway-client/index.ts';
 import { BYTE_ORDER_MARK, csvCell } from '../history/text-formats.ts';
 import { BATCH_ROWS_MAX } from '../protocol/devices/selector.ts';
 import type { BatchRow, DEVICE_BATCHES, DeviceFile, DeviceLogin, RowOutcome } from './device-batches.ts';

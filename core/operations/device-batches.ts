@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { UPLOAD_MB_MAX } from '../inputs/data-files/form.ts';
 import { CONVENTIONS, HTTP_KIND_NAMES } from '../inputs/index.ts';
 import { BATCH_ROWS_MAX } from '../protocol/devices/selector.ts';

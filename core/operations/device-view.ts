@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { unreadTopicSchema } from '../inputs/unread-topics.ts';
 import { deviceMetaSchema, pollStateSchema } from '../protocol/device-meta.ts';
 import { countedIssueSchema } from '../protocol/devices/decoded.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { logPageSchema } from '../device/calls/log-page.ts';
 import { CONVENTIONS, explanationSchema } from '../inputs/index.ts';
 import * as protocol from '../protocol/index.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { erasureSchema } from '../history/erasure.ts';
 import { meshName, ofDevice } from './devices.ts';
 import { storedUnits, typedLimit } from './limits.ts';

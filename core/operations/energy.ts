@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { QUANTITIES } from '../history/costs/prices.ts';
 import { ROLES } from '../history/meters.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';

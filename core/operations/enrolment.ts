@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { DAY_MS } from '../base/time/units.ts';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { deviceLabelSchema } from '../protocol/index.ts';
 import { meshName } from './devices.ts';
 

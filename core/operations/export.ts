@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { NUMBER_KINDS } from '../protocol/index.ts';
 import { storedUnits, typedLimit } from './limits.ts';
 

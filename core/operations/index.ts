@@ -1,4 +1,4 @@
-import type { Operation } from '../clients/gateway/index.ts';
+import type { Operation } from '../clients/gateway-client/index.ts';
 import { IMPORT, POLLING } from './adding.ts';
 import { ALERTS } from './alerts.ts';
 import { AUTOMATIONS } from './automations.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { metricSettingSchema } from '../protocol/index.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
 import { meshName, ofDevice } from './devices.ts';

@@ -1,7 +1,7 @@
 import type { Readable } from 'node:stream';
 import { z } from 'zod';
 import type { SigningKey } from '../auth/index.ts';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { type ChangeTarget, type SignedChange, signedChangeSchema } from '../device/setup/index.ts';
 import { changeTargetSchema, setupReportSchema } from '../device/setup/schemas.ts';
 import { SHIPPED_MAPS } from '../inputs/modbus/shipped-maps.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { QUANTITIES, SPOT_MINUTES, STANDING_PERIODS } from '../history/costs/prices.ts';
 import { faultOf, RATES_MAX } from '../history/costs/rates.ts';
 import { WEEKDAYS } from '../protocol/alerts/alert-selection.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { workSchema } from './recovery.ts';
 
 /** The result of `lattice restore --readings`. A reading counts if any of its values comes back. */

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { reportSchema } from '../history/report/types.ts';
 import { amountOf } from '../protocol/amounts.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';

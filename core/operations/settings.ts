@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { alertNameSchema } from '../protocol/alerts/alert-rules.ts';
 import { isTimeZone } from '../protocol/index.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { consistencySchema, keyValueSchema } from '../protocol/kv-store.ts';
 import { consensusStatusSchema } from '../protocol/status/consensus-status.ts';
 import { siteDescriptionSchema } from '../site/local-mesh/index.ts';

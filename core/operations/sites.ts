@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { activeAlertSchema } from '../protocol/alerts/alert-rules.ts';
 import { metricSettingSchema, NUMBER_KINDS } from '../protocol/index.ts';
 import { FIELD_ROLES } from '../protocol/payload/types.ts';

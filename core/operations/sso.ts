@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { scopeSchema } from '../auth/index.ts';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { recordSchema, revisionQuery } from '../protocol/records.ts';
 
 const text = z.string().min(1).max(512);

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import * as artifacts from '../device/artifacts/manifest.ts';
 import { APP_PREFIX } from '../device/updates/tracks.ts';
 import { whereSchema } from '../protocol/devices/device-labels.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { grantsSchema, parseMosquittoHash, scopeSchema, sessionListSchema } from '../auth/index.ts';
-import { operation } from '../clients/gateway/index.ts';
+import { operation } from '../clients/gateway-client/index.ts';
 import { ACL_BYTES_MAX, ACL_CHANGE, customAclSchema, dryRunQuery } from './accounts.ts';
 
 const username = z.string().max(64);

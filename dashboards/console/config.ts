@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { accountSchema, hasKeys, KEYS_REQUIRED, keySourceShape } from '../../core/auth/index.ts';
 import { encryptionKeyFileSchema } from '../../core/base/encryption/index.ts';
-import { storeTargetSchema } from '../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../core/clients/store-client/index.ts';
 import { tlsSchema } from '../../core/net/tls/index.ts';
 import { isMeshName } from '../../core/protocol/index.ts';
 

@@ -5,7 +5,7 @@ import { Authenticator, ownLogin } from '../../core/auth/index.ts';
 import { useEncryption } from '../../core/base/encryption/index.ts';
 import { listenError, type Service } from '../../core/base/process/index.ts';
 import type { Clock } from '../../core/base/time/index.ts';
-import { outputOf } from '../../core/clients/store/index.ts';
+import { outputOf } from '../../core/clients/store-client/index.ts';
 import { bracketed, hostPort, isWildcard } from '../../core/net/index.ts';
 import { secureApp, trustConfigured } from '../../core/net/tls/index.ts';
 import { followAccounts } from '../../core/site/accounts/index.ts';

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { certificatesIn } from '../../core/base/files/index.ts';
-import { outputOf } from '../../core/clients/store/index.ts';
+import { outputOf } from '../../core/clients/store-client/index.ts';
 import { hostOf, isLoopback, withHost } from '../../core/net/index.ts';
 import type { SiteDescription } from '../../core/site/local-mesh/index.ts';
 import { DATA_SOURCES, type DashboardSet, FOLDERS, type Language } from './data-source.ts';

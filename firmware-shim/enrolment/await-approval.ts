@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { codeOf, LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { systemRandom } from '../../core/base/random/index.ts';
 import { backoffMs, delay } from '../../core/base/time/index.ts';
-import { readResponse } from '../../core/clients/gateway/index.ts';
+import { readResponse } from '../../core/clients/gateway-client/index.ts';
 import { certificateError, type DeviceTls, readDeviceTls, siteCasIn, tlsOptions } from '../../core/device/tls/index.ts';
 import { httpRequest } from '../../core/net/http/request.ts';
 import { hostOf, isLoopback, withHost } from '../../core/net/index.ts';

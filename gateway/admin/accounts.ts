@@ -7,7 +7,7 @@ import {
   loginPassword,
 } from '../../core/auth/index.ts';
 import { LatticeError } from '../../core/base/errors/index.ts';
-import type { Output } from '../../core/clients/gateway/index.ts';
+import type { Output } from '../../core/clients/gateway-client/index.ts';
 import { BrokerConnector, type BrokerConnectorOptions } from '../../core/net/mqtt/index.ts';
 import type { TlsConfig } from '../../core/net/tls/index.ts';
 import type { ADMIN } from '../../core/operations/admin.ts';

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { MqttClient } from 'mqtt';
 import { AccountDirectory, accountTopic, changedRecord } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/base/errors/index.ts';
-import { callGateways, type Input } from '../../core/clients/gateway/index.ts';
+import { callGateways, type Input } from '../../core/clients/gateway-client/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { applyAccountMessage, readRetainedOnce, writeAccounts } from '../../core/site/accounts/index.ts';
 import {

@@ -1,4 +1,4 @@
-import type { StoreConfig } from '../../core/clients/store/index.ts';
+import type { StoreConfig } from '../../core/clients/store-client/index.ts';
 import { type InputsConfig, withoutSource } from '../../core/inputs/index.ts';
 import { hostPort } from '../../core/net/index.ts';
 import { readCas, type TlsConfig } from '../../core/net/tls/index.ts';

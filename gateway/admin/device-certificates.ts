@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { DAY_MS } from '../../core/base/time/units.ts';
-import type { Output } from '../../core/clients/gateway/index.ts';
+import type { Output } from '../../core/clients/gateway-client/index.ts';
 import { fingerprintOf, issueCertificate, readSiteAuthority } from '../../core/net/tls/index.ts';
 import type { ADMIN } from '../../core/operations/admin.ts';
 import { siteDirOf } from '../../core/site/local-mesh/index.ts';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { splitLines } from '../../core/base/bytes/index.ts';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { readMirrored } from '../../core/base/files/index.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { hashSchema } from '../../core/device/artifacts/index.ts';
 import { assertKeyNotReplaced, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import { runningTrial, trialRefusal } from '../../core/site/trial/index.ts';

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { tryParseJson } from '../../core/base/bytes/index.ts';
-import { WARNING_HEADER } from '../../core/clients/gateway/index.ts';
+import { WARNING_HEADER } from '../../core/clients/gateway-client/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
 import { type AuditParts, beginAudit } from './audit.ts';
 import type { RequestAudit } from './request-audit.ts';

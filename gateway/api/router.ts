@@ -3,7 +3,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import type { Sees } from '../../core/auth/index.ts';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../core/base/errors/index.ts';
-import type { Operation, Output, PathParams } from '../../core/clients/gateway/index.ts';
+import type { Operation, Output, PathParams } from '../../core/clients/gateway-client/index.ts';
 import { checked, type ErrorHandler, sendError } from './errors.ts';
 import { type WriteBack, writtenBack } from './write-back.ts';
 

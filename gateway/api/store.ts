@@ -7,7 +7,7 @@ import {
   hasPolicies,
   type StoreConfig,
   type StoreCount,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 import { DELIVERY } from '../../core/operations/delivery.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { router } from './router.ts';

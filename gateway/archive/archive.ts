@@ -9,7 +9,7 @@ import {
   type SettledLosses,
   type StoreConfig,
   type StoreDeps,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 import { msOf } from '../../core/history/index.ts';
 import { MEASUREMENTS, type Point } from '../../core/protocol/index.ts';
 import { sourceOf } from '../edits/index.ts';

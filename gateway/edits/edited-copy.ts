@@ -1,4 +1,4 @@
-import type { StoreConfig, StoreDeps } from '../../core/clients/store/index.ts';
+import type { StoreConfig, StoreDeps } from '../../core/clients/store-client/index.ts';
 import { ALL_TIME, matchesPattern } from '../../core/history/index.ts';
 import { createStore, type TimeSeriesStore } from '../outputs/index.ts';
 import type { Edit } from './log.ts';

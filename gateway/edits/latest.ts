@@ -1,4 +1,4 @@
-import { quoteIdentifier } from '../../core/clients/store/index.ts';
+import { quoteIdentifier } from '../../core/clients/store-client/index.ts';
 import { selectsField, selectsValue } from '../../core/history/index.ts';
 import { type MetricValue, textField, type Values } from '../../core/protocol/index.ts';
 import type { Deletion } from './log.ts';

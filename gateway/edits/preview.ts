@@ -1,5 +1,5 @@
 import { bucketStart, HOUR_MS, type Span } from '../../core/base/time/index.ts';
-import { quoteIdentifier, quoteLiteral, regexOfAny } from '../../core/clients/store/index.ts';
+import { quoteIdentifier, quoteLiteral, regexOfAny } from '../../core/clients/store-client/index.ts';
 import {
   ALL_TIME,
   hasCondition,

@@ -1,4 +1,4 @@
-import { quoteIdentifier, quoteLiteral } from '../../core/clients/store/index.ts';
+import { quoteIdentifier, quoteLiteral } from '../../core/clients/store-client/index.ts';
 import type { Erasure } from '../../core/history/index.ts';
 import { MEASUREMENTS, ROLLUP_LEVELS, type RollupLevel } from '../../core/protocol/index.ts';
 import { type RepairSide, readPolicies } from '../outputs/index.ts';

@@ -1,7 +1,7 @@
 /* Finds the stored results that formulas computed from the values of a deletion, so that they are deleted too. */
 
 import type { Span } from '../../core/base/time/index.ts';
-import { quoteIdentifier } from '../../core/clients/store/index.ts';
+import { quoteIdentifier } from '../../core/clients/store-client/index.ts';
 import { ALL_TIME, hasCondition, matchesPattern, selectsField } from '../../core/history/index.ts';
 import { textField } from '../../core/protocol/index.ts';
 import { type FormulaState, inputsOf } from '../metrics/index.ts';

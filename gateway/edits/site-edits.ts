@@ -1,6 +1,6 @@
 import { shellQuote } from '../../core/base/command/shell-quote.ts';
 import { LatticeError, phrase } from '../../core/base/errors/index.ts';
-import { outputOf, type StoreConfig, withoutLogin } from '../../core/clients/store/index.ts';
+import { outputOf, type StoreConfig, withoutLogin } from '../../core/clients/store-client/index.ts';
 import { hasCondition, matchesPattern, nearNames, timeRangeOf } from '../../core/history/index.ts';
 import type { DeleteRequest, DeleteResponse, MergeRequest, MoveResponse } from '../../core/operations/edits.ts';
 import { convertBetween, metricOf, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';

@@ -1,6 +1,12 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { bucketStart } from '../../core/base/time/index.ts';
-import { outputOf, Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/clients/store/index.ts';
+import {
+  outputOf,
+  Placement,
+  partOf,
+  type StoreConfig,
+  type StoreDeps,
+} from '../../core/clients/store-client/index.ts';
 import { ALL_TIME, deletedFields, isWholeReading, markOf, matchesPattern } from '../../core/history/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../core/protocol/index.ts';
 import { EmbeddedStoreClient, isBeyondRetention, pointsOf } from '../outputs/index.ts';

@@ -1,5 +1,5 @@
 import type { Clock } from '../../core/base/time/index.ts';
-import type { StoreConfig } from '../../core/clients/store/index.ts';
+import type { StoreConfig } from '../../core/clients/store-client/index.ts';
 import type { ExportSite } from '../../core/history/index.ts';
 import { type DeviceLabel, type MetricSetting, statedKindOf, unitInName } from '../../core/protocol/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';

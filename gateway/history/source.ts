@@ -6,7 +6,7 @@ import {
   MetricsQlReader,
   type ReadScan,
   type Series,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 import { influxQlSource, metricsQlSource, type Source } from '../../core/history/index.ts';
 import { storedName, unicodeForms } from '../../core/protocol/index.ts';
 import type { SiteView } from './site-view.ts';

@@ -4,7 +4,7 @@ import {
   outputOf,
   type StoreConfig,
   type StoreDeps,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/store.ts';
 import { GroupClient, memberClients } from './group-client.ts';
 import { InfluxBucket } from './influx/bucket.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../core/base/bytes/index.ts';
-import type { Answer } from '../../core/clients/store/index.ts';
+import type { Answer } from '../../core/clients/store-client/index.ts';
 
 const lineErrorSchema = z.object({ error_message: z.string() });
 

@@ -1,4 +1,4 @@
-import type { Answer } from '../../core/clients/store/index.ts';
+import type { Answer } from '../../core/clients/store-client/index.ts';
 import type { ExactSeries } from './repair/side.ts';
 import { querySeries } from './responses.ts';
 

@@ -1,5 +1,5 @@
 import { codeOf } from '../../core/base/errors/index.ts';
-import type { StoreConfig, StoreDeps, StoreGroupConfig } from '../../core/clients/store/index.ts';
+import type { StoreConfig, StoreDeps, StoreGroupConfig } from '../../core/clients/store-client/index.ts';
 import type { FencingToken, Point } from '../../core/protocol/index.ts';
 import { EmbeddedStoreClient } from './embedded-client/store.ts';
 import type {

@@ -4,7 +4,7 @@ export {
   quoteIdentifier,
   type StoreConfig,
   storeTargetSchema,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 export {
   asFencedStore,
   asGroup,

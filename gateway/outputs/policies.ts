@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
-import { policyDurationMs, quoteIdentifier } from '../../core/clients/store/index.ts';
+import { policyDurationMs, quoteIdentifier } from '../../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { QuerySeries, TimeSeriesStore } from './types.ts';
 

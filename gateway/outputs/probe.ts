@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../core/base/time/index.ts';
-import { quoteIdentifier } from '../../core/clients/store/index.ts';
+import { quoteIdentifier } from '../../core/clients/store-client/index.ts';
 import type { Point } from '../../core/protocol/index.ts';
 import type { Rewrites, TimeSeriesStore } from './types.ts';
 

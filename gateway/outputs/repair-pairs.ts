@@ -1,4 +1,4 @@
-import { Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/clients/store/index.ts';
+import { Placement, partOf, type StoreConfig, type StoreDeps } from '../../core/clients/store-client/index.ts';
 import { repairSide } from './create.ts';
 import type { RepairOptions, RepairSide } from './repair/index.ts';
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { LatticeError } from '../../core/base/errors/index.ts';
-import { type Answer, RetryLaterError, resultSchema } from '../../core/clients/store/index.ts';
+import { type Answer, RetryLaterError, resultSchema } from '../../core/clients/store-client/index.ts';
 import { codeIn, reasonOf, rejectsPoints } from './error-body.ts';
 import type { QuerySeries, StoreUsage } from './types.ts';
 

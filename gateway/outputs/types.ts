@@ -1,4 +1,4 @@
-import type { WriteDeferral } from '../../core/clients/store/index.ts';
+import type { WriteDeferral } from '../../core/clients/store-client/index.ts';
 import type { Erasure } from '../../core/history/index.ts';
 import type { FencingToken, Point } from '../../core/protocol/index.ts';
 import type { ReadingBatch } from '../series/index.ts';

@@ -3,7 +3,7 @@ import type { Registry } from 'prom-client';
 import { siteRootKey } from '../../core/auth/index.ts';
 import { codeOf } from '../../core/base/errors/index.ts';
 import type { Clock, TimeTrust } from '../../core/base/time/index.ts';
-import { outputOf } from '../../core/clients/store/index.ts';
+import { outputOf } from '../../core/clients/store-client/index.ts';
 import type { GatewayStatus, JobsView } from '../../core/protocol/index.ts';
 import { runningTrial } from '../../core/site/trial/index.ts';
 import { type AuditAuthor, enrolInBackground } from '../cluster/audit-log/index.ts';

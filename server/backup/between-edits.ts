@@ -2,7 +2,7 @@ import { io } from '../../core/base/command/io.ts';
 import { replaceLine } from '../../core/base/command/terminal.ts';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { systemClock as clock, delay } from '../../core/base/time/index.ts';
-import { findAtGateways } from '../../core/clients/gateway/index.ts';
+import { findAtGateways } from '../../core/clients/gateway-client/index.ts';
 import { TOKENS } from '../../core/hub/history.ts';
 import { printWarning } from '../../core/inputs/data-files/index.ts';
 import { EDITS, type EditView } from '../../core/operations/edits.ts';

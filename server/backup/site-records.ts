@@ -1,9 +1,9 @@
 import { splitLines } from '../../core/base/bytes/index.ts';
 import { codeOf } from '../../core/base/errors/index.ts';
 import { systemClock } from '../../core/base/time/index.ts';
-import { openAtGateways } from '../../core/clients/gateway/index.ts';
-import { outputOf } from '../../core/clients/store/index.ts';
-import type { StoreRemote } from '../../core/clients/store/remote.ts';
+import { openAtGateways } from '../../core/clients/gateway-client/index.ts';
+import { outputOf } from '../../core/clients/store-client/index.ts';
+import type { StoreRemote } from '../../core/clients/store-client/remote.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
 import { type Endpoints, storeTitle } from '../../core/site/local-mesh/index.ts';
 import { snapshotRecordSchema } from '../../gateway/admin/index.ts';

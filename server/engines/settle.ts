@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { removeMirrored } from '../../core/base/files/index.ts';
 import { systemClock } from '../../core/base/time/index.ts';
-import { hasPolicies, outputOf } from '../../core/clients/store/index.ts';
+import { hasPolicies, outputOf } from '../../core/clients/store-client/index.ts';
 import {
   COORDINATOR_DRIVERS,
   type CoordinatorDriver,

@@ -9,7 +9,7 @@ import {
   type StoreConfig,
   storeTargetSchema,
   unreachableAt,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 import { type EngineOptions, STORE_DRIVERS } from './options.ts';
 import { type Login, loginIn, parseEngineUrl } from './urls.ts';
 

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
-import { withoutLogin } from '../../core/clients/store/index.ts';
+import { withoutLogin } from '../../core/clients/store-client/index.ts';
 
 export interface Login {
   username?: string;

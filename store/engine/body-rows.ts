@@ -1,4 +1,4 @@
-import type { RowField } from '../../core/clients/store/index.ts';
+import type { RowField } from '../../core/clients/store-client/index.ts';
 
 export interface RowLayout {
   readonly fields: readonly RowField[];

@@ -3,7 +3,12 @@ import { release } from '../../core/base/bytes/index.ts';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import type { Clock } from '../../core/base/time/index.ts';
 import type { SegmentedLog } from '../../core/base/wal/index.ts';
-import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/clients/store/index.ts';
+import type {
+  RollupOutcome,
+  RollupRequest,
+  WatchRequest,
+  WatchResponse,
+} from '../../core/clients/store-client/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';

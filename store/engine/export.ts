@@ -1,4 +1,4 @@
-import { escapeName, quoteIdentifier, quoteString } from '../../core/clients/store/index.ts';
+import { escapeName, quoteIdentifier, quoteString } from '../../core/clients/store-client/index.ts';
 import type { Database, Engine, Field, FieldValue, RetentionPolicy, ScanRow } from './types.ts';
 
 const PAGE_ROWS = 4_096;

@@ -8,7 +8,7 @@ import {
   union,
   without,
 } from '../../core/base/time/index.ts';
-import type { SettledLosses } from '../../core/clients/store/index.ts';
+import type { SettledLosses } from '../../core/clients/store-client/index.ts';
 import { ROLLUP_BUCKET_MS, type RollupLevel } from '../../core/protocol/index.ts';
 import { migrateBacklog } from '../../migrations/store.ts';
 import type { SiteTime } from './site-time.ts';

@@ -6,7 +6,7 @@ import type {
   StoreDays,
   WatchRequest,
   WatchResponse,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import type { FieldType, FieldValue } from '../../core/inputs/line-protocol/index.ts';
 import type { FencingToken, RollupLevel } from '../../core/protocol/index.ts';

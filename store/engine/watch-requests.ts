@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { union } from '../../core/base/time/index.ts';
-import type { WatchRequest, WatchResponse } from '../../core/clients/store/index.ts';
+import type { WatchRequest, WatchResponse } from '../../core/clients/store-client/index.ts';
 import { changesOf, type DatabaseRecord, type PolicyRecord, storedOf, type Watch } from './catalogue/index.ts';
 import { keepMsOf } from './horizon.ts';
 import type { Change } from './journal/record.ts';

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { writeFileAtomic } from '../../core/base/files/index.ts';
 import type { Clock } from '../../core/base/time/index.ts';
-import type { Placement } from '../../core/clients/store/index.ts';
+import type { Placement } from '../../core/clients/store-client/index.ts';
 import type { Schema } from './member.ts';
 import type { PartSources } from './shared-measurement.ts';
 

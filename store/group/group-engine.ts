@@ -1,6 +1,11 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { minus } from '../../core/base/time/index.ts';
-import type { RollupOutcome, RollupRequest, WatchRequest, WatchResponse } from '../../core/clients/store/index.ts';
+import type {
+  RollupOutcome,
+  RollupRequest,
+  WatchRequest,
+  WatchResponse,
+} from '../../core/clients/store-client/index.ts';
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import {

@@ -1,4 +1,4 @@
-import { type Placement, partOf } from '../../core/clients/store/index.ts';
+import { type Placement, partOf } from '../../core/clients/store-client/index.ts';
 import { parseSeriesKey, type SeriesKey } from '../../core/inputs/line-protocol/index.ts';
 import {
   type Engine,

@@ -1,7 +1,7 @@
 import type { Logger } from 'pino';
 import { type KeySource, ownLogin } from '../../core/auth/index.ts';
 import type { Clock } from '../../core/base/time/index.ts';
-import { Placement, storeTargetSchema } from '../../core/clients/store/index.ts';
+import { Placement, storeTargetSchema } from '../../core/clients/store-client/index.ts';
 import type { StoreProcessConfig } from '../config.ts';
 import type { Engine } from '../engine/index.ts';
 import type { RunningQueries } from '../influxql/index.ts';

@@ -10,7 +10,7 @@ import {
   type ScanRequest,
   type StoreConfig,
   type StoreDeps,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 import { FENCE_HEADER, formatFence } from '../../core/protocol/index.ts';
 import type { WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { EndPoint } from '../influxql/index.ts';

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { decodeFrame, encodeFrame } from '../../core/clients/store/index.ts';
+import { decodeFrame, encodeFrame } from '../../core/clients/store-client/index.ts';
 import { type Column, toEraTime, toTimeNs } from '../engine/index.ts';
 import type { EndPoint, VectorWindow } from '../influxql/index.ts';
 import type { FoldCall, FoldsAnswer, SeriesPoints } from './member.ts';

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
-import { DAMAGE_HEADER } from '../../core/clients/store/index.ts';
+import { DAMAGE_HEADER } from '../../core/clients/store-client/index.ts';
 import { FENCE_HEADER, type FencingToken, parseFence } from '../../core/protocol/index.ts';
 import type { Warn } from './member.ts';
 import type { SharedStore } from './open.ts';

@@ -1,4 +1,4 @@
-import { partOf } from '../../core/clients/store/index.ts';
+import { partOf } from '../../core/clients/store-client/index.ts';
 import { compareBytes, parseSeriesKey } from '../../core/inputs/line-protocol/index.ts';
 import type { Series } from '../engine/index.ts';
 import type { SeriesList } from './member.ts';

@@ -1,4 +1,4 @@
-import { partOf } from '../../core/clients/store/index.ts';
+import { partOf } from '../../core/clients/store-client/index.ts';
 import { newLine, parseLineAt, parseSeriesKey } from '../../core/inputs/line-protocol/index.ts';
 
 const NEWLINE = 0x0a;

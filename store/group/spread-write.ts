@@ -1,4 +1,4 @@
-import type { Placement } from '../../core/clients/store/index.ts';
+import type { Placement } from '../../core/clients/store-client/index.ts';
 import type { WriteOutcome, WriteRequest } from '../engine/index.ts';
 import type { Member } from './member.ts';
 import { MemberOffline } from './remote-member.ts';

@@ -1,7 +1,13 @@
 import type { Logger } from 'pino';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { type Clock, delay } from '../../core/base/time/index.ts';
-import { PLACED_BY, type Placement, partOf, type ScanPage, type ScanRequest } from '../../core/clients/store/index.ts';
+import {
+  PLACED_BY,
+  type Placement,
+  partOf,
+  type ScanPage,
+  type ScanRequest,
+} from '../../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { Engine, Loss, WriteOutcome, WriteRequest } from '../engine/index.ts';
 import {

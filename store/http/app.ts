@@ -3,7 +3,7 @@ import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest, 
 import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { codeOf } from '../../core/base/errors/index.ts';
 import { nextTurn } from '../../core/base/structures/index.ts';
-import { encodeFrame, SCAN_PATH, scanRequestSchema } from '../../core/clients/store/index.ts';
+import { encodeFrame, SCAN_PATH, scanRequestSchema } from '../../core/clients/store-client/index.ts';
 import { quotasOf } from '../../core/net/http/index.ts';
 import { runningTrial } from '../../core/site/trial/index.ts';
 import { groupRoutes } from '../group/index.ts';

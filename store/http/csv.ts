@@ -1,4 +1,4 @@
-import { escapeName } from '../../core/clients/store/index.ts';
+import { escapeName } from '../../core/clients/store-client/index.ts';
 import type { ResultSeries, ResultValue, StatementResult } from '../influxql/index.ts';
 import type { Encoder } from './encoder.ts';
 

@@ -1,7 +1,7 @@
 import type { FastifyBaseLogger } from 'fastify';
 import type { Authenticator, Identity } from '../../core/auth/index.ts';
 import type { Clock } from '../../core/base/time/index.ts';
-import type { WriteDeferral } from '../../core/clients/store/index.ts';
+import type { WriteDeferral } from '../../core/clients/store-client/index.ts';
 import type { StoreLimits } from '../config.ts';
 import type { ReadDays } from '../days.ts';
 import type { Engine } from '../engine/index.ts';

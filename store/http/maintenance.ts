@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { shellQuote } from '../../core/base/command/pasteable-command.ts';
 import { keepBytesFor, stateFile } from '../../core/base/files/index.ts';
-import { DAYS_PATH, LOST_HOURS_PATH, lostHoursSchema } from '../../core/clients/store/index.ts';
+import { DAYS_PATH, LOST_HOURS_PATH, lostHoursSchema } from '../../core/clients/store-client/index.ts';
 import { isLocalRequest } from '../../core/net/http/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import type { Loss } from '../engine/index.ts';

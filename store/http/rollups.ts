@@ -2,7 +2,7 @@ import type { FastifyInstance } from 'fastify';
 import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { messageOf } from '../../core/base/errors/index.ts';
 import { delay } from '../../core/base/time/index.ts';
-import { ROLLUPS_PATH, type RollupOutcome, rollupRequestSchema } from '../../core/clients/store/index.ts';
+import { ROLLUPS_PATH, type RollupOutcome, rollupRequestSchema } from '../../core/clients/store-client/index.ts';
 import { authenticate, mayDo } from './auth.ts';
 import type { StoreAppDeps } from './deps.ts';
 import { sendError } from './errors.ts';

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import type { StoreDays } from '../../core/clients/store/index.ts';
+import type { StoreDays } from '../../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { type Listing, type Measurement, toTimeNs } from '../engine/index.ts';
 import type { GroupSources } from '../group/store-group.ts';

@@ -1,6 +1,6 @@
 import type { FastifyInstance } from 'fastify';
 import { tryParseJson } from '../../core/base/bytes/index.ts';
-import { WATCH_PATH, type WatchRequest, watchRequestSchema } from '../../core/clients/store/index.ts';
+import { WATCH_PATH, type WatchRequest, watchRequestSchema } from '../../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
 import { type Engine, toTimeNs } from '../engine/index.ts';
 import { seriesWithTag } from '../influxql/index.ts';

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
-import { escapeMeasurement, escapeName, quoteString } from '../../core/clients/store/index.ts';
+import { escapeMeasurement, escapeName, quoteString } from '../../core/clients/store-client/index.ts';
 import type { FieldType } from '../engine/index.ts';
 import type { SelectStatement, Target } from './ast.ts';
 import { databaseOf, policyOf, type QueryContext } from './context.ts';

@@ -1,4 +1,10 @@
-import { escapeName, quoteString, ROW_HEAD, type RowField, type RowWrite } from '../../core/clients/store/index.ts';
+import {
+  escapeName,
+  quoteString,
+  ROW_HEAD,
+  type RowField,
+  type RowWrite,
+} from '../../core/clients/store-client/index.ts';
 import type { BodyRows, RowLayout, RowShape } from '../engine/index.ts';
 
 const NEWLINE = 0x0a;

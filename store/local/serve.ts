@@ -8,7 +8,7 @@ import {
   PortSocket,
   type RowWrite,
   WriteDeferral,
-} from '../../core/clients/store/index.ts';
+} from '../../core/clients/store-client/index.ts';
 import type { BodyRows } from '../engine/index.ts';
 import {
   credentialsOf,

@@ -3,7 +3,7 @@
  * can interleave with it; pages are kept small so as not to block the event loop for long.
  */
 
-import { type ScanPage, type ScanRequest, STEP_PARTS } from '../../core/clients/store/index.ts';
+import { type ScanPage, type ScanRequest, STEP_PARTS } from '../../core/clients/store-client/index.ts';
 import { MEASUREMENTS, rollupField } from '../../core/protocol/index.ts';
 import type { Engine, Measurement, Series } from '../engine/index.ts';
 import { partsOf, seriesWithTag } from '../influxql/index.ts';

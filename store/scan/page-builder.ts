@@ -1,4 +1,4 @@
-import { SCAN_VALUES_MAX, type ScanRequest, STEP_PARTS } from '../../core/clients/store/index.ts';
+import { SCAN_VALUES_MAX, type ScanRequest, STEP_PARTS } from '../../core/clients/store-client/index.ts';
 import { eraStartNs, type Run } from '../engine/index.ts';
 
 const NS_PER_MS = 1_000_000;

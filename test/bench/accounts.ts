@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { editAccounts } from '../../cli/offline/accounts/brokers.ts';
 import type { AccountChange } from '../../core/auth/index.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../core/operations/devices.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { TestMesh } from '../support/mesh.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import mqtt from 'mqtt';
 import type { BrowserContext } from 'playwright-core';
 import { eventually } from '../../cli/clients/eventually.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { TOTALS } from '../../core/operations/totals.ts';
 import { meshTopic } from '../../core/protocol/index.ts';
 import { KEPT_MS_MAX } from '../../gateway/features/devices/totals.ts';

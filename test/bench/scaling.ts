@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../../cli/clients/eventually.ts';
 import { systemClock } from '../../core/base/time/index.ts';
-import { createReader } from '../../core/clients/store/index.ts';
+import { createReader } from '../../core/clients/store-client/index.ts';
 import { SITE } from '../../core/site/local-mesh/index.ts';
 import { isInstalled } from '../support/peers.ts';
 import { rounded } from './figures.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import type { Output } from '../../core/clients/gateway/index.ts';
+import type { Output } from '../../core/clients/gateway-client/index.ts';
 import type { SITES } from '../../core/operations/sites.ts';
 import { ENTRY, ROOT } from '../support/mesh.ts';
 import { patiently } from '../support/patiently.ts';

@@ -7,7 +7,7 @@ import { basicAuthHeader } from '../../core/auth/index.ts';
 import { writeMirrored } from '../../core/base/files/index.ts';
 import { readEndMark } from '../../core/base/wal/end-mark.ts';
 import { nodeLogFs } from '../../core/base/wal/index.ts';
-import { findAtGateways, operation } from '../../core/clients/gateway/index.ts';
+import { findAtGateways, operation } from '../../core/clients/gateway-client/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import type { KeyValue } from '../../gateway/cluster/coordination/index.ts';

@@ -1,6 +1,6 @@
 /* Retakes the README's pictures from a new demo: node test/dashboards/screenshot.ts */
 import { join } from 'node:path';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
 import { eventually } from '../support/eventually.ts';
 import { ROOT, TestMesh } from '../support/mesh.ts';

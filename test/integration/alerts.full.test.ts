@@ -1,6 +1,6 @@
 import { connectAsync, type MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { type AlertsView, type GatewayStatus, meshTopic, shardOf } from '../../core/protocol/index.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { eventually } from '../support/eventually.ts';

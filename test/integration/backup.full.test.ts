@@ -2,7 +2,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectClient } from '../../cli/clients/mqtt.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { Laptop } from '../support/laptop.ts';
 import { TestMesh } from '../support/mesh.ts';

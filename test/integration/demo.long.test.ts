@@ -7,7 +7,7 @@ import mqtt from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { prepareDemo, withdrawCooling } from '../../cli/commands/up/demo-site.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../core/operations/automations.ts';
 import { BOARDS } from '../../core/operations/boards.ts';

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { generatePassword } from '../../core/auth/index.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { freePortBase } from '../support/free-port.ts';
 import { Laptop } from '../support/laptop.ts';
 import { patiently } from '../support/patiently.ts';

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { connectAsync } from 'mqtt';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { fullStatus } from '../../cli/offline/status/status.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { json, kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';

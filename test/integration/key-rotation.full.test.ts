@@ -4,7 +4,7 @@ import { connectAsync } from 'mqtt';
 import { pino } from 'pino';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ADMIN_USERNAME, loginPassword, releasePassword } from '../../core/auth/index.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { checkedManifest, releaseSchema, siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { readSecrets, trustEndpoints } from '../../core/site/local-mesh/index.ts';
 import { shimConfigSchema, startShim } from '../../firmware-shim/index.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { addressOf } from '../../core/operations/backup-remote.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { startRcloneServer } from '../support/backup-servers.ts';

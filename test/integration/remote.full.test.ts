@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { sampleClocks } from '../../cli/clients/mesh-clocks.ts';
 import { systemClock } from '../../core/base/time/index.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { SHADOWS } from '../../core/operations/desired-state.ts';
 import { masterOf } from '../../core/protocol/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets, readSettings } from '../../core/site/local-mesh/index.ts';

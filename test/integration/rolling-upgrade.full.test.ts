@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { VERSION } from '../../core/version.ts';

@@ -6,7 +6,7 @@ import { getPriority } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { connectClient } from '../../cli/clients/mqtt.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { startSite, TestNode } from '../support/in-process/index.ts';
 import { Laptop } from '../support/laptop.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import mqtt from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { gatewayShards } from '../../cli/clients/gateway-api.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { type DeviceRejections, shardOf, type TracedMessage } from '../../core/protocol/index.ts';
 import { planMesh } from '../../core/site/local-mesh/index.ts';
 import { eventually } from '../support/eventually.ts';

@@ -1,6 +1,6 @@
 import type { MqttClient } from 'mqtt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { connect, json, kill } from '../server/served-node.ts';
 import { eventually } from '../support/eventually.ts';

@@ -3,7 +3,7 @@ import { createSecureServer } from 'node:http2';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { HOUR_MS, MINUTE_MS } from '../../core/base/time/units.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import { newNtfyTopic } from '../../core/protocol/webhooks/index.ts';
 import { eventually } from '../support/eventually.ts';

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { loadEndpoints, readSecrets } from '../../core/site/local-mesh/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { type TestNode, TestSite } from '../support/in-process/index.ts';

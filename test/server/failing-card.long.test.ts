@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { DAY_MS } from '../../core/base/time/index.ts';
-import { StoreRemote } from '../../core/clients/store/remote.ts';
+import { StoreRemote } from '../../core/clients/store-client/remote.ts';
 import { linesOf, READINGS, writeSealedMonths, zeroSector } from '../store/sealed-months.ts';
 import { tempFolder } from '../store/servers.ts';
 import { eventually } from '../support/eventually.ts';

@@ -5,7 +5,7 @@ import type { IClientOptions, MqttClient } from 'mqtt';
 import { expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import { repeat, systemClock } from '../../core/base/time/index.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import type { GatewayStatus } from '../../core/protocol/index.ts';
 import { nodeRequest } from '../../core/site/local-mesh/node-client.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeBytesOf } from '../../core/base/files/index.ts';
-import { StoreRemote } from '../../core/clients/store/remote.ts';
+import { StoreRemote } from '../../core/clients/store-client/remote.ts';
 import { queryStore } from '../../core/site/local-mesh/store-query.ts';
 import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';

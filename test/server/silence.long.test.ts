@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../core/base/time/units.ts';
-import { callGateways } from '../../core/clients/gateway/index.ts';
+import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../core/operations/alerts.ts';
 import type { DeviceSnapshot } from '../../core/operations/device-view.ts';
 import { DEVICES } from '../../core/operations/devices.ts';

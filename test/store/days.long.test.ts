@@ -4,7 +4,13 @@ import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { seededRandom } from '../../core/base/random/index.ts';
 import { systemClock as clock, VirtualClock } from '../../core/base/time/index.ts';
-import { agreedDays, createReader, HttpClient, readDays, storeTargetSchema } from '../../core/clients/store/index.ts';
+import {
+  agreedDays,
+  createReader,
+  HttpClient,
+  readDays,
+  storeTargetSchema,
+} from '../../core/clients/store-client/index.ts';
 import { EmbeddedStoreClient, repair, repairPairs } from '../../gateway/outputs/index.ts';
 import { DaySummaries } from '../../store/engine/days/index.ts';
 import type { Engine } from '../../store/engine/index.ts';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, it, onTestFinished } from 'vitest';
 import { VirtualClock } from '../../core/base/time/index.ts';
-import { STEP_PARTS } from '../../core/clients/store/index.ts';
+import { STEP_PARTS } from '../../core/clients/store-client/index.ts';
 import { RollupChecker } from '../../store/rollups/checker.ts';
 import { scan } from '../../store/scan/index.ts';
 import { openHere } from './engine/engine-support.ts';

@@ -8,7 +8,7 @@ import { pino } from 'pino';
 import { stringify } from 'yaml';
 import { hashPassword } from '../../core/auth/index.ts';
 import { systemClock } from '../../core/base/time/index.ts';
-import { LocalStore } from '../../core/clients/store/index.ts';
+import { LocalStore } from '../../core/clients/store-client/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../store/index.ts';
 import { eventually } from '../support/eventually.ts';
 import { freePort } from '../support/free-port.ts';

@@ -3,7 +3,7 @@ import { sampleClocks } from '../../cli/clients/mesh-clocks.ts';
 import { connectToBroker } from '../../cli/clients/mqtt.ts';
 import { basicAuthHeader } from '../../core/auth/index.ts';
 import { systemClock } from '../../core/base/time/index.ts';
-import { gatewayRequest } from '../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../core/clients/gateway-client/index.ts';
 import { masterOf } from '../../core/protocol/index.ts';
 import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import type { MeshSnapshot } from '../../dashboards/console/model/types.ts';

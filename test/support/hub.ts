@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { LatticeError } from '../../core/base/errors/index.ts';
-import type { Input, Operation, Output } from '../../core/clients/gateway/index.ts';
+import type { Input, Operation, Output } from '../../core/clients/gateway-client/index.ts';
 import { HUB } from '../../core/operations/hub.ts';
 import { hubWith } from '../../gateway/features/hub/feature.ts';
 import type { ReceiverFactory } from '../../gateway/features/hub/receiver.ts';

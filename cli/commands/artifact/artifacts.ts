@@ -4,7 +4,7 @@ import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
 import { io } from '../../../core/base/command/io.ts';
 import { printResult, table } from '../../../core/base/command/output.ts';
 import { EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import {
   ARTIFACT_BYTES_MAX,
   artifactNameSchema,

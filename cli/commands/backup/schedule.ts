@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { bytes, duration, oneLine, printResult } from '../../../core/base/command/output.ts';
 import { readPassword } from '../../../core/base/command/prompter.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS, type BackupsChange, type BackupsView, type RecoverySheet } from '../../../core/operations/backups.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';

@@ -5,7 +5,7 @@ import { count } from '../../../core/base/command/output.ts';
 import { replaceLine } from '../../../core/base/command/terminal.ts';
 import { codeOf, EXIT, errnoOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { callGateways, errorOf, openAtGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways, errorOf, openAtGateways } from '../../../core/clients/gateway-client/index.ts';
 import * as history from '../../../core/history/index.ts';
 import { type CsvDialect, csvDialect } from '../../../core/history/text-formats.ts';
 import { EXPORT } from '../../../core/operations/export.ts';

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { printResult } from '../../../core/base/command/output.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import { callGateways, type Input } from '../../../core/clients/gateway/index.ts';
+import { callGateways, type Input } from '../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { isLabel } from '../../../core/protocol/devices/device-labels.ts';

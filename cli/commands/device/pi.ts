@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { printResult } from '../../../core/base/command/output.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { PI } from '../../../core/operations/pi.ts';
 import { reservationAdvice } from '../../../core/operations/settings.text.ts';
 import { assertName } from '../../../core/site/accounts/index.ts';

@@ -6,7 +6,7 @@ import { io } from '../../../core/base/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
 import { factsOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { systemClock, waitAtMost } from '../../../core/base/time/index.ts';
-import type { Input } from '../../../core/clients/gateway/index.ts';
+import type { Input } from '../../../core/clients/gateway-client/index.ts';
 import { loadMap, SHIPPED_MAPS } from '../../../core/inputs/modbus/index.ts';
 import { decodePoll } from '../../../core/inputs/polling/index.ts';
 import type { PollOptions } from '../../../core/inputs/polling/settings.ts';

@@ -5,7 +5,7 @@ import { io } from '../../../core/base/command/io.ts';
 import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { delay, systemClock } from '../../../core/base/time/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { type ChangeOutcome, isFailure, outcomeText, sealChange } from '../../../core/device/setup/index.ts';
 import { loadMap } from '../../../core/inputs/modbus/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';

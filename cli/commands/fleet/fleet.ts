@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/base/command/io.ts';
 import { table } from '../../../core/base/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
-import { callGateways, findAtGateways, type Input } from '../../../core/clients/gateway/index.ts';
+import { callGateways, findAtGateways, type Input } from '../../../core/clients/gateway-client/index.ts';
 import { FLEET } from '../../../core/operations/desired-state.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { parsedValue } from '../../arguments/value.ts';

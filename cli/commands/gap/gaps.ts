@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/base/command/io.ts';
 import { count, oneLine, table } from '../../../core/base/command/output.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { DELIVERY, ENTRY_HEADER } from '../../../core/operations/delivery.ts';
 import type { DeliveryGap } from '../../../core/protocol/index.ts';
 import { acknowledgeStoreGap, loadEndpoints } from '../../../core/site/local-mesh/index.ts';

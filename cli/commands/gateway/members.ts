@@ -1,7 +1,7 @@
 import { io } from '../../../core/base/command/io.ts';
 import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { delay } from '../../../core/base/time/index.ts';
-import type { Input } from '../../../core/clients/gateway/index.ts';
+import type { Input } from '../../../core/clients/gateway-client/index.ts';
 import { GatewaysCaller } from '../../../core/coordination/http/caller.ts';
 import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { SITE } from '../../../core/operations/site.ts';

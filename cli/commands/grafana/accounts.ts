@@ -13,7 +13,7 @@ import {
   quoteLiteral,
   resultSchema,
   unreachableAt,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../core/site/local-mesh/index.ts';
 import { isContext } from '../../clients/contexts.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { certificatesIn, readPem } from '../../../core/base/files/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { hostOf } from '../../../core/net/index.ts';
 import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import {

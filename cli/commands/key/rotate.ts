@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { io } from '../../../core/base/command/io.ts';
 import { EXIT } from '../../../core/base/errors/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { oneLine, printResult, table } from '../../../core/base/command/output.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { ADMIN, type KeySummary } from '../../../core/operations/admin.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { keyHolders } from '../../clients/key-holders.ts';

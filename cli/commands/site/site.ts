@@ -3,7 +3,7 @@ import { io } from '../../../core/base/command/io.ts';
 import { bytes, printResult, table } from '../../../core/base/command/output.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { DAY_MS, parseDuration } from '../../../core/base/time/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import * as text from '../../../core/operations/settings.text.ts';
 import { type ChecklistStep, type NodeUsage, SETTINGS, type SettingsView } from '../../../core/operations/settings.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { io } from '../../../core/base/command/io.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { delay, systemClock } from '../../../core/base/time/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { deviceId, type TracedMessage, type TraceView } from '../../../core/protocol/index.ts';
 import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';

@@ -5,7 +5,7 @@ import { pasteableCommand } from '../../../core/base/command/pasteable-command.t
 import { shellQuote } from '../../../core/base/command/shell-quote.ts';
 import { readMirrored } from '../../../core/base/files/index.ts';
 import { serviceFolder } from '../../../core/base/files/service-folder.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { hostOf, hostPort, isLoopback, remoteTlsUrl, withHost } from '../../../core/net/index.ts';
 import { serverFile } from '../../../core/net/tls/index.ts';
 import {

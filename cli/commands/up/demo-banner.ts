@@ -1,5 +1,5 @@
 import { pasteableCommand, pasteableProgram } from '../../../core/base/command/pasteable-command.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { isLoopback, remoteTlsUrl, withHost } from '../../../core/net/index.ts';
 import { deviceBrokerUrls, type Endpoints, LOOPBACK, storeTitle } from '../../../core/site/local-mesh/index.ts';
 import { consoleAddress, isOutputLogged, serverFingerprint } from './banner.ts';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { codeOf } from '../../../core/base/errors/index.ts';
 import { removeIfThere, writeFileAtomic } from '../../../core/base/files/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';

@@ -6,7 +6,7 @@ import { pasteableCommand, pasteableText } from '../../../core/base/command/past
 import { replaceLine } from '../../../core/base/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { repeat, systemClock } from '../../../core/base/time/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { meshDelivery } from '../../../core/protocol/index.ts';
 import {

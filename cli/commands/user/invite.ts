@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { printResult } from '../../../core/base/command/output.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { linkBase } from '../../../core/net/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { SITE } from '../../../core/operations/site.ts';

@@ -1,7 +1,7 @@
 import { type Scope, scopeSchema, scopeText } from '../../../core/auth/index.ts';
 import { io } from '../../../core/base/command/io.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import { SITES } from '../../../core/operations/sites.ts';
 import { TOTALS } from '../../../core/operations/totals.ts';

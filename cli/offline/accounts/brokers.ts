@@ -8,7 +8,7 @@ import { io } from '../../../core/base/command/io.ts';
 import { loadConfig } from '../../../core/base/config/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { checkVersion, gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import { checkVersion, gatewayRequest } from '../../../core/clients/gateway-client/index.ts';
 import type { AccountEditor, AccountSelection } from '../../../core/site/accounts/index.ts';
 import { applyAccountMessage, cachesOfMesh } from '../../../core/site/accounts/index.ts';
 import {

@@ -5,7 +5,7 @@ import { pasteableText } from '../../../core/base/command/pasteable-command.ts';
 import { fullRemedyOf } from '../../../core/base/errors/codes.ts';
 import { ERROR_CODES, type ErrorCode, EXIT } from '../../../core/base/errors/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { clockFaults, type GatewayStatus, type ShardsView } from '../../../core/protocol/index.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { floatingFault } from '../../clients/floating-address.ts';

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../core/base/errors/index.ts';
 import type { Clock } from '../../../core/base/time/index.ts';
-import { createReader, MetricsQlReader, outputOf } from '../../../core/clients/store/index.ts';
+import { createReader, MetricsQlReader, outputOf } from '../../../core/clients/store-client/index.ts';
 import { type Endpoints, loadSettings, siteEngines } from '../../../core/site/local-mesh/index.ts';
 import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { panelFault } from '../../../dashboards/grafana/index.ts';

@@ -3,7 +3,7 @@ import { io } from '../../../core/base/command/io.ts';
 import { count } from '../../../core/base/command/output.ts';
 import { messageOf } from '../../../core/base/errors/index.ts';
 import { systemClock as clock, HOUR_MS, MINUTE_MS } from '../../../core/base/time/index.ts';
-import { readStoreDamage } from '../../../core/clients/store/index.ts';
+import { readStoreDamage } from '../../../core/clients/store-client/index.ts';
 import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { repair, repairPairs, type StorePair, storeTargetSchema } from '../../../gateway/outputs/index.ts';

@@ -1,4 +1,4 @@
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import type { AccountEditor } from '../../../core/site/accounts/index.ts';

@@ -2,7 +2,7 @@ import { decodeRecord } from '../../../broker/persistence/state/index.ts';
 import { accountKeyOf, accountTopic, decodeAccount } from '../../../core/auth/index.ts';
 import { splitLines } from '../../../core/base/bytes/index.ts';
 import { messageOf } from '../../../core/base/errors/index.ts';
-import { openAtGateways } from '../../../core/clients/gateway/index.ts';
+import { openAtGateways } from '../../../core/clients/gateway-client/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
 import { MEASUREMENTS, meshDelivery } from '../../../core/protocol/index.ts';
 import { type Endpoints, loadEndpoints, readSecrets } from '../../../core/site/local-mesh/index.ts';

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { type EncryptionKey, makePrivateDirectory, writeFileAtomic } from '../../../core/base/files/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import { readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';

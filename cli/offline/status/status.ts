@@ -6,14 +6,14 @@ import { pasteableText } from '../../../core/base/command/pasteable-command.ts';
 import { codeOf, diskStateOf, EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { diskFailureOf } from '../../../core/base/files/index.ts';
 import { type Clock, delay, systemClock } from '../../../core/base/time/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import {
   COUNT_DELETED,
   countReadings,
   outputOf,
   quoteIdentifier,
   type Series,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import { ENROLMENT } from '../../../core/operations/enrolment.ts';
 import {

@@ -5,7 +5,7 @@ import { count, table } from '../../../core/base/command/output.ts';
 import { replaceLine } from '../../../core/base/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { bucketStart, systemClock as clock, HOUR_MS } from '../../../core/base/time/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { msOf } from '../../../core/history/index.ts';
 import { isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { loadEndpoints, loadSettings, storeTitle } from '../../../core/site/local-mesh/index.ts';

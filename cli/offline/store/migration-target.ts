@@ -6,7 +6,7 @@ import {
   outputOf,
   rollupMeasurement,
   type StoreConfig,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { msOf } from '../../../core/history/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_LEVELS, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import { recomputeRollups } from '../../../gateway/jobs/rollups/index.ts';

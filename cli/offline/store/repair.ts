@@ -4,7 +4,7 @@ import { count } from '../../../core/base/command/output.ts';
 import { replaceLine } from '../../../core/base/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { DAY_MS, HOUR_MS, systemClock } from '../../../core/base/time/index.ts';
-import { driverAt, outputOf } from '../../../core/clients/store/index.ts';
+import { driverAt, outputOf } from '../../../core/clients/store-client/index.ts';
 import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { loadEndpoints, loadSettings } from '../../../core/site/local-mesh/index.ts';

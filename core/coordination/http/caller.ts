@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { LatticeError } from '../../base/errors/index.ts';
 import type { Random } from '../../base/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../base/time/index.ts';
-import { type Call, type Operation, type Output, send } from '../../clients/gateway/index.ts';
+import { type Call, type Operation, type Output, send } from '../../clients/gateway-client/index.ts';
 import { COORDINATION_PATH, REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from '../../operations/coordination.ts';
 import { type RequestTimes, RequestWindow } from '../request-window.ts';
 import type { CallOptions } from '../types.ts';

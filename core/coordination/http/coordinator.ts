@@ -1,5 +1,5 @@
 import { LatticeError } from '../../base/errors/index.ts';
-import type { Input } from '../../clients/gateway/index.ts';
+import type { Input } from '../../clients/gateway-client/index.ts';
 import { COORDINATION } from '../../operations/coordination.ts';
 import { SITE } from '../../operations/site.ts';
 import type { KeyRange, KeyValue, Lease, Transaction, TransactionResult, WatchBatch } from '../../protocol/kv-store.ts';

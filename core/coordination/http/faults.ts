@@ -1,5 +1,5 @@
 import { fetchFaultOf, LatticeError } from '../../base/errors/index.ts';
-import { errorOf, neverSent } from '../../clients/gateway/index.ts';
+import { errorOf, neverSent } from '../../clients/gateway-client/index.ts';
 
 /**
  * A failed attempt. `undone`: nothing changed, so try another gateway. `unknown`: it may have been applied. `refused`: no retry

@@ -1,6 +1,6 @@
 import { LatticeError } from '../../base/errors/index.ts';
 import { backoffMs, delay } from '../../base/time/index.ts';
-import { errorOf } from '../../clients/gateway/index.ts';
+import { errorOf } from '../../clients/gateway-client/index.ts';
 import { COORDINATION, HEARTBEAT_MS, type WatchLine } from '../../operations/coordination.ts';
 import type { KeyRange, WatchBatch } from '../../protocol/kv-store.ts';
 import { type GatewaysCaller, RETRY_BACKOFF } from './caller.ts';

@@ -2,7 +2,7 @@ import type { Agent } from 'node:http';
 import { decodeJson } from '../../base/bytes/index.ts';
 import { LatticeError, messageOf } from '../../base/errors/index.ts';
 import { systemClock } from '../../base/time/index.ts';
-import { gatewayRequest } from '../../clients/gateway/index.ts';
+import { gatewayRequest } from '../../clients/gateway-client/index.ts';
 import { httpRequest, transportOf } from '../../net/http/request.ts';
 import { hostOf, tlsUrl, withHost } from '../../net/index.ts';
 import { checkedManifest, chunkHash, type Manifest, type Release, releaseSchema } from '../artifacts/index.ts';

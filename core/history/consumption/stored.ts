@@ -4,7 +4,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { bucketStart, DAY_MS, inBuckets, type Span, union } from '../../base/time/index.ts';
-import type { WatchResponse } from '../../clients/store/index.ts';
+import type { WatchResponse } from '../../clients/store-client/index.ts';
 import type { Summary } from '../aggregate.ts';
 import { periodsOf, QUARTER_MS, widened } from '../periods.ts';
 import { ALL_TIME, clipped, type TimeRange } from '../selection.ts';

@@ -1,4 +1,4 @@
-import { escapeName, quoteString } from '../../clients/store/index.ts';
+import { escapeName, quoteString } from '../../clients/store-client/index.ts';
 import type { Point } from '../../protocol/index.ts';
 
 export interface PointFault {

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { unescapeFieldName, unquoteString } from '../../clients/store/index.ts';
+import { unescapeFieldName, unquoteString } from '../../clients/store-client/index.ts';
 import { isDigit, parseFloat64, parseInt64, parseTimestamp } from './numbers.ts';
 import { parseSeriesKey } from './series-key.ts';
 import type { FieldType, FieldValue } from './types.ts';

@@ -1,4 +1,4 @@
-import { escapeMeasurement, escapeName, unescapeMeasurement, unescapeName } from '../../clients/store/index.ts';
+import { escapeMeasurement, escapeName, unescapeMeasurement, unescapeName } from '../../clients/store-client/index.ts';
 
 export interface SeriesKey {
   measurement: string;

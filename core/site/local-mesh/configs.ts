@@ -2,7 +2,7 @@ import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { type ConfiguredAccount, consoleCredentials, derivedPassword, storeCredentials } from '../../auth/index.ts';
 import { makePrivateDirectory, writeProtectedFile } from '../../base/files/index.ts';
-import { outputOf, type StoreConfig } from '../../clients/store/index.ts';
+import { outputOf, type StoreConfig } from '../../clients/store-client/index.ts';
 import { bracketed, hostPort, isLoopback, tlsUrl } from '../../net/index.ts';
 import { siteCaFile, type TlsConfig } from '../../net/tls/index.ts';
 import { BROKER_URLS_MAX } from '../../protocol/index.ts';

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { shellQuote } from '../../base/command/shell-quote.ts';
 import { errnoOf, LatticeError, messageOf } from '../../base/errors/index.ts';
 import { hasLock, readProtectedFileSync, writeProtectedFile } from '../../base/files/index.ts';
-import { outputOf } from '../../clients/store/index.ts';
+import { outputOf } from '../../clients/store-client/index.ts';
 import { bracketed, hostOf, hostPort, isLoopback, remoteTlsUrl, tlsUrl, withHost } from '../../net/index.ts';
 import { trustCa } from '../../net/tls/index.ts';
 import { storeEndpointSchema } from './store-endpoint.ts';

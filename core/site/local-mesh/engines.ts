@@ -1,4 +1,4 @@
-import { mainStoreSchema, outputOf, type StoreConfig, storeTargetSchema } from '../../clients/store/index.ts';
+import { mainStoreSchema, outputOf, type StoreConfig, storeTargetSchema } from '../../clients/store-client/index.ts';
 import { COORDINATOR_DRIVERS, coordinatorIn } from './coordinators.ts';
 import type { SettingsFile } from './settings.ts';
 

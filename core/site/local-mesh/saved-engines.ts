@@ -2,7 +2,7 @@ import { join, posix } from 'node:path';
 import { z } from 'zod';
 import { loadConfig } from '../../base/config/index.ts';
 import { existsMirrored, writeMirrored } from '../../base/files/index.ts';
-import { storeTargetSchema } from '../../clients/store/index.ts';
+import { storeTargetSchema } from '../../clients/store-client/index.ts';
 
 export const ENGINES_FILE = 'engines.json';
 

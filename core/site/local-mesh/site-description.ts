@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { outputOf } from '../../clients/store/index.ts';
+import { outputOf } from '../../clients/store-client/index.ts';
 import { bracketed, hostOf, isLoopback, isWildcard, tlsUrl } from '../../net/index.ts';
 import { anyJson } from '../../protocol/index.ts';
 import { type Endpoints, endpointsSchema, hasCertificates } from './endpoints.ts';

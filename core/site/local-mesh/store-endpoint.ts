@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { DRIVERS, outputOf, type StoreConfig, withoutLogin } from '../../clients/store/index.ts';
+import { DRIVERS, outputOf, type StoreConfig, withoutLogin } from '../../clients/store-client/index.ts';
 
 /** A site's store address. It has no credentials, because every reader can fetch it. */
 export const storeEndpointSchema = z.object({

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../base/errors/index.ts';
-import { queryOnce, type Series } from '../../clients/store/index.ts';
+import { queryOnce, type Series } from '../../clients/store-client/index.ts';
 import type { Endpoints } from './endpoints.ts';
 
 const REQUEST_TIMEOUT_MS = 10_000;

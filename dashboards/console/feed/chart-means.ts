@@ -1,4 +1,9 @@
-import { type Bucket, type EngineReader, type MetricRange, readBuckets } from '../../../core/clients/store/index.ts';
+import {
+  type Bucket,
+  type EngineReader,
+  type MetricRange,
+  readBuckets,
+} from '../../../core/clients/store-client/index.ts';
 import type { Summary } from '../../../core/history/aggregate.ts';
 import { aligned, type ReadSummaries, timelineOf } from '../../../core/history/means/timeline.ts';
 import { type PeriodMean, weightedMeans } from '../../../core/history/means/weighted.ts';

@@ -4,7 +4,7 @@ import {
   type MetricRange,
   quoteIdentifier,
   quoteLiteral,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 
 export type Extremes = Map<string, Pick<Bucket, 'startMs' | 'mean' | 'min' | 'max'>[]>;
 

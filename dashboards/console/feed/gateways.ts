@@ -15,7 +15,7 @@ import {
   readResponse,
   tryGateways,
   urlOf,
-} from '../../../core/clients/gateway/index.ts';
+} from '../../../core/clients/gateway-client/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { OPERATIONS } from '../../../core/operations/index.ts';
 

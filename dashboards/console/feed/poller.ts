@@ -1,5 +1,5 @@
 import { type Clock, repeat, type Timer } from '../../../core/base/time/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';
 import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import type { StoreReader } from './store.ts';

@@ -7,7 +7,7 @@ import {
   outputOf,
   type ReadTarget,
   readStoreDamage,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { History } from '../model/history.ts';
 import { chartMeans } from './chart-means.ts';

@@ -1,6 +1,6 @@
-import { quoteIdentifier } from '../../../core/clients/store/influxql-quoting.ts';
-import { whereOf } from '../../../core/clients/store/influxql-reader.ts';
-import type { EngineReader, MetricRange } from '../../../core/clients/store/reader.ts';
+import { quoteIdentifier } from '../../../core/clients/store-client/influxql-quoting.ts';
+import { whereOf } from '../../../core/clients/store-client/influxql-reader.ts';
+import type { EngineReader, MetricRange } from '../../../core/clients/store-client/reader.ts';
 import { textField } from '../../../core/protocol/index.ts';
 
 /** Limits the response for a text that differs in every reading, such as a timestamp. */

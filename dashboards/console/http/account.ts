@@ -4,7 +4,7 @@ import { LoginThrottle } from '../../../core/auth/index.ts';
 import { escapeHtml } from '../../../core/base/bytes/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { type Clock, waitAtMost } from '../../../core/base/time/index.ts';
-import type { Input, Operation } from '../../../core/clients/gateway/index.ts';
+import type { Input, Operation } from '../../../core/clients/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { USERS } from '../../../core/operations/users.ts';

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import type { FastifyPluginAsync } from 'fastify';
 import { LOGIN_LINK_USER } from '../../../core/auth/index.ts';
 import { pasteableCommand } from '../../../core/base/command/pasteable-command.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { hostOf, isLoopback } from '../../../core/net/index.ts';
 import { SITE } from '../../../core/operations/site.ts';
 import { streamTopic } from '../../../core/protocol/index.ts';

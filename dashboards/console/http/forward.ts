@@ -3,7 +3,7 @@ import type { ReadableStream } from 'node:stream/web';
 import type { FastifyPluginAsync, RouteOptions } from 'fastify';
 import { z } from 'zod';
 import { ERROR_CODES, type ErrorCode, LatticeError } from '../../../core/base/errors/index.ts';
-import { errorSchema, WARNING_HEADER } from '../../../core/clients/gateway/index.ts';
+import { errorSchema, WARNING_HEADER } from '../../../core/clients/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { IMPORT } from '../../../core/operations/adding.ts';
 import { DEVICE_BATCHES } from '../../../core/operations/device-batches.ts';

@@ -2,7 +2,7 @@ import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { codeOf, type ErrorCode, LatticeError } from '../../../core/base/errors/index.ts';
 import type { Clock } from '../../../core/base/time/index.ts';
-import { readResponse } from '../../../core/clients/gateway/index.ts';
+import { readResponse } from '../../../core/clients/gateway-client/index.ts';
 import { type Cost, unitFactor } from '../../../core/history/costs/prices.ts';
 import { readEvents } from '../../../core/history/index.ts';
 import { ALERTS, type MetricAlerts } from '../../../core/operations/alerts.ts';

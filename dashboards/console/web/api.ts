@@ -1,6 +1,6 @@
 import type { Scope } from '../../../core/auth/index.ts';
-import type { Call, Operation, Output } from '../../../core/clients/gateway/index.ts';
-import { urlOf } from '../../../core/clients/gateway/url.ts';
+import type { Call, Operation, Output } from '../../../core/clients/gateway-client/index.ts';
+import { urlOf } from '../../../core/clients/gateway-client/url.ts';
 import { LINK_HEADER, WALL_PATH } from '../model/boards.ts';
 import type { ApiFault } from '../model/types.ts';
 import { pagePath, withBase } from './base.ts';

@@ -1,6 +1,6 @@
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { COORDINATION } from '../../../core/operations/coordination.ts';
 import { SITE } from '../../../core/operations/site.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { codeOf } from '../../../core/base/errors/index.ts';
 import { stateFile } from '../../../core/base/files/index.ts';
 import type { Clock } from '../../../core/base/time/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { linkBase } from '../../../core/net/index.ts';
 import { HEALTH_INTERVAL_MS, SHARD_COUNT } from '../../../core/protocol/index.ts';
 import { consoleOrigin, loadEndpoints } from '../../../core/site/local-mesh/index.ts';

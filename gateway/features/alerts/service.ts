@@ -5,7 +5,7 @@ import { LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { randomDigits } from '../../../core/base/random/index.ts';
 import { inSlices } from '../../../core/base/structures/index.ts';
 import { minus } from '../../../core/base/time/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import type { TimeRange } from '../../../core/history/index.ts';
 import {
   type AckResult,

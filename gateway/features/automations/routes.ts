@@ -1,7 +1,7 @@
 import type { FastifyInstance } from 'fastify';
 import type { z } from 'zod';
 import { LatticeError, schemaFacts } from '../../../core/base/errors/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { amountOf } from '../../../core/protocol/amounts.ts';
 import { adminAccess } from '../../api/admin-access.ts';

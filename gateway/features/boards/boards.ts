@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { type Authority, hasIssuerLeft, issuerOf, isVoid, keyIdOf, tokenIdOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import type { Revocable } from '../../../core/operations/tokens.ts';
 import {

@@ -1,5 +1,5 @@
 import { type Clock, type Span, union } from '../../../core/base/time/index.ts';
-import { outputOf, type StoreConfig } from '../../../core/clients/store/index.ts';
+import { outputOf, type StoreConfig } from '../../../core/clients/store-client/index.ts';
 import { type ExportSite, encodeSteps, type TimeRange } from '../../../core/history/index.ts';
 import { AMOUNTS, openTargets, type Tags, type Target, tagsOf, type Watcher } from './targets.ts';
 

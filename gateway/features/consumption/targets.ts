@@ -10,7 +10,7 @@ import {
   type StoreDeps,
   type WatchRequest,
   type WatchResponse,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { influxQlSource, metricsQlSource, type SurveySource, type TimeRange } from '../../../core/history/index.ts';
 import { MEASUREMENTS, type Point, ROLLUP_LEVELS, type RollupLevel } from '../../../core/protocol/index.ts';
 import { tagOf } from '../../admin/index.ts';

@@ -2,7 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { issuedPassword, validGrants } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { chunksOf } from '../../../core/base/structures/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
 import { isLoopback } from '../../../core/net/index.ts';
 import type { Credentials } from '../../../core/operations/accounts.ts';

@@ -2,7 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { type AccountChange, issuedPassword } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { chunksOf } from '../../../core/base/structures/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { FileReport, openTextFile } from '../../../core/inputs/data-files/index.ts';
 import { isHttpKind } from '../../../core/inputs/index.ts';
 import { DEVICE_BATCHES, type DeviceLogin, type RowKind } from '../../../core/operations/device-batches.ts';

@@ -1,7 +1,7 @@
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { waitAtMost } from '../../../core/base/time/index.ts';
-import { outputOf, quoteLiteral } from '../../../core/clients/store/index.ts';
+import { outputOf, quoteLiteral } from '../../../core/clients/store-client/index.ts';
 import type { Device, DeviceDetails } from '../../../core/operations/device-view.ts';
 import { isMeshName, SIMULATED_BOOT } from '../../../core/protocol/index.ts';
 import type { Needs } from '../../wiring/index.ts';

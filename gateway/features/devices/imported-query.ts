@@ -1,4 +1,4 @@
-import type { Series } from '../../../core/clients/store/query.ts';
+import type { Series } from '../../../core/clients/store-client/query.ts';
 import { isFieldName, isMeshName, MEASUREMENTS, SIMULATED_BOOT } from '../../../core/protocol/index.ts';
 
 /** A device with history that no gateway wrote. */

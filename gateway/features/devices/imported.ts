@@ -1,5 +1,5 @@
 import { waitAtMost } from '../../../core/base/time/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { isProbe } from '../../../core/protocol/index.ts';
 import { openSource } from '../../history/index.ts';
 import type { Needs } from '../../wiring/index.ts';

@@ -1,5 +1,5 @@
 import type { FastifyInstance } from 'fastify';
-import { WARNING_HEADER } from '../../../core/clients/gateway/index.ts';
+import { WARNING_HEADER } from '../../../core/clients/gateway-client/index.ts';
 import type { NameUse } from '../../edits/index.ts';
 import { isAboutDevices, parseCondition } from '../alerts/core/index.ts';
 

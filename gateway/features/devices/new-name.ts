@@ -1,6 +1,6 @@
 import { isReservedName } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import type { AccountEditor } from '../../../core/site/accounts/index.ts';
 import { editDevices, kindGrants, LABELS } from '../../admin/index.ts';

@@ -3,7 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { inSlices } from '../../../core/base/structures/index.ts';
-import { urlOf, WARNING_HEADER } from '../../../core/clients/gateway/index.ts';
+import { urlOf, WARNING_HEADER } from '../../../core/clients/gateway-client/index.ts';
 import { DEVICE_VIEW, type DeviceQuery } from '../../../core/operations/device-view.ts';
 import { DEVICES, TOTAL_HEADER } from '../../../core/operations/devices.ts';
 import { TOTALS } from '../../../core/operations/totals.ts';

@@ -1,6 +1,6 @@
 import { issuerOf } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { hubKeyOf } from '../../../core/hub/cipher.ts';
 import { formatToken, idOf, newSecret } from '../../../core/hub/token.ts';
 import { hostOf, isLoopback, tlsUrl, withHost } from '../../../core/net/index.ts';

@@ -1,4 +1,4 @@
-import { MetricsQlReader, outputOf, quoteIdentifier } from '../../../core/clients/store/index.ts';
+import { MetricsQlReader, outputOf, quoteIdentifier } from '../../../core/clients/store-client/index.ts';
 import type { ExportSite } from '../../../core/history/index.ts';
 import type { Item } from '../../../core/hub/state.ts';
 import type { SiteDevice } from '../../../core/operations/sites.ts';

@@ -1,7 +1,7 @@
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { keepBytesFor } from '../../../core/base/files/index.ts';
 import { aborted } from '../../../core/base/time/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { IMPORT } from '../../../core/operations/adding.ts';
 import { auditedRequest, router } from '../../api/index.ts';
 import { defineFeature, importedAmong, type Needs, type Running } from '../../wiring/index.ts';
@@ -22,7 +22,7 @@ function start(parts: Given): Running {
   let running: AbortController | undefined;
   const run = async (upload: Upload, signal: AbortSignal) => {
     const { assertImportFits, remotesOf, retentionNote, StoreRemote } = await import(
-      '../../../core/clients/store/remote.ts'
+      '../../../core/clients/store-client/remote.ts'
     );
     const { importUpload } = await import('./upload.ts');
     const remote = new StoreRemote(store.url, store.database, store);

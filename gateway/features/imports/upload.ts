@@ -2,7 +2,7 @@ import { on } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { errnoOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { aborted } from '../../../core/base/time/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import type { KnownEdits } from '../../../core/imports/edited.ts';
 import type { Select } from '../../../core/imports/stored-times.ts';
 import type { IMPORT, ImportResult } from '../../../core/operations/adding.ts';

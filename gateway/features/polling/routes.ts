@@ -2,7 +2,7 @@ import type { FastifyRequest } from 'fastify';
 import { type Grants, mergeGrants } from '../../../core/auth/index.ts';
 import { parseConfig } from '../../../core/base/config/index.ts';
 import { invalidField, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { registerMapSchema, SHIPPED_MAPS } from '../../../core/inputs/modbus/index.ts';
 import { decodePoll, parsePolling, stateEncoder } from '../../../core/inputs/polling/index.ts';
 import { auditDetails, type PollOptions, pollingOf } from '../../../core/inputs/polling/settings.ts';

@@ -2,7 +2,7 @@ import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stateFile } from '../../../core/base/files/index.ts';
 import { DAY_MS } from '../../../core/base/time/units.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import type { Needs } from '../../wiring/index.ts';
 import { type DiskHistory, diskHistorySchema, fullInDays, withSample } from './forecast.ts';
 

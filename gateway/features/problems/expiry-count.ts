@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import { messageOf } from '../../../core/base/errors/index.ts';
 import { bucketStart, DAY_MS, HOUR_MS, OnDemandTimer, type Span } from '../../../core/base/time/index.ts';
-import { createReader, type EngineReader, outputOf } from '../../../core/clients/store/index.ts';
+import { createReader, type EngineReader, outputOf } from '../../../core/clients/store-client/index.ts';
 import { suspectsOf } from '../../../core/protocol/status/delivery.ts';
 import { countStore, type Expired, withDeleted } from '../../api/index.ts';
 import { follow } from '../../cluster/coordination/index.ts';

@@ -5,7 +5,7 @@ import {
   HttpClient,
   outputOf,
   readStoreDamage,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { storeShortfall } from '../../../core/protocol/verdict.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';

@@ -1,6 +1,6 @@
 import { messageOf } from '../../../core/base/errors/index.ts';
 import type { Timer } from '../../../core/base/time/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { suspectsOf } from '../../../core/protocol/status/delivery.ts';
 import { countStore, withDeleted } from '../../api/index.ts';
 import type { Needs } from '../../wiring/index.ts';

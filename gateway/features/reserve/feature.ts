@@ -1,5 +1,5 @@
 import { assertRoom, keepBytesFor } from '../../../core/base/files/index.ts';
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
@@ -26,7 +26,7 @@ export const reserve = defineFeature({
       app.addHook('preHandler', async ({ routeOptions }) => {
         const { operation } = routeOptions.config;
         if (!FREEING.has(operation) && !COPYING.has(operation)) return;
-        const { askSpace, remotesOf } = await import('../../../core/clients/store/remote.ts');
+        const { askSpace, remotesOf } = await import('../../../core/clients/store-client/remote.ts');
         if (FREEING.has(operation)) await askSpace(remotesOf(store), 'POST');
         else
           for (const [id, freeBytes] of await askSpace(remotesOf(store), 'GET'))

@@ -1,4 +1,4 @@
-import { quoteIdentifier as quoted } from '../../../core/clients/store/index.ts';
+import { quoteIdentifier as quoted } from '../../../core/clients/store-client/index.ts';
 import { MEASUREMENTS, rollupField } from '../../../core/protocol/index.ts';
 import type { Sensor } from './sensors.ts';
 

@@ -1,4 +1,4 @@
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { deviceKey } from '../../../core/protocol/index.ts';
 import { openSource } from '../../history/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';

@@ -1,4 +1,4 @@
-import type { OutputDescriptor } from '../../../core/clients/store/index.ts';
+import type { OutputDescriptor } from '../../../core/clients/store-client/index.ts';
 import type { Tariff } from '../../../core/history/index.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import { clausesOf, startOf } from './clauses.ts';

@@ -3,7 +3,7 @@ import type { Logger } from 'pino';
 import { messageOf } from '../../../core/base/errors/index.ts';
 import { inSlices } from '../../../core/base/structures/index.ts';
 import { type Clock, delay } from '../../../core/base/time/index.ts';
-import type { OutputDescriptor } from '../../../core/clients/store/index.ts';
+import type { OutputDescriptor } from '../../../core/clients/store-client/index.ts';
 import { ALL_TIME, type Calibration, type Source, type Tariff } from '../../../core/history/index.ts';
 import { type DeviceLabel, isFieldName, isMeshName } from '../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';

@@ -2,7 +2,7 @@ import { statfs } from 'node:fs/promises';
 import type { ZodError } from 'zod';
 import { LatticeError, schemaFacts } from '../../../core/base/errors/index.ts';
 import { DAY_MS, OnDemandTimer } from '../../../core/base/time/index.ts';
-import { createReader, hasPolicies, outputOf } from '../../../core/clients/store/index.ts';
+import { createReader, hasPolicies, outputOf } from '../../../core/clients/store-client/index.ts';
 import { SETTING_LABELS } from '../../../core/operations/settings.text.ts';
 import {
   type NodeUsage,

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { matchesPattern } from '../../../core/history/index.ts';
 import type { ROLLOUTS } from '../../../core/operations/updates.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';

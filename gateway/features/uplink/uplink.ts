@@ -1,4 +1,4 @@
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { HubClient } from '../../../core/hub/client.ts';
 import { SECTION } from '../../../core/hub/sections.ts';
 import type { Credential } from '../../../core/hub/token.ts';

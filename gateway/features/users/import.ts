@@ -1,7 +1,7 @@
 import { type Grants, isReservedName } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { chunksOf } from '../../../core/base/structures/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import type { USERS } from '../../../core/operations/users.ts';
 import type { AccountEditor, Audit } from '../../../core/site/accounts/index.ts';
 

@@ -1,5 +1,5 @@
 import type { AccountDirectory } from '../../../core/auth/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import type { USES } from '../../../core/operations/uses.ts';
 import { referencesOf } from '../../../core/protocol/expression/index.ts';
 import { deviceKey, isProbe, isSameText, matchesPattern } from '../../../core/protocol/index.ts';

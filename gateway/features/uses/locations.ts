@@ -1,7 +1,7 @@
 import { type AccountDirectory, changedRecord, scopeViewOf } from '../../../core/auth/index.ts';
 import { LatticeError, phrase } from '../../../core/base/errors/index.ts';
 import { delay } from '../../../core/base/time/index.ts';
-import type { Output } from '../../../core/clients/gateway/index.ts';
+import type { Output } from '../../../core/clients/gateway-client/index.ts';
 import { nearNames } from '../../../core/history/index.ts';
 import { renameSchema, USES } from '../../../core/operations/uses.ts';
 import { locationKey, matchesWhere, parseTerm } from '../../../core/protocol/index.ts';

@@ -3,7 +3,7 @@ import { tryParseJson } from '../../../core/base/bytes/index.ts';
 import { codeOf, messageOf } from '../../../core/base/errors/index.ts';
 import { serial } from '../../../core/base/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, type Span, type TimeTrust } from '../../../core/base/time/index.ts';
-import type { RollupOutcome } from '../../../core/clients/store/index.ts';
+import type { RollupOutcome } from '../../../core/clients/store-client/index.ts';
 import { retentionInJobRecord } from '../../../migrations/store.ts';
 import { type Coordinator, fencedTransaction } from '../../cluster/coordination/index.ts';
 import {

@@ -4,7 +4,7 @@ import {
   type RowDeclaration,
   type RowField,
   type RowWrite,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { MEASUREMENTS, TIME_QUALITIES, textField } from '../../../core/protocol/index.ts';
 import { Column, Layout, NONE, type ReadingBatch, Shape } from '../../series/index.ts';
 import { TS_MS_MAX } from '../line-protocol/index.ts';

@@ -28,7 +28,7 @@ import {
   type WatchResponse,
   type WriteDeferral,
   watchResponseSchema,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import {
   ERASE_PATH,
   type EraseRequest,

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/clients/store/index.ts';
+import { HttpClient, type StoreConfig, type StoreDeps } from '../../../core/clients/store-client/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';

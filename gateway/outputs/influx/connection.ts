@@ -1,7 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type http from 'node:http';
 import { InfluxDB, type ISingleHostConfig } from 'influx';
-import { type Answer, retryAfterMsOf, type StoreConfig } from '../../../core/clients/store/index.ts';
+import { type Answer, retryAfterMsOf, type StoreConfig } from '../../../core/clients/store-client/index.ts';
 import { transportOf } from '../../../core/net/http/request.ts';
 
 const BODY_LENGTH_MAX = 64 * 1024;

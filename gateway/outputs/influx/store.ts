@@ -5,7 +5,7 @@ import {
   type StoreConfig,
   type StoreDeps,
   withDeadline,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { addressOf } from '../address.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { tryParseJson } from '../../../core/base/bytes/index.ts';
-import type { Answer, HttpClient } from '../../../core/clients/store/index.ts';
+import type { Answer, HttpClient } from '../../../core/clients/store-client/index.ts';
 import { cleanReason, rejectsPoints } from '../error-body.ts';
 import type { RejectedPoint } from '../types.ts';
 import type { Lines } from './lines.ts';

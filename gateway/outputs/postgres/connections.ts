@@ -2,7 +2,12 @@ import { readFile } from 'node:fs/promises';
 import type { ConnectionOptions } from 'node:tls';
 import pg from 'pg';
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import { type PostgresUrl, type StoreConfig, type StoreDeps, withDeadline } from '../../../core/clients/store/index.ts';
+import {
+  type PostgresUrl,
+  type StoreConfig,
+  type StoreDeps,
+  withDeadline,
+} from '../../../core/clients/store-client/index.ts';
 import { prepareTable, TABLE } from './table.ts';
 
 export interface Session {

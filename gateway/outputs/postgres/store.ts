@@ -5,7 +5,7 @@ import {
   type StoreConfig,
   type StoreDeps,
   withoutLogin,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { HistoryEditor, QuerySeries, Rewrites, TimeSeriesStore, WriteResult } from '../types.ts';
 import type { Connections, Session } from './connections.ts';

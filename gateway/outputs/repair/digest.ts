@@ -1,4 +1,4 @@
-import { quoteIdentifier, quoteLiteral } from '../../../core/clients/store/index.ts';
+import { quoteIdentifier, quoteLiteral } from '../../../core/clients/store-client/index.ts';
 import { isView, type Point, ROLLUP_LEVELS, rollupField } from '../../../core/protocol/index.ts';
 import type { ExactSeries } from './side.ts';
 

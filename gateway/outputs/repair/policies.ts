@@ -1,5 +1,5 @@
 import { codeOf } from '../../../core/base/errors/index.ts';
-import { quoteIdentifier } from '../../../core/clients/store/index.ts';
+import { quoteIdentifier } from '../../../core/clients/store-client/index.ts';
 import { type Policy, readPolicies, settlePolicy } from '../policies.ts';
 import type { RepairSide } from './side.ts';
 

@@ -11,7 +11,7 @@ import {
   type Span,
   union,
 } from '../../../core/base/time/index.ts';
-import { equalSpans, type StoreDays } from '../../../core/clients/store/index.ts';
+import { equalSpans, type StoreDays } from '../../../core/clients/store-client/index.ts';
 import { type FencingToken, isDerived, MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
 import type { QuerySeries, TimeSeriesStore } from '../types.ts';
 import {

@@ -5,7 +5,7 @@ import type {
   StoreDays,
   WatchRequest,
   WatchResponse,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import type { FencingToken, Point } from '../../../core/protocol/index.ts';
 import type { FencedWriteOptions, TimeSeriesStore, WriteResult } from '../types.ts';
 

@@ -1,4 +1,4 @@
-import { flagDurationMs } from '../../../core/clients/store/index.ts';
+import { flagDurationMs } from '../../../core/clients/store-client/index.ts';
 import type { MetricsPage } from './metrics-page.ts';
 
 /** The limits beyond which VictoriaMetrics drops a sample while still returning 204. */

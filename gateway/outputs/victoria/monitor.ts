@@ -1,5 +1,5 @@
 import { type Clock, delay } from '../../../core/base/time/index.ts';
-import { type Answer, HttpClient, type StoreConfig, type StoreDeps } from '../../../core/clients/store/index.ts';
+import { type Answer, HttpClient, type StoreConfig, type StoreDeps } from '../../../core/clients/store-client/index.ts';
 import { unexpected } from '../responses.ts';
 import type { FlushState, Volatility } from '../types.ts';
 import { type Limits, limitsOf } from './limits.ts';

@@ -1,4 +1,4 @@
-import type { StoreConfig, StoreDeps } from '../../../core/clients/store/index.ts';
+import type { StoreConfig, StoreDeps } from '../../../core/clients/store-client/index.ts';
 import { type Point, ReadingPoint } from '../../../core/protocol/index.ts';
 import type { ReadingBatch } from '../../series/index.ts';
 import { LineProtocolStore } from '../line-protocol-client/store.ts';

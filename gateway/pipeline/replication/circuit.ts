@@ -1,7 +1,7 @@
 import { codeOf, type ErrorCode, messageOf } from '../../../core/base/errors/index.ts';
 import type { Random } from '../../../core/base/random/index.ts';
 import { type Clock, delay } from '../../../core/base/time/index.ts';
-import { RetryLaterError } from '../../../core/clients/store/index.ts';
+import { RetryLaterError } from '../../../core/clients/store-client/index.ts';
 
 export interface CircuitOptions {
   clock: Clock;

@@ -1,4 +1,4 @@
-import { quoteLiteral } from '../../../core/clients/store/index.ts';
+import { quoteLiteral } from '../../../core/clients/store-client/index.ts';
 import type { RepairSide } from '../../outputs/index.ts';
 
 export type Deleter = Pick<RepairSide, 'readExact' | 'query' | 'close'>;

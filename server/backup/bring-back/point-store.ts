@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import { quoteIdentifier as quoted, quoteLiteral } from '../../../core/clients/store/index.ts';
+import { quoteIdentifier as quoted, quoteLiteral } from '../../../core/clients/store-client/index.ts';
 import { encodePoint } from '../../../core/inputs/line-protocol/encode.ts';
 import { compareBytes, formatSeriesKey } from '../../../core/inputs/line-protocol/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';

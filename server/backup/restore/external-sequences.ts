@@ -5,7 +5,7 @@ import {
   MetricsQlReader,
   quoteLiteral,
   type StoreConfig,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import { type Restored, UNKNOWN_BOOT } from '../../../gateway/pipeline/accounting/index.ts';
 

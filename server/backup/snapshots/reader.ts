@@ -3,7 +3,7 @@ import { type Progress, progressOf } from '../../../core/base/command/progress.t
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { EncryptionKey } from '../../../core/base/files/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { partOf } from '../../../core/clients/store/index.ts';
+import { partOf } from '../../../core/clients/store-client/index.ts';
 import { storeLimitsSchema } from '../../../store/config.ts';
 import { type Engine, mergeStore, openEngine, restoreFiles, type Series } from '../../../store/engine/index.ts';
 import { Completeness } from '../../../store/group/completeness.ts';

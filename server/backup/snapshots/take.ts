@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { EncryptionKey } from '../../../core/base/files/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import type { StoreRemote } from '../../../core/clients/store/remote.ts';
+import type { StoreRemote } from '../../../core/clients/store-client/remote.ts';
 import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import type { StoreListing } from '../../../store/http/snapshot.ts';
 import { betweenEdits } from '../between-edits.ts';

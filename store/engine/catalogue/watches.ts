@@ -1,5 +1,5 @@
 import { DAY_MS, inBuckets, type Span, union } from '../../../core/base/time/index.ts';
-import type { WatchRequest } from '../../../core/clients/store/index.ts';
+import type { WatchRequest } from '../../../core/clients/store-client/index.ts';
 import { parseSeriesKey, type SeriesKey } from '../../../core/inputs/line-protocol/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS } from '../../../core/protocol/index.ts';
 import { ERA_S } from '../era.ts';

@@ -1,5 +1,5 @@
 import { bucketStart, HOUR_MS, inBuckets, minus, type Span, union } from '../../../core/base/time/index.ts';
-import type { SettledLosses } from '../../../core/clients/store/index.ts';
+import type { SettledLosses } from '../../../core/clients/store-client/index.ts';
 import { MEASUREMENTS } from '../../../core/protocol/index.ts';
 import type { DatabaseRecord, MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import type { ChunkFile } from '../chunks/index.ts';

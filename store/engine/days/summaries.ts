@@ -5,7 +5,7 @@ import { LatticeError } from '../../../core/base/errors/index.ts';
 import { readProtectedFile, writeProtectedFile } from '../../../core/base/files/index.ts';
 import { serial } from '../../../core/base/structures/index.ts';
 import { DAY_MS, type Span, union } from '../../../core/base/time/index.ts';
-import type { DaySummary, StoreDays } from '../../../core/clients/store/index.ts';
+import type { DaySummary, StoreDays } from '../../../core/clients/store-client/index.ts';
 import type { MeasurementRecord, PolicyRecord } from '../catalogue/index.ts';
 import { toTimeNs } from '../era.ts';
 import { readingsBehind } from '../horizon.ts';

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import type { DaySummary } from '../../../core/clients/store/index.ts';
+import type { DaySummary } from '../../../core/clients/store-client/index.ts';
 import type { Column, Run } from '../columns.ts';
 import type { Field } from '../types.ts';
 

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { escapeName } from '../../../core/clients/store/index.ts';
+import { escapeName } from '../../../core/clients/store-client/index.ts';
 import {
   canonicalKey,
   type LineSink,

@@ -1,4 +1,4 @@
-import { ROW_HEAD, type RowField } from '../../../core/clients/store/index.ts';
+import { ROW_HEAD, type RowField } from '../../../core/clients/store-client/index.ts';
 import { canonicalKey } from '../../../core/inputs/line-protocol/index.ts';
 import type { BodyRows, RowLayout, RowShape } from '../body-rows.ts';
 import { type Catalogue, type MeasurementRecord, noteWrite } from '../catalogue/index.ts';

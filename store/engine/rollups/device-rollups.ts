@@ -1,5 +1,5 @@
 import { bucketStart, type Span } from '../../../core/base/time/index.ts';
-import { escapeName } from '../../../core/clients/store/index.ts';
+import { escapeName } from '../../../core/clients/store-client/index.ts';
 import { compareBytes } from '../../../core/inputs/line-protocol/index.ts';
 import {
   MEASUREMENTS,

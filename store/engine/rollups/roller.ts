@@ -10,7 +10,7 @@ import {
   union,
   without,
 } from '../../../core/base/time/index.ts';
-import type { RollupOutcome, RollupRequest } from '../../../core/clients/store/index.ts';
+import type { RollupOutcome, RollupRequest } from '../../../core/clients/store-client/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import type { DatabaseRecord, PolicyRecord } from '../catalogue/index.ts';
 import { hasRollups, keepMsOf, noteExpired } from '../horizon.ts';

@@ -1,4 +1,4 @@
-import { quoteIdentifier, quoteLiteral } from '../../../core/clients/store/index.ts';
+import { quoteIdentifier, quoteLiteral } from '../../../core/clients/store-client/index.ts';
 import type { CallExpr, Expr } from '../ast.ts';
 import { isReserved } from '../cursor.ts';
 

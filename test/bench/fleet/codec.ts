@@ -1,4 +1,4 @@
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { INPUTS } from '../../../core/operations/inputs.ts';
 import type { Site } from './site.ts';
 

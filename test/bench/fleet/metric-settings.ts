@@ -1,5 +1,5 @@
 import { eventually } from '../../../cli/clients/eventually.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { METRIC_SETTINGS, type MetricView } from '../../../core/operations/metrics.ts';
 import { type Endpoints, SITE } from '../../../core/site/local-mesh/index.ts';
 

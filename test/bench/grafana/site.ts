@@ -1,4 +1,4 @@
-import { outputOf } from '../../../core/clients/store/index.ts';
+import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { MEASUREMENTS, ROLLUP_BUCKET_MS, ROLLUP_LEVELS } from '../../../core/protocol/index.ts';
 import { sensorPoints } from '../../../gateway/features/sensor-list/points.ts';
 import { type Sensor, sensorsOf } from '../../../gateway/features/sensor-list/sensors.ts';

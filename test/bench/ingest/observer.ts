@@ -1,5 +1,5 @@
 import { type Clock, delay } from '../../../core/base/time/index.ts';
-import { HttpClient } from '../../../core/clients/store/index.ts';
+import { HttpClient } from '../../../core/clients/store-client/index.ts';
 import { querySeries } from '../../../gateway/outputs/responses.ts';
 import type { Store } from './side.ts';
 

@@ -1,4 +1,4 @@
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import type { AlertRuleRequest } from '../../../core/protocol/index.ts';
 import type { Endpoints } from '../../../core/site/local-mesh/index.ts';

@@ -1,7 +1,7 @@
 import { eventually } from '../../../cli/clients/eventually.ts';
 import { seededRandom } from '../../../core/base/random/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { HttpClient, type HttpRequest, type StoreConfig } from '../../../core/clients/store/index.ts';
+import { HttpClient, type HttpRequest, type StoreConfig } from '../../../core/clients/store-client/index.ts';
 import { SITE } from '../../../core/site/local-mesh/index.ts';
 import { median } from '../figures.ts';
 import type { Site } from './site.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { eventually } from '../../../cli/clients/eventually.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { type StoreConfig, storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { type StoreConfig, storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import { freePort } from '../../support/free-port.ts';
 import { TestMesh } from '../../support/mesh.ts';
 import { PEER_PATH } from '../../support/peers.ts';

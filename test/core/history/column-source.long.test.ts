@@ -6,7 +6,7 @@ import {
   type EngineReader,
   type ReadScan,
   storeTargetSchema,
-} from '../../../core/clients/store/index.ts';
+} from '../../../core/clients/store-client/index.ts';
 import { ALL_TIME, exportMeans, influxQlSource, periodsOf, type Source } from '../../../core/history/index.ts';
 import { chartMeans } from '../../../dashboards/console/feed/chart-means.ts';
 import { startGroup } from '../../store/group/stores.ts';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bucketStart, systemClock as clock } from '../../../core/base/time/index.ts';
-import { readBuckets, storeTargetSchema } from '../../../core/clients/store/index.ts';
-import { InfluxQlReader } from '../../../core/clients/store/influxql-reader.ts';
+import { readBuckets, storeTargetSchema } from '../../../core/clients/store-client/index.ts';
+import { InfluxQlReader } from '../../../core/clients/store-client/influxql-reader.ts';
 import { ALL_TIME, daysOf, hasExpired, influxQlSource, summariesOf } from '../../../core/history/index.ts';
 import { ask, PASSWORD, sendLines, startEmbedded, type TestServer, USERNAME } from '../../store/servers.ts';
 import { collect } from './collect.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { StoreRemote } from '../../../core/clients/store/remote.ts';
+import { StoreRemote } from '../../../core/clients/store-client/remote.ts';
 import { atStoredTimes } from '../../../core/imports/stored-times.ts';
 import * as servers from '../../store/servers.ts';
 import { describeWithPeers } from '../../support/peers.ts';

@@ -2,7 +2,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { join } from 'node:path';
 import type { FastifyInstance, RouteOptions } from 'fastify';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../core/clients/gateway-client/index.ts';
 import { GATEWAY_OPERATIONS } from '../../docs/reference/gateway-routes.ts';
 import { APIS, UPLOAD_ROUTES } from '../../docs/reference/routes.ts';
 import { addOperator, atNode, auditEntries, direct, type User } from '../../gateway/features/tokens/support.ts';

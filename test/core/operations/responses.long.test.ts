@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { gatewayRequest, type Operation, urlOf } from '../../../core/clients/gateway/index.ts';
+import { gatewayRequest, type Operation, urlOf } from '../../../core/clients/gateway-client/index.ts';
 import { IMPORT } from '../../../core/operations/adding.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { GATEWAY } from '../../../core/operations/gateway.ts';

@@ -10,7 +10,7 @@ import {
   ownLogin,
   signDelegation,
 } from '../../../core/auth/index.ts';
-import { gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../core/clients/gateway-client/index.ts';
 import { readSecrets } from '../../../core/site/local-mesh/index.ts';
 import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import type { TopicsView } from '../../../dashboards/console/feed/topic-watches.ts';

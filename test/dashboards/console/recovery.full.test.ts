@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { STAGING_FOLDER } from '../../../cli/offline/data-folder/staged-site.ts';
-import { callGateways, gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import { callGateways, gatewayRequest } from '../../../core/clients/gateway-client/index.ts';
 import type { RemoteLogin } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
 import { queryStore } from '../../../core/site/local-mesh/store-query.ts';

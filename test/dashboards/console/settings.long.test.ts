@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
-import { gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../core/clients/gateway-client/index.ts';
 import { AUTOMATIONS } from '../../../core/operations/automations.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { queryStore } from '../../../core/site/local-mesh/store-query.ts';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../../core/base/time/index.ts';
-import type { EngineReader, Series } from '../../../core/clients/store/index.ts';
+import type { EngineReader, Series } from '../../../core/clients/store-client/index.ts';
 import { type ExportEvent, eventLine } from '../../../core/history/index.ts';
 import { readExtremes } from '../../../dashboards/console/feed/extremes.ts';
 import { Tiles } from '../../../dashboards/console/feed/tiles.ts';

@@ -1,7 +1,7 @@
 import type { MqttClient } from 'mqtt';
 import type { Page } from 'playwright-core';
 import { expect, vi } from 'vitest';
-import { type Call, callGateways, gatewayRequest, type Operation } from '../../../core/clients/gateway/index.ts';
+import { type Call, callGateways, gatewayRequest, type Operation } from '../../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';

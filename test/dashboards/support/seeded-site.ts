@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { encodePoint } from '../../../core/inputs/line-protocol/encode.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { HEALTH_INTERVAL_MS, type Point, ReadingPoint, storedMetrics } from '../../../core/protocol/index.ts';

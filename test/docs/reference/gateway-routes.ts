@@ -1,7 +1,7 @@
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { errorSchema, type Operation } from '../../../core/clients/gateway/index.ts';
+import { errorSchema, type Operation } from '../../../core/clients/gateway-client/index.ts';
 import { ADMIN } from '../../../core/operations/admin.ts';
 import { HUB } from '../../../core/operations/hub.ts';
 import { snapshotRecordSchema } from '../../../gateway/admin/index.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { scanRequestSchema, storeDamageSchema, watchRequestSchema } from '../../../core/clients/store/index.ts';
-import { rollupRequestSchema } from '../../../core/clients/store/rollups.ts';
+import { scanRequestSchema, storeDamageSchema, watchRequestSchema } from '../../../core/clients/store-client/index.ts';
+import { rollupRequestSchema } from '../../../core/clients/store-client/rollups.ts';
 import { eraseRequestSchema, moveStepRequestSchema } from '../../../core/history/index.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
 import { REPORTS } from '../../../core/operations/reports.ts';

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { CHANGE_DEVICES_MAX, SHADOWS } from '../../../core/operations/desired-state.ts';
 import { ROLLOUTS } from '../../../core/operations/updates.ts';
 import { eventually } from '../../support/eventually.ts';

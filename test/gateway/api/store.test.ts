@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os';
 import { fastify } from 'fastify';
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import { storeRoutes } from '../../../gateway/api/store.ts';
 import { servePages } from '../../support/page-server.ts';
 

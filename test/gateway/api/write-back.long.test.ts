@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
 import '../../../core/operations/index.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../core/operations/alerts.ts';
 import { COLLECTIONS } from '../../../gateway/features/collections.ts';
 import { CLIENT, startProvider } from '../../dashboards/support/oidc-provider.ts';

@@ -4,7 +4,7 @@ import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { fullStatus } from '../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import { entityStateTopic } from '../../../core/protocol/index.ts';
 import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { type Edit, EditRunner, editedStores } from '../../../gateway/edits/index.ts';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
 import { systemClock as clock } from '../../../core/base/time/index.ts';
-import { storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import { ALL_TIME } from '../../../core/history/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import type { Edit } from '../../../gateway/edits/index.ts';

@@ -7,7 +7,7 @@ import { connectToBroker } from '../../../cli/clients/mqtt.ts';
 import { siteKeysOf } from '../../../cli/clients/site-keys.ts';
 import { type ServeTimeOptions, sourceOf } from '../../../cli/commands/time/serve.ts';
 import { basicAuthHeader } from '../../../core/auth/index.ts';
-import { WARNING_HEADER } from '../../../core/clients/gateway/index.ts';
+import { WARNING_HEADER } from '../../../core/clients/gateway-client/index.ts';
 import { BOOT_FILES, makePiImage } from '../../firmware-shim/flash/pi-image.ts';
 import { eventually } from '../../support/eventually.ts';
 import { TestCommand } from '../../support/in-process/index.ts';

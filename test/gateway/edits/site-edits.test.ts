@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import { SiteEdits } from '../../../gateway/edits/index.ts';
 import { DeviceNames } from '../../../gateway/edits/names.ts';
 import { HOUR_MS, historyStore, point, START_MS } from './history-store.ts';

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../core/base/random/index.ts';
 import { delay, systemClock } from '../../../core/base/time/index.ts';
-import { COUNT_DELETED, storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { COUNT_DELETED, storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import { ALL_TIME, digestOf } from '../../../core/history/index.ts';
 import { type Deletion, editedStores } from '../../../gateway/edits/index.ts';
 import { unkeptRanges } from '../../../gateway/edits/queries.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import { createStore } from '../../../gateway/outputs/index.ts';
 
 it.each([

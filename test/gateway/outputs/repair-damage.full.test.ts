@@ -2,7 +2,7 @@ import { cpSync } from 'node:fs';
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { bucketStart, type Clock, DAY_MS, systemClock } from '../../../core/base/time/index.ts';
-import { StoreRemote } from '../../../core/clients/store/remote.ts';
+import { StoreRemote } from '../../../core/clients/store-client/remote.ts';
 import { type RepairSide, repair, repairSide, storeTargetSchema } from '../../../gateway/outputs/index.ts';
 import { startStore } from '../../../store/index.ts';
 import { spoilFirstChunk } from '../../store/damage-support.ts';

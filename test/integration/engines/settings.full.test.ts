@@ -6,7 +6,7 @@ import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { callSite } from '../../../cli/clients/gateway-api.ts';
 import { versioned } from '../../../core/base/files/index.ts';
 import { delay, systemClock } from '../../../core/base/time/index.ts';
-import { gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../core/clients/gateway-client/index.ts';
 import { METRIC_SETTINGS } from '../../../core/operations/metrics.ts';
 import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { loadMap, saveMap } from '../../../gateway/pipeline/shards/map-file.ts';

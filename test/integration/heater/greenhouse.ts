@@ -1,7 +1,7 @@
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { expect } from 'vitest';
 import { repeat, systemClock, type Timer } from '../../../core/base/time/index.ts';
-import { gatewayRequest } from '../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../core/clients/gateway-client/index.ts';
 import type { AutomationsView } from '../../../core/protocol/automations/automations.ts';
 import { connect, json, type Login } from '../../server/served-node.ts';
 import { eventually } from '../../support/eventually.ts';

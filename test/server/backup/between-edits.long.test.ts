@@ -2,7 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { StoreRemote } from '../../../cli/offline/store/remote.ts';
-import { callGateways } from '../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { EDITS } from '../../../core/operations/edits.ts';
 import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { scratchFolder } from '../../core/base/wal/support.ts';

@@ -3,7 +3,7 @@ import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { Placement } from '../../../core/clients/store/index.ts';
+import { Placement } from '../../../core/clients/store-client/index.ts';
 import type { Engine } from '../../../store/engine/index.ts';
 import { OwnMember } from '../../../store/group/own-member.ts';
 import { StoreGroup } from '../../../store/group/store-group.ts';

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { systemClock as clock } from '../../../core/base/time/index.ts';
-import { createReader, storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { createReader, storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import type { Erasure } from '../../../core/history/index.ts';
 import type { Point } from '../../../core/protocol/index.ts';
 import { EmbeddedStoreClient } from '../../../gateway/outputs/index.ts';

@@ -5,7 +5,7 @@ import { pino } from 'pino';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Authenticator, loginPassword } from '../../../core/auth/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
-import { LocalStore, storeTargetSchema } from '../../../core/clients/store/index.ts';
+import { LocalStore, storeTargetSchema } from '../../../core/clients/store-client/index.ts';
 import { ReadingPoint, type StampedReading, TIME_QUALITIES } from '../../../core/protocol/index.ts';
 import { EmbeddedStoreClient } from '../../../gateway/outputs/embedded-client/store.ts';
 import { SeriesTable } from '../../../gateway/series/index.ts';

@@ -1,7 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
-import type { Operation } from '../../../core/clients/gateway/index.ts';
+import type { Operation } from '../../../core/clients/gateway-client/index.ts';
 import { runningNodes } from './threads.ts';
 
 /** These answer a record that is written back unchanged with that record (docs/api.md), which their own response cannot express. */

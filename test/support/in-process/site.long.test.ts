@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { connectToBroker } from '../../../cli/clients/mqtt.ts';
-import { localStoreAt } from '../../../core/clients/store/local-store.ts';
+import { localStoreAt } from '../../../core/clients/store-client/local-store.ts';
 import { connect, storedLevels } from '../../server/served-node.ts';
 import { eventually } from '../eventually.ts';
 import { lattice } from '../mesh.ts';

@@ -1,7 +1,7 @@
 import { io } from '../../../../core/base/command/io.ts';
 import { messageOf } from '../../../../core/base/errors/index.ts';
 import { type EncryptionKey, keyFor, readKeyFile } from '../../../../core/base/files/index.ts';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
 import { type Endpoints, storeTitle } from '../../../../core/site/local-mesh/index.ts';
 import { isOffDisk, readRecoveryKey } from '../../../../gateway/jobs/backups/index.ts';

@@ -8,7 +8,7 @@ import { bytes, count, printResult } from '../../../../core/base/command/output.
 import { replaceLine } from '../../../../core/base/command/terminal.ts';
 import { EXIT, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
 import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../../core/base/files/index.ts';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
 import { guardSpace, loadEndpoints } from '../../../../core/site/local-mesh/index.ts';

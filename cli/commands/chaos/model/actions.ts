@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DAY_MS } from '../../../../core/base/time/units.ts';
-import { type Call, callGateways, type Operation } from '../../../../core/clients/gateway/index.ts';
+import { type Call, callGateways, type Operation } from '../../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { AUTOMATIONS } from '../../../../core/operations/automations.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';

@@ -1,4 +1,4 @@
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { DELIVERY } from '../../../../core/operations/delivery.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';

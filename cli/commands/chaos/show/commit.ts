@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { codeOf } from '../../../../core/base/errors/index.ts';
-import { callGateways, findAtGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways, findAtGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { FLEET } from '../../../../core/operations/desired-state.ts';
 import { SITE } from '../../../../core/operations/site.ts';
 import { LOOPBACK } from '../../../../core/site/local-mesh/index.ts';

@@ -1,4 +1,4 @@
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { SHADOWS } from '../../../../core/operations/desired-state.ts';
 import type { ClockAverage } from '../../../../core/protocol/status/clock-status.ts';
 import { LOOPBACK } from '../../../../core/site/local-mesh/index.ts';

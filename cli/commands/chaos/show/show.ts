@@ -1,6 +1,6 @@
 import { io } from '../../../../core/base/command/io.ts';
 import { EXIT, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
-import { gatewayWarnings } from '../../../../core/clients/gateway/warnings.ts';
+import { gatewayWarnings } from '../../../../core/clients/gateway-client/warnings.ts';
 import { type ShowEvent, Timeline } from '../../../views/timeline.ts';
 import { EXIT_INTERRUPTED, interruption } from '../drill.ts';
 import { commit } from './commit.ts';

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HOUR_MS } from '../../../../core/base/time/index.ts';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { GATEWAY } from '../../../../core/operations/gateway.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import { CountingDevices } from '../../../clients/counting-devices.ts';

@@ -1,5 +1,5 @@
 import { LatticeError } from '../../../../core/base/errors/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import type { Endpoints } from '../../../../core/site/local-mesh/index.ts';
 import type { FaultName } from '../../../../dashboards/console/model/faults.ts';
 import type { MeshStatus } from '../../../offline/status/status.ts';

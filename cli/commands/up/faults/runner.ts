@@ -1,6 +1,6 @@
 import { messageOf } from '../../../../core/base/errors/index.ts';
 import { delay, systemClock, waitAtMost } from '../../../../core/base/time/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import { PROBE_DEVICE_PREFIX } from '../../../../core/protocol/index.ts';
 import type { FaultName, FaultRun } from '../../../../dashboards/console/model/faults.ts';
 import { CountingDevices } from '../../../clients/counting-devices.ts';

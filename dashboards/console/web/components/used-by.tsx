@@ -1,4 +1,4 @@
-import type { Input } from '../../../../core/clients/gateway/index.ts';
+import type { Input } from '../../../../core/clients/gateway-client/index.ts';
 import { USES } from '../../../../core/operations/uses.ts';
 import { useGateway } from '../hooks.ts';
 

@@ -2,7 +2,7 @@ import { tryParseJson } from '../../../../core/base/bytes/index.ts';
 import { messageOf } from '../../../../core/base/errors/index.ts';
 import { minus, type Span } from '../../../../core/base/time/index.ts';
 import { DAY_MS } from '../../../../core/base/time/units.ts';
-import { hasPolicies, quoteLiteral } from '../../../../core/clients/store/index.ts';
+import { hasPolicies, quoteLiteral } from '../../../../core/clients/store-client/index.ts';
 import type { TimeRange } from '../../../../core/history/index.ts';
 import { ALERT_HISTORY_MAX, MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';
 import type { Operation } from '../../../cluster/coordination/index.ts';

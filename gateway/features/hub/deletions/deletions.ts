@@ -1,6 +1,6 @@
 import { LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
 import { HOUR_MS, repeat, type Timer } from '../../../../core/base/time/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';
 import { type HubDeletion, hubDeletionSchema } from '../../../../core/operations/hub.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';

@@ -3,7 +3,7 @@ import { codeOf, LatticeError, messageOf } from '../../../../core/base/errors/in
 import { assertRoom, freeBytesOf, keepBytesFor } from '../../../../core/base/files/index.ts';
 import { type Serial, serial } from '../../../../core/base/structures/index.ts';
 import { DAY_MS, delay, HOUR_MS, inBuckets, type Span, union } from '../../../../core/base/time/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { byKey, hashOf, keyOf } from '../../../../core/hub/history.ts';
 import { printable } from '../../../../core/hub/readings.ts';

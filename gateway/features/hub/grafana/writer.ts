@@ -1,7 +1,7 @@
 import { oneLine } from '../../../../core/base/command/output.ts';
 import { messageOf } from '../../../../core/base/errors/index.ts';
 import { delay } from '../../../../core/base/time/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import type { HubMember } from '../../../../core/operations/hub.ts';
 import { QUOTA_DEFAULTS } from '../../../../core/operations/hub.ts';
 import { findingOf } from '../../../../core/protocol/wording/problem-text.ts';

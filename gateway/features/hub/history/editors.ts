@@ -1,6 +1,6 @@
 import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { DAY_MS, HOUR_MS, inBuckets, type Span } from '../../../../core/base/time/index.ts';
-import { outputOf, type StoreConfig, type StoreDeps } from '../../../../core/clients/store/index.ts';
+import { outputOf, type StoreConfig, type StoreDeps } from '../../../../core/clients/store-client/index.ts';
 import {
   ALL_TIME,
   applyEdits,

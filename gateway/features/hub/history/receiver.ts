@@ -3,7 +3,7 @@ import { BoundedSemaphore } from '../../../../core/auth/index.ts';
 import { asBuffer, tryParseJson } from '../../../../core/base/bytes/index.ts';
 import { codeOf, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
 import { bucketStart, MINUTE_MS, waitAtMost } from '../../../../core/base/time/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { requestSchema, VERDICT } from '../../../../core/hub/history.ts';
 import { decodePoints } from '../../../../core/hub/points.ts';

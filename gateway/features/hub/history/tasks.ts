@@ -1,6 +1,6 @@
 import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { type Clock, DAY_MS, delay, minus, type Span } from '../../../../core/base/time/index.ts';
-import { outputOf, type StoreConfig } from '../../../../core/clients/store/index.ts';
+import { outputOf, type StoreConfig } from '../../../../core/clients/store-client/index.ts';
 import { ALL_TIME, matchesPattern, type PointEdit } from '../../../../core/history/index.ts';
 import {
   byKey,

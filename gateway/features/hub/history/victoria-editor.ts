@@ -1,6 +1,6 @@
 import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { delay } from '../../../../core/base/time/index.ts';
-import { HttpClient, type StoreConfig, type StoreDeps } from '../../../../core/clients/store/index.ts';
+import { HttpClient, type StoreConfig, type StoreDeps } from '../../../../core/clients/store-client/index.ts';
 import { applyEdits, msOf } from '../../../../core/history/index.ts';
 import { byKey, keyOf } from '../../../../core/hub/history.ts';
 import { MEASUREMENTS, type Point } from '../../../../core/protocol/index.ts';

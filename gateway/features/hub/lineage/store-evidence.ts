@@ -1,5 +1,5 @@
 import { HOUR_MS, waitAtMost } from '../../../../core/base/time/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import { Archive } from '../../../archive/archive.ts';
 import type { Needs } from '../../../wiring/index.ts';
 import type { Member } from '../members.ts';

@@ -3,7 +3,7 @@ import { assertRoom, freeBytesOf, keepBytesFor } from '../../../../core/base/fil
 import { DEVICES_MAX } from '../../../../core/base/process/index.ts';
 import { Cache } from '../../../../core/base/structures/index.ts';
 import { repeat } from '../../../../core/base/time/index.ts';
-import { hasPolicies, outputOf } from '../../../../core/clients/store/index.ts';
+import { hasPolicies, outputOf } from '../../../../core/clients/store-client/index.ts';
 import { msOf } from '../../../../core/history/index.ts';
 import { decodeBatch } from '../../../../core/hub/points.ts';
 import { encodeReceipt, LAYOUT_BYTES_MAX, readSection } from '../../../../core/hub/readings.ts';

@@ -1,7 +1,7 @@
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { errnoOf, messageOf } from '../../../../core/base/errors/index.ts';
 import { systemClock } from '../../../../core/base/time/index.ts';
-import { retryAfterMsOf } from '../../../../core/clients/store/index.ts';
+import { retryAfterMsOf } from '../../../../core/clients/store-client/index.ts';
 import { httpStream } from '../../../../core/net/http/request.ts';
 import { connectionFault, DeliveryError, loginOf, NoResponse, TIMEOUT_MS } from './message.ts';
 

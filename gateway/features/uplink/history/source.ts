@@ -1,7 +1,7 @@
 import { messageOf } from '../../../../core/base/errors/index.ts';
 import { serial } from '../../../../core/base/structures/index.ts';
 import { aborted, DAY_MS, delay, HOUR_MS, minus, type Span, union } from '../../../../core/base/time/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import { ALL_TIME } from '../../../../core/history/index.ts';
 import type { ReadingCounts } from '../../../../core/hub/readings.ts';
 import { SECTION } from '../../../../core/hub/sections.ts';

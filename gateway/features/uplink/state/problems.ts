@@ -1,5 +1,5 @@
 import { withoutUrls } from '../../../../core/base/errors/index.ts';
-import { HttpClient, outputOf, readStoreDamage } from '../../../../core/clients/store/index.ts';
+import { HttpClient, outputOf, readStoreDamage } from '../../../../core/clients/store-client/index.ts';
 import { clockFaults, type GatewayStatus, shardOf } from '../../../../core/protocol/index.ts';
 import type { Needs } from '../../../wiring/index.ts';
 

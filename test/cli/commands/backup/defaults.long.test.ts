@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { siteKeys } from '../../../../cli/offline/restore/saved-keys.ts';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { BACKUPS } from '../../../../core/operations/backups.ts';
 import { BOARDS } from '../../../../core/operations/boards.ts';
 import { readSecrets } from '../../../../core/site/local-mesh/index.ts';

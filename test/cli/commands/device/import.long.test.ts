@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { DEVICE_BATCHES } from '../../../../core/operations/device-batches.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { deviceId } from '../../../../core/protocol/index.ts';

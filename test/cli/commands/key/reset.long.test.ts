@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Exposure } from '../../../../cli/offline/keys/exposure.ts';
 import * as auth from '../../../../core/auth/index.ts';
 import { loadOrCreateSigningKey } from '../../../../core/auth/index.ts';
-import { gatewayRequest } from '../../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { trustCa } from '../../../../core/net/tls/index.ts';
 import {
   loadEndpoints,

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { banner } from '../../../../cli/commands/up/banner.ts';
 import { checkJsonVersion } from '../../../../core/base/files/index.ts';
-import { gatewayRequest } from '../../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { loadSettings, saveEngines } from '../../../../core/site/local-mesh/index.ts';
 import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { isTrialFolder, TRIAL_NOTICE } from '../../../../core/site/trial/index.ts';

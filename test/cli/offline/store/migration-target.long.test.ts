@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { migrationTarget } from '../../../../cli/offline/store/migration-target.ts';
-import { storeTargetSchema } from '../../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import { startCrashableVictoria } from '../../../gateway/outputs/victoria/server.ts';
 import { describeWithPeers } from '../../../support/peers.ts';

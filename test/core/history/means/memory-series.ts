@@ -1,5 +1,5 @@
 import { bucketStart } from '../../../../core/base/time/index.ts';
-import type { EngineReader } from '../../../../core/clients/store/index.ts';
+import type { EngineReader } from '../../../../core/clients/store-client/index.ts';
 import type { FieldRow, Scan, Source } from '../../../../core/history/source.ts';
 import { ROLLUP_BUCKET_MS } from '../../../../core/protocol/index.ts';
 

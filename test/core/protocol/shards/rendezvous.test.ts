@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Placement } from '../../../../core/clients/store/index.ts';
+import { Placement } from '../../../../core/clients/store-client/index.ts';
 import { fnv1a, rendezvousOrder, rendezvousPick } from '../../../../core/protocol/index.ts';
 
 const MEMBERS = ['a', 'b', 'c'];

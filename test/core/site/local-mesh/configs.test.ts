@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { brokerConfigSchema } from '../../../../broker/index.ts';
 import { loadConfig } from '../../../../core/base/config/index.ts';
-import { storeTargetSchema } from '../../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import { timeServerSchema } from '../../../../core/device/clock-sync/mesh-clock/index.ts';
 import {
   loadSecrets,

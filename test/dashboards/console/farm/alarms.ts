@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { gatewayRequest } from '../../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 import type { Farm } from '../../support/farm.ts';

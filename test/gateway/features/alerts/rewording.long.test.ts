@@ -2,7 +2,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { z } from 'zod';
 import { consensusWarnings } from '../../../../cli/views/cluster-table.ts';
 import { LatticeError, type Part } from '../../../../core/base/errors/index.ts';
-import { errorOf } from '../../../../core/clients/gateway/index.ts';
+import { errorOf } from '../../../../core/clients/gateway-client/index.ts';
 import { consensusCauseOf } from '../../../../core/protocol/status/consensus-status.ts';
 import { newNtfyTopic } from '../../../../core/protocol/webhooks/index.ts';
 import { explain } from '../../../../dashboards/console/web/errors.ts';

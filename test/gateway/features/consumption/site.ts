@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
 import { ownLogin } from '../../../../core/auth/index.ts';
 import { systemClock as clock } from '../../../../core/base/time/index.ts';
-import { MetricsQlReader } from '../../../../core/clients/store/index.ts';
+import { MetricsQlReader } from '../../../../core/clients/store-client/index.ts';
 import {
   type ExportRequest,
   type ExportSite,

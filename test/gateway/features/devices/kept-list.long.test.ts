@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { DEVICE_VIEW } from '../../../../core/operations/device-view.ts';
 import { KEPT_FROM_DEVICES } from '../../../../gateway/features/devices/kept-list.ts';
 import { connect } from '../../../server/served-node.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { callGateways, gatewayRequest } from '../../../../core/clients/gateway/index.ts';
+import { callGateways, gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { stemOf } from '../../../../gateway/features/devices/new-name.ts';
 import { TestSite } from '../../../support/in-process/index.ts';

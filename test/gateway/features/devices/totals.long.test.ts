@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { TOTALS } from '../../../../core/operations/totals.ts';

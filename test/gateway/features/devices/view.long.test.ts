@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { callGateways, gatewayRequest } from '../../../../core/clients/gateway/index.ts';
+import { callGateways, gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { DEVICE_VIEW } from '../../../../core/operations/device-view.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { TOTALS } from '../../../../core/operations/totals.ts';

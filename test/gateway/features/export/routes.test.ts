@@ -5,7 +5,7 @@ import fastify from 'fastify';
 import { expect, it, onTestFinished } from 'vitest';
 import { bulkWork } from '../../../../core/base/process/index.ts';
 import { systemClock } from '../../../../core/base/time/index.ts';
-import { storeTargetSchema } from '../../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import type { DeviceEntry } from '../../../../gateway/devices/registry/index.ts';
 import { exportRoutes } from '../../../../gateway/features/export/routes.ts';
 import { factsOf } from '../../../../gateway/history/index.ts';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { storeTargetSchema } from '../../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import { StateReceiver } from '../../../../gateway/features/hub/state.ts';
 import { TestHub } from './directory-fixture.ts';
 

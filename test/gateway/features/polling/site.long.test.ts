@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { gatewayRequest } from '../../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import type { DeviceEntry } from '../../../../gateway/devices/registry/index.ts';
 import { json, kill } from '../../../server/served-node.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../../core/base/time/index.ts';
-import { storeTargetSchema } from '../../../../core/clients/store/index.ts';
+import { storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import { StoreCheck } from '../../../../gateway/features/problems/store-check.ts';
 import { WebhookReceiver } from '../../../support/webhook.ts';
 

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { VirtualClock } from '../../../../core/base/time/index.ts';
-import { outputOf } from '../../../../core/clients/store/index.ts';
+import { outputOf } from '../../../../core/clients/store-client/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../../gateway/devices/registry/index.ts';
 import { sensorList } from '../../../../gateway/features/sensor-list/feature.ts';

@@ -3,7 +3,7 @@ import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
 import { systemClock } from '../../../../core/base/time/index.ts';
-import { gatewayRequest } from '../../../../core/clients/gateway/index.ts';
+import { gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { HubClient } from '../../../../core/hub/client.ts';
 import { credentialOf, parseToken } from '../../../../core/hub/token.ts';
 import { pinnedTo } from '../../../../core/net/links/index.ts';

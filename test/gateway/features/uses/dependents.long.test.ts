@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { BOARDS } from '../../../../core/operations/boards.ts';
 import { USES } from '../../../../core/operations/uses.ts';
 import { TestSite } from '../../../support/in-process/index.ts';

@@ -1,7 +1,7 @@
 import { MqttClient } from 'mqtt';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { seededRandom } from '../../../../core/base/random/index.ts';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { USERS } from '../../../../core/operations/users.ts';
 import { USES } from '../../../../core/operations/uses.ts';

@@ -1,5 +1,5 @@
 import { expect } from 'vitest';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { connect } from '../../../server/served-node.ts';
 import { eventually } from '../../../support/eventually.ts';

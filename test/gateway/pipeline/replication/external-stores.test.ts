@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { seededRandom } from '../../../../core/base/random/index.ts';
 import { VirtualClock } from '../../../../core/base/time/index.ts';
-import { RetryLaterError } from '../../../../core/clients/store/index.ts';
+import { RetryLaterError } from '../../../../core/clients/store-client/index.ts';
 import { encodeRecord, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';
 import { Circuit } from '../../../../gateway/pipeline/replication/circuit.ts';
 import { progressBelow, RecentLatency, Replicator } from '../../../../gateway/pipeline/replication/index.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { LatticeError } from '../../../../core/base/errors/index.ts';
 import { seededRandom } from '../../../../core/base/random/index.ts';
 import { systemClock, VirtualClock } from '../../../../core/base/time/index.ts';
-import { WriteDeferral } from '../../../../core/clients/store/index.ts';
+import { WriteDeferral } from '../../../../core/clients/store-client/index.ts';
 import type { Point } from '../../../../core/protocol/index.ts';
 import type { TimeSeriesStore, WriteResult } from '../../../../gateway/outputs/index.ts';
 import { encodeRecord, encodeRecords, RecordBuffer } from '../../../../gateway/pipeline/buffer/index.ts';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connectToBroker } from '../../../../cli/clients/mqtt.ts';
 import { fullStatus } from '../../../../cli/offline/status/status.ts';
 import { basicAuthHeader } from '../../../../core/auth/index.ts';
-import { callGateways } from '../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
 import { EDITS } from '../../../../core/operations/edits.ts';
 import { queryStore } from '../../../../core/site/local-mesh/store-query.ts';
 import { expectReported, expectTimeStays, timeMaster, watchLiveState } from '../../../support/clock-checks.ts';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../../core/base/random/index.ts';
 import { systemClock } from '../../../../core/base/time/index.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../../../core/base/time/units.ts';
-import { outputOf, storeTargetSchema } from '../../../../core/clients/store/index.ts';
+import { outputOf, storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import type { DeviceEntry } from '../../../../gateway/devices/registry/index.ts';
 import { sensorPoints, sensorsOf } from '../../../../gateway/features/sensor-list/index.ts';
 import { EmbeddedStoreClient } from '../../../../gateway/outputs/embedded-client/store.ts';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { systemClock, VirtualClock } from '../../../../../core/base/time/index.ts';
-import { outputOf, storeTargetSchema } from '../../../../../core/clients/store/index.ts';
+import { outputOf, storeTargetSchema } from '../../../../../core/clients/store-client/index.ts';
 import type { Item } from '../../../../../core/hub/state.ts';
 import type { Point } from '../../../../../core/protocol/index.ts';
 import { openTargets } from '../../../../../gateway/features/consumption/index.ts';

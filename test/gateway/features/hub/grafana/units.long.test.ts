@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { systemClock as clock } from '../../../../../core/base/time/index.ts';
 import { HOUR_MS } from '../../../../../core/base/time/units.ts';
-import { outputOf, storeTargetSchema } from '../../../../../core/clients/store/index.ts';
+import { outputOf, storeTargetSchema } from '../../../../../core/clients/store-client/index.ts';
 import {
   DASHBOARDS,
   INFLUXDB_DASHBOARDS,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { systemClock, VirtualClock } from '../../../../../core/base/time/index.ts';
-import { MetricsQlReader, storeTargetSchema } from '../../../../../core/clients/store/index.ts';
+import { MetricsQlReader, storeTargetSchema } from '../../../../../core/clients/store-client/index.ts';
 import type { Item } from '../../../../../core/hub/state.ts';
 import { openTargets } from '../../../../../gateway/features/consumption/index.ts';
 import { SiteConsumption } from '../../../../../gateway/features/hub/grafana/site-consumption.ts';

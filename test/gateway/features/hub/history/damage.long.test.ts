@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { HOUR_MS, systemClock } from '../../../../../core/base/time/index.ts';
-import { storeTargetSchema } from '../../../../../core/clients/store/index.ts';
-import { StoreRemote } from '../../../../../core/clients/store/remote.ts';
+import { storeTargetSchema } from '../../../../../core/clients/store-client/index.ts';
+import { StoreRemote } from '../../../../../core/clients/store-client/remote.ts';
 import { markOf } from '../../../../../core/history/index.ts';
 import { Archive } from '../../../../../gateway/archive/archive.ts';
 import { spoilFirstChunk } from '../../../../store/damage-support.ts';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { HOUR_MS } from '../../../../../core/base/time/units.ts';
-import { HttpClient } from '../../../../../core/clients/store/index.ts';
+import { HttpClient } from '../../../../../core/clients/store-client/index.ts';
 import { EmbeddedStoreClient } from '../../../../../gateway/outputs/index.ts';
 import { startGroup } from '../../../../store/group/stores.ts';
 import { startEmbedded, startInfluxd, startVictoriaMetrics, type TestServer } from '../../../../store/servers.ts';

@@ -2,7 +2,7 @@ import { expect, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../../../core/base/random/index.ts';
 import { type Clock, systemClock } from '../../../../../core/base/time/index.ts';
 import { HOUR_MS } from '../../../../../core/base/time/units.ts';
-import { type StoreConfig, storeTargetSchema } from '../../../../../core/clients/store/index.ts';
+import { type StoreConfig, storeTargetSchema } from '../../../../../core/clients/store-client/index.ts';
 import { msOf } from '../../../../../core/history/index.ts';
 import { requestSchema, type Task } from '../../../../../core/hub/history.ts';
 import { decodePoints, encodePoints } from '../../../../../core/hub/points.ts';

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { callGateways } from '../../../../../core/clients/gateway/index.ts';
+import { callGateways } from '../../../../../core/clients/gateway-client/index.ts';
 import { HUB } from '../../../../../core/operations/hub.ts';
 import { SITES } from '../../../../../core/operations/sites.ts';
 import { queryStore } from '../../../../../core/site/local-mesh/store-query.ts';

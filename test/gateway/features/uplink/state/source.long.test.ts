@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { hubLines } from '../../../../../cli/views/status-lines.ts';
 import { withoutUrls } from '../../../../../core/base/errors/index.ts';
-import type { Operation } from '../../../../../core/clients/gateway/index.ts';
+import type { Operation } from '../../../../../core/clients/gateway-client/index.ts';
 import { ALERTS } from '../../../../../core/operations/alerts.ts';
 import { DEVICES } from '../../../../../core/operations/devices.ts';
 import { EDITS } from '../../../../../core/operations/edits.ts';

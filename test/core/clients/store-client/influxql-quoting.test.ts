@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { quoteIdentifier, quoteLiteral, regexOfAny } from '../../../../core/clients/store/index.ts';
+import { quoteIdentifier, quoteLiteral, regexOfAny } from '../../../../core/clients/store-client/index.ts';
 import { parseQuery } from '../../../../store/influxql/index.ts';
 
 const special = fc.constantFrom(...'\\\'"\n\r\t/n.*|()[]{}^$;- ');

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../../core/base/time/index.ts';
-import { mainStoreSchema, parsePostgresUrl, storeTargetSchema } from '../../../../core/clients/store/index.ts';
+import { mainStoreSchema, parsePostgresUrl, storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import { createStore } from '../../../../gateway/outputs/index.ts';
 import { CREATE_TABLE } from '../../../../gateway/outputs/postgres/table.ts';
 import { chooseStore } from '../../../../server/engines/store-choice.ts';

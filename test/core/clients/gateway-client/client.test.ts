@@ -3,7 +3,7 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { z } from 'zod';
-import { callGateways, findAtGateways, neverSent, operation } from '../../../../core/clients/gateway/index.ts';
+import { callGateways, findAtGateways, neverSent, operation } from '../../../../core/clients/gateway-client/index.ts';
 
 const response = z.object({ url: z.string() });
 const READ = operation('GET /things/:name', '', { query: z.object({ q: z.string().optional() }), response });

@@ -6,7 +6,7 @@ import {
   hasPolicies,
   readBuckets,
   storeTargetSchema,
-} from '../../../../core/clients/store/index.ts';
+} from '../../../../core/clients/store-client/index.ts';
 import { chartMeans } from '../../../../dashboards/console/feed/chart-means.ts';
 import { readTexts } from '../../../../dashboards/console/feed/stored-texts.ts';
 import {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../../core/base/time/index.ts';
-import { createReader, flagDurationMs, storeTargetSchema } from '../../../../core/clients/store/index.ts';
+import { createReader, flagDurationMs, storeTargetSchema } from '../../../../core/clients/store-client/index.ts';
 import { servePages } from '../../../support/page-server.ts';
 
 const DAY_MS = 86_400_000;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { retryAfterMsOf } from '../../../../core/clients/store/retry-after.ts';
+import { retryAfterMsOf } from '../../../../core/clients/store-client/retry-after.ts';
 
 const NOW_MS = Date.UTC(2001, 0, 1, 12);
 
