@@ -11,26 +11,30 @@ const NAMED_MAX = 300;
 /** This many names fit in a request. */
 const IDS_MAX = 30;
 const REFRESH_MS = 10_000;
+/** A long list is costly for the gateway, so it is refreshed less often: 1,000 rows are kept for 40 s. */
+const KEPT_MS_PER_ROW = 40;
 
 type Names = readonly (string | undefined)[];
-type Loaded = DeviceList & { isCut: boolean };
+type Loaded = DeviceList & { isCut: boolean; request: string; dueMs: number };
 
 /** The first devices by label. If the site has more, those that match `query` instead, and also the devices in `names`. */
 function useDeviceList(names: Names, query: string, limit: number): Loaded | undefined {
   const ids = [...new Set(names.filter((name) => /^[\w.-]{1,64}$/.test(name ?? '')))].slice(0, NAMED_MAX);
   const last = useRef<Loaded | undefined>(undefined);
+  const request = JSON.stringify([ids, query]);
   const load = async (signal: AbortSignal): Promise<Loaded> => {
+    if (last.current?.request === request && performance.now() < last.current.dueMs) return last.current;
     const get = (view: object) => api<DeviceList>(`/api/devices${queryString({ ...view })}`, { signal });
     const search = last.current?.isCut ? query.slice(0, 100) : '';
     const { matched, rows } = await get({ sort: 'name', limit, query: search });
     const isCut = search !== '' || matched > rows.length;
     const missing = isCut ? ids.filter((id) => !rows.some((row) => row.id === id)) : [];
     while (missing.length > 0) rows.push(...(await get({ ids: missing.splice(0, IDS_MAX).join() })).rows);
-    return { matched, rows, isCut };
+    return { matched, rows, isCut, request, dueMs: performance.now() + rows.length * KEPT_MS_PER_ROW };
   };
   const { data, reload } = useResource('devices', load, REFRESH_MS);
   last.current = data;
-  const wanted = useDebounced(JSON.stringify([ids, query]));
+  const wanted = useDebounced(request);
   const loadedFor = useRef(wanted);
   useEffect(() => {
     if (!data?.isCut || loadedFor.current === wanted) return;
