@@ -1,6 +1,13 @@
 import { decodeJson } from '../../../core/base/bytes/index.ts';
 import type { Clock } from '../../../core/base/time/index.ts';
-import { type Decoded, decodedSchema, decodeMessage, meshTopic, valuesOf } from '../../../core/protocol/index.ts';
+import {
+  type Decoded,
+  decodedSchema,
+  decodeMessage,
+  meshTopic,
+  PAYLOAD_LIMITS,
+  valuesOf,
+} from '../../../core/protocol/index.ts';
 import { type GatewayDevice, stateByAge } from '../model/device-row.ts';
 import { Lingering } from './demand.ts';
 
@@ -14,7 +21,10 @@ interface Latest {
   count: number;
   atMs: number;
   payload?: Uint8Array | undefined;
-  reading?: Reading | undefined;
+  /** The last message that was a reading. */
+  reading?: Reading & { atMs: number };
+  /** Each metric's last value, since a reading may have only some of them. */
+  values: Map<string, { value: Reading['values'][string]; atMs: number }>;
 }
 
 /** The latest readings of the devices that pages show. They reach a page before a gateway has them, and while no gateway responds. */
@@ -37,24 +47,31 @@ export class LiveReadings {
   over(device: GatewayDevice): { device: GatewayDevice; count: number } {
     const [raw, decoded] = [this.#latest(device, 'state'), this.#latest(device, 'decoded')];
     // The `state` topic lacks the metric settings, and `decoded` has the gateway's corrections of it.
-    const { reading, atMs } = device.settings !== undefined || decoded.atMs >= raw.atMs ? decoded : raw;
-    const count = Math.max(raw.count, decoded.count);
-    if (!reading?.readings || atMs <= (device.lastSeenMs ?? 0) + TRANSIT_MS) return { device, count };
-    const older = Object.keys(device.metrics).filter((metric) => !Object.hasOwn(reading.values, metric));
-    const metrics = { ...device.metrics, ...reading.values };
-    const live = { ...device, metrics, older, lastSeenMs: atMs, tsMs: reading.ts, importedUntilMs: undefined };
+    const { reading, values } = device.settings !== undefined || decoded.atMs >= raw.atMs ? decoded : raw;
+    const [count, knownMs] = [Math.max(raw.count, decoded.count), (device.lastSeenMs ?? 0) + TRANSIT_MS];
+    if (reading === undefined || reading.atMs <= knownMs) return { device, count };
+    const newer = [...values].flatMap(([metric, { value, atMs }]) =>
+      atMs > knownMs ? [[metric, value] as const] : [],
+    );
+    const metrics = { ...device.metrics, ...Object.fromEntries(newer) };
+    const older = Object.keys(metrics).filter((metric) => !Object.hasOwn(reading.values, metric));
+    const live = { ...device, metrics, older, lastSeenMs: reading.atMs, tsMs: reading.ts, importedUntilMs: undefined };
     if (device.state !== 'away') live.state = stateByAge(live, this.#clock.wallMs());
     return { device: live, count };
   }
 
   #latest({ device, ownName = device }: GatewayDevice, kind: 'state' | 'decoded'): Latest {
     const topic = meshTopic(this.#site, ownName, kind);
-    const latest = this.#topics.use(topic, () => ({ count: 0, atMs: 0 }));
+    const latest = this.#topics.use(topic, () => ({ count: 0, atMs: 0, values: new Map() }));
     const { payload, atMs } = latest;
     if (payload === undefined) return latest;
-    latest.payload = latest.reading = undefined;
+    latest.payload = undefined;
     try {
-      latest.reading = kind === 'state' ? this.#native(topic, payload, atMs) : decodedSchema.parse(decodeJson(payload));
+      const reading = kind === 'state' ? this.#native(topic, payload, atMs) : decodedSchema.parse(decodeJson(payload));
+      if (!reading?.readings) return latest;
+      latest.reading = { ...reading, atMs };
+      if (latest.values.size > PAYLOAD_LIMITS.fieldsMax) latest.values.clear();
+      for (const [metric, value] of Object.entries(reading.values)) latest.values.set(metric, { value, atMs });
     } catch {
       // The gateways publish the dead letter for it.
     }

@@ -60,6 +60,15 @@ it('shows a reading before the gateway has it, and then what the gateway made of
   expect((await row())?.values).toEqual({ temperature: null, humidity: 40 });
 });
 
+it("does not fall back to the gateway's older value after a partial reading or an invalid message", async () => {
+  const { say, row } = site();
+  for (const payload of [{}, { temperature: 85 }, { humidity: 41 }, []]) {
+    say(payload);
+    await row();
+  }
+  expect(await row()).toMatchObject({ values: { temperature: 85, humidity: 41 }, older: ['temperature'] });
+});
+
 it('shows a device with metric settings as the gateway republishes it, not as it sent its readings', async () => {
   const { say, row } = site({ metrics: { level: 1 }, settings: { level: { scale: 0.1, unit: 'cm', label: 'Tank' } } });
   await row();
