@@ -39,7 +39,7 @@ export async function selected(parts: Given, { pattern, devices, ...filter }: Se
     );
     return [...new Set(devices)].filter((name) => parts.devices.has(name) || imported.has(name)).sort();
   }
-  let names = await filterDevices(parts, filter);
+  let names = await filterDevices(parts, filter, { sees: undefined, isOperator: true });
   if (!isFiltered) {
     // A replaced sensor is not listed, but may still have its login.
     const logins = [...parts.authenticator.directory.records.keys()].map((own) => parts.devices.nameOf(own));

@@ -34,6 +34,7 @@ import { selected } from './account-routes.ts';
 import { filterDevices } from './filter.ts';
 import { underKnownNames } from './known-names.ts';
 import { planRow, type RowPlan } from './row-plan.ts';
+import { viewerOf } from './view.ts';
 
 const READS_AT_ONCE = 100;
 
@@ -77,9 +78,9 @@ export function batchRoutes(
     };
   };
 
-  route(DEVICE_BATCHES.rows, async ({ query: { device, ...filter }, sees }, { identity }) => {
-    const isSeen = (name: string): boolean => sees?.(name) !== false;
-    const names = device === undefined ? await filterDevices(parts, filter, sees) : [device].filter(isSeen);
+  route(DEVICE_BATCHES.rows, async ({ query: { device, ...filter }, sees }, request) => {
+    const [viewer, isSeen] = [viewerOf(request), (name: string): boolean => sees?.(name) !== false];
+    const names = device === undefined ? await filterDevices(parts, filter, viewer) : [device].filter(isSeen);
     const rows = (await settingsOf(names)).map(({ label, location, attributes } = {}, at) => {
       const [device, own] = [names[at] as string, devices.ownName(names[at] as string)];
       return {
@@ -87,7 +88,7 @@ export function batchRoutes(
         kind: kindOfAccount(own, authenticator.directory.records.get(own)),
         label,
         location,
-        attributes: attributes && identity?.role !== 'operator' ? withoutSecrets(attributes) : attributes,
+        attributes: attributes && !viewer.isOperator ? withoutSecrets(attributes) : attributes,
       };
     });
     return { rows };

@@ -6,17 +6,17 @@ import { factOf, locationKey, matchesWhere, SIMULATOR } from '../../../core/prot
 import type { Needs } from '../../wiring/index.ts';
 import { batteryOf } from '../alerts/index.ts';
 import { stateReader, withAlerts } from './state.ts';
-import { DeviceView, type Row } from './view.ts';
+import { DeviceView, type Row, type Viewer } from './view.ts';
 
 export const isTest = ({ meta, location }: Row): boolean => meta?.manufacturer === SIMULATOR && !location;
 
 type Given = Needs<'alerts' | 'authenticator' | 'devices' | 'features' | 'fleet' | 'readings' | 'state'>;
 
 /** The sorted names of the site's devices that a change by selector applies to. Devices with only imported history are not among them. */
-export async function filterDevices(site: Given, filter: DeviceFilter, sees?: Sees): Promise<string[]> {
+export async function filterDevices(site: Given, filter: DeviceFilter, viewer: Viewer): Promise<string[]> {
   const query = { ...filter, imported: 'omit' } as const;
-  const { rows } = await new DeviceView(site).rows(query, { sees, isOperator: true }, site.config.site);
-  return (await selected(site, rows, query, sees)).map(({ device }) => device);
+  const { rows } = await new DeviceView(site).rows(query, viewer, site.config.site);
+  return (await selected(site, rows, query, viewer.sees)).map(({ device }) => device);
 }
 
 /** The rows that pass a query, in its order. */

@@ -1,9 +1,8 @@
 import { Readable } from 'node:stream';
-import type { FastifyRequest } from 'fastify';
 import type { Identity } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { inSlices } from '../../../core/base/structures/index.ts';
-import { urlOf, WARNING_HEADER } from '../../../core/clients/gateway-client/index.ts';
+import { urlOf } from '../../../core/clients/gateway-client/index.ts';
 import { DEVICE_VIEW, type DeviceQuery } from '../../../core/operations/device-view.ts';
 import { DEVICES, TOTAL_HEADER } from '../../../core/operations/devices.ts';
 import { TOTALS } from '../../../core/operations/totals.ts';
@@ -14,13 +13,13 @@ import { deviceDetails } from './details.ts';
 import { filterDevices, selected } from './filter.ts';
 import type { KeptList } from './kept-list.ts';
 import { deviceTotals } from './totals.ts';
-import type { DeviceView, Viewer } from './view.ts';
+import { type DeviceView, type Viewer, viewerOf } from './view.ts';
 
 const PAGE_SIZE = 1_000;
 const SITES_LISTED_MAX = 20;
 const JSON_TYPE = 'application/json; charset=utf-8';
-
-const viewerOf = ({ sees, identity }: FastifyRequest): Viewer => ({ sees, isOperator: identity?.role === 'operator' });
+/** Programs poll the live state, so it waits neither for the store nor for a quorum. */
+const LIVE = { imported: 'omit', isPolled: true } as const;
 
 type Given = Needs<
   | 'admin'
@@ -65,13 +64,7 @@ export function viewRoutes(route: Route, parts: Given, view: DeviceView, kept: K
     const isFiltered = (query.where ?? query.state ?? query.battery) !== undefined;
     if (isFiltered && query.only) throw new LatticeError('USAGE', 'Give `only` or a filter, not both.');
     const [site = isFiltered ? config.site : undefined, names] = query.only?.split('/') ?? [];
-    const { total, views, next } = await page(
-      { ...query, imported: 'omit' },
-      viewerOf(request),
-      site,
-      names,
-      !isFiltered,
-    );
+    const { total, views, next } = await page({ ...query, ...LIVE }, viewerOf(request), site, names, !isFiltered);
     if (next > 0) reply.header('link', `<${urlOf(DEVICES.list, { query: { ...query, offset: next } })}>; rel="next"`);
     reply.type(JSON_TYPE).header(TOTAL_HEADER, total);
     return Readable.from(jsonArray('[', views, ']'));
@@ -92,21 +85,19 @@ export function viewRoutes(route: Route, parts: Given, view: DeviceView, kept: K
     );
   });
   route(DEVICES.get, async ({ params: { site, device } }, request, reply) => {
-    const viewer = viewerOf(request);
+    const [viewer, entry] = [viewerOf(request), devices.entryIn(site, device)];
+    if (entry === undefined) return notFound(reply, `Device ${site}/${device} not found on this gateway.`);
     // A removed device is in no list, but a late message of it can be looked up here.
-    const [row = devices.entryIn(site, device)] = (await view.rows({}, viewer, site, [device])).rows;
-    const found = row && (await view.builder(viewer))(row);
-    if (found === undefined) return notFound(reply, `Device ${site}/${device} not found on this gateway.`);
-    // The warning about an unknown name does not know of imported devices.
-    reply.removeHeader(WARNING_HEADER);
+    const [row = entry] = (await view.rows(LIVE, viewer, site, [device])).rows;
+    const found = (await view.builder(viewer))(row);
     return { ...found, alarmAfterMs: found.liveness && features.with('alarmAfterMs')[0]?.alarmAfterMs(found) };
   });
   route(DEVICE_VIEW.details, ({ query: { name, site = config.site } }, request) =>
     deviceDetails(parts, view, { site, name }, viewerOf(request), request.identity as Identity),
   );
-  route(DEVICES.matching, async ({ query, sees }) => ({
+  route(DEVICES.matching, async ({ query }, request) => ({
     site: config.site,
-    devices: await filterDevices(parts, query, sees),
+    devices: await filterDevices(parts, query, viewerOf(request)),
   }));
   route(DEVICES.otherSites, (_input, request) => otherSites(viewerOf(request)));
 

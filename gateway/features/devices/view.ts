@@ -1,3 +1,4 @@
+import type { FastifyRequest } from 'fastify';
 import { parentsOf, type Sees } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { filterRecords, inSlices } from '../../../core/base/structures/index.ts';
@@ -17,6 +18,11 @@ export interface Viewer {
   sees: Sees | undefined;
   isOperator: boolean;
 }
+export const viewerOf = ({ sees, identity }: FastifyRequest): Viewer => ({
+  sees,
+  isOperator: identity?.role === 'operator',
+});
+
 type Lacks = DevicePage['lacks'];
 
 type Given = Needs<'alerts' | 'authenticator' | 'devices' | 'features' | 'fleet' | 'readings' | 'state'>;
@@ -38,7 +44,7 @@ export class DeviceView {
    * sensors. Throws SETTINGS_NOT_LOADED if the query selects by labels that this gateway lacks, and SITE_NOT_FOUND.
    */
   async rows(
-    query: DeviceQuery,
+    query: DeviceQuery & { isPolled?: boolean },
     { sees, isOperator }: Viewer,
     site?: string,
     names?: readonly string[],
@@ -49,7 +55,7 @@ export class DeviceView {
     const isSeen = (each: Member): boolean => !sees || (each.site === config.site && sees(each.device));
     const source = isOwn ? query.imported : 'omit';
     // A client that polls sees a change of labels with its next request, and need not wait for a quorum.
-    const isPolled = source === 'cached' || names?.every(isProbe);
+    const isPolled = query.isPolled || source === 'cached';
     // Outdated labels would select the wrong devices, but a plain list is better with them than not at all.
     const [imported] = await Promise.all([
       source === 'omit' ? [] : source === 'cached' ? this.imported.cached() : this.imported.current(names),

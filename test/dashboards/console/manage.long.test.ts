@@ -301,8 +301,7 @@ describe('imported history', () => {
     expect(points).toEqual([[expect.any(Number), 4]]);
     expect(await mesh.json('device', 'show', 'shed')).toMatchObject({ importedUntilMs: atMs, metrics: history.values });
     // A device that was only imported must have no live state. Alert rules read only that, so none can fire for it.
-    const { body } = await bob.send('GET', `${DEVICES}/shed`);
-    expect([body.state, body.liveness, body.lastSeenMs]).toEqual(['never', undefined, undefined]);
+    expect((await bob.send('GET', `${DEVICES}/shed`)).status).toBe(404);
     const client = await connect((await link.send('POST', `${DEVICES}/shed`, {})).body);
     await client.publishAsync('mesh/v1/home/shed/state', '{"temperature":5}', { qos: 1 });
     await eventually(async () =>

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { callGateways, gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
+import { callGateways, findAtGateways, gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { DEVICE_VIEW } from '../../../../core/operations/device-view.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { TOTALS } from '../../../../core/operations/totals.ts';
@@ -47,7 +47,8 @@ it('joins live state, accounts, labels and imported history, and agrees with a s
     {},
   ]);
   expect(await callGateways(endpoints, DEVICES.list)).toEqual(devices.filter(({ liveness }) => liveness));
-  for (const each of devices) expect(await callGateways(endpoints, DEVICES.get, { params: each })).toMatchObject(each);
+  for (const each of devices)
+    expect(await findAtGateways(endpoints, DEVICES.get, { params: each })).toEqual(each.liveness && each);
   expect(await callGateways(endpoints, TOTALS.get)).toMatchObject({ total: 5, online: 3, never: 2 });
   expect((await page({ brief: 'true' })).devices.map(({ state }) => state)).toEqual(devices.map(({ state }) => state));
 });

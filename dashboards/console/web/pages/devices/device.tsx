@@ -29,9 +29,7 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
   const params = { site, device: name };
   const { device: row, isLoading } = useDevices({ device: name, limit: 0 });
   const isPolled = row?.model === 'modbus' || row?.model === 'http';
-  const { data: view, error, reload } = useGateway(DEVICES.get, { params }, 3_000);
-  // A device that has sent nothing has no live state.
-  const entry = view?.liveness && view;
+  const { data: entry, error, reload } = useGateway(DEVICES.get, { params }, 3_000);
   const { ownName = name, warning } = useGateway(DEVICES.name, { params }).data ?? {};
   const views = useMetricViews(name);
   const isOperator = useIsOperator();
