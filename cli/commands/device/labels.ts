@@ -15,7 +15,7 @@ import {
 } from '../../../core/protocol/index.ts';
 import { spanText } from '../../../core/protocol/liveness/words.ts';
 import { assertName } from '../../../core/site/accounts/index.ts';
-import { type Endpoints, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { durationMs } from '../../arguments/duration.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { callSite } from '../../clients/gateway-api.ts';

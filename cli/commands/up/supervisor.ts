@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { makePrivateDirectory } from '../../../core/base/files/index.ts';
-import { type CallHandler } from '../../../core/base/process/index.ts';
+import type { CallHandler } from '../../../core/base/process/index.ts';
 import { type ProcessConfig, writeConfig } from '../../../core/site/local-mesh/index.ts';
 import { FAULTS_VARIABLE } from '../../../dashboards/console/model/faults.ts';
 import { BROKER_SEMI_SPACE_MIB, GATEWAY_SEMI_SPACE_MIB, Supervised } from './supervised.ts';

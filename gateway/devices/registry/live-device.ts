@@ -2,7 +2,7 @@ import { LatticeError } from '../../../core/base/errors/index.ts';
 import { interned } from '../../../core/base/structures/index.ts';
 import type { DeviceSnapshot } from '../../../core/operations/device-view.ts';
 import type { DeviceMeta, MetricValue, Values } from '../../../core/protocol/index.ts';
-import { type Pace } from '../../../core/protocol/liveness/index.ts';
+import type { Pace } from '../../../core/protocol/liveness/index.ts';
 import {
   Column,
   type DeviceRow,

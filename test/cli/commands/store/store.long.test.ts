@@ -7,7 +7,7 @@ import { type ImportOptions, storeImport } from '../../../../cli/commands/store/
 import { storeBackup, storeCheck, storeCompact, storeExport } from '../../../../cli/commands/store/store.ts';
 import { storeRepair } from '../../../../cli/offline/store/repair.ts';
 import { systemClock } from '../../../../core/base/time/index.ts';
-import { type Series } from '../../../../core/clients/store-client/index.ts';
+import type { Series } from '../../../../core/clients/store-client/index.ts';
 import { saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { importedDevices } from '../../../../gateway/features/devices/imported-query.ts';
 import { type StoreService, startStore } from '../../../../store/index.ts';
