@@ -91,7 +91,7 @@ export class RaftConsensus implements Consensus {
   }
 
   /**
-   * Rejects with PORT_TAKEN or PORT_UNUSABLE. A corrupt Raft log does not prevent startup, because devices need the gateway: it
+   * Rejects with PORT_TAKEN, PORT_UNUSABLE or CONFIG_INVALID. A corrupt Raft log does not prevent startup, because devices need the gateway: it
    * stays out of consensus and reports the failure.
    */
   async start(): Promise<void> {
@@ -105,6 +105,14 @@ export class RaftConsensus implements Consensus {
       this.#onFailed(error);
       return;
     }
+    // A renamed lone gateway would lead its group, but the shards would stay with its former name.
+    const [only, ...others] = this.#group.status?.members ?? [];
+    if (only === undefined || others.length > 0 || isAddress(only.address) || only.name === this.#options.name) return;
+    await this.stop();
+    throw new LatticeError(
+      'CONFIG_INVALID',
+      `The data folder belongs to the gateway ${only.name}. Set \`id\` to that.`,
+    );
   }
 
   get listen(): { host: string; port: number } {

@@ -26,3 +26,13 @@ it('starts with damaged state files, and with a later copy of the alerts', async
   const dataDir = folderWith({ alerts: '{"version":9}', automations: '{', clock: '{', 'last-run': '[]' });
   await expect(start(dataDir)).resolves.toHaveProperty('url');
 });
+
+it('refuses the data folder of a lone gateway under another id, which would own no shards', async () => {
+  const dataDir = folderWith({});
+  const { port } = await startBroker();
+  const first = await gatewayAt(port, undefined, { dataDir });
+  await first.services.cluster.agreement.coordinator.put('key', 'value');
+  await first.stop();
+  const renamed = gatewayAt(port, undefined, { dataDir, id: 'attic', members: ['attic'] });
+  await expect(renamed).rejects.toThrow('belongs to the gateway gateway-1');
+});
