@@ -1,8 +1,9 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { callGateways, findAtGateways, gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { DEVICE_VIEW } from '../../../../core/operations/device-view.ts';
 import { DEVICES } from '../../../../core/operations/devices.ts';
 import { TOTALS } from '../../../../core/operations/totals.ts';
+import { LabelMirror } from '../../../../gateway/admin/index.ts';
 import { eventually } from '../../../support/eventually.ts';
 import { TestSite } from '../../../support/in-process/index.ts';
 import { addDevices } from '../uses/site.ts';
@@ -91,4 +92,20 @@ it("lists only a user's own devices", async () => {
   expect(await page({ names: 't2,spare,archive' }, ada)).toMatchObject({ total: 0, devices: [] });
   const hidden = callGateways(ada, DEVICE_VIEW.details, { query: { name: 't2' } });
   await expect(hidden).rejects.toMatchObject({ code: 'ACCOUNT_NOT_FOUND' });
+});
+
+it('neither shows a reader an attribute that looks like a secret, nor lets a selector match it', async () => {
+  // The API refuses such an attribute, but a site may have stored one before it did.
+  using catchUp = vi.spyOn(LabelMirror.prototype, 'catchUp');
+  await page();
+  using attributesOf = vi.spyOn(catchUp.mock.contexts[0] as LabelMirror, 'attributesOf');
+  attributesOf.mockImplementation((device) => (device === 't2' ? { appkey: 'abc', floor: '2' } : undefined));
+  const { password } = await site.node.json('user add rea --role reader');
+  const [reader, query] = [{ ...site.node.endpoints, username: 'rea', password }, { where: ['appkey=abc'] }];
+  expect(await names(query)).toBe('t2');
+  await eventually(async () =>
+    expect((await page({ names: 't2' }, reader)).devices[0]?.attributes).toEqual({ floor: '2' }),
+  );
+  expect(await page(query, reader)).toMatchObject({ total: 0 });
+  expect(await callGateways(reader, DEVICES.matching, { query })).toMatchObject({ devices: [] });
 });
