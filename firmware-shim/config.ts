@@ -3,11 +3,11 @@ import { z } from 'zod';
 import { encryptionKeyFileSchema } from '../core/base/encryption/index.ts';
 import { artifactNameSchema, hashSchema } from '../core/device/artifacts/index.ts';
 import { timeServerSchema } from '../core/device/clock-sync/mesh-clock/index.ts';
+import { checkInputs, inputsShape } from '../core/device/setup/inputs-config.ts';
 import { BACKFILL_ORDERS } from '../core/device/uplink/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
 import { brokerUrlSchema, isMeshName, isMetricName, isNumericMetric } from '../core/protocol/index.ts';
 import { gpioInputLineSchema, gpioLineSchema } from './gpio/index.ts';
-import { checkInputs, inputsShape } from './inputs/config.ts';
 import { DRIVER_NAMES, type DriverName } from './sensors.ts';
 
 const MIB = 1024 * 1024;

@@ -1,7 +1,7 @@
 import { messageOf } from '../core/base/errors/index.ts';
+import { SENSOR_MODELS } from '../core/device/setup/sensor-catalog.ts';
+import { enabledSensors } from '../core/device/setup/sensors.ts';
 import type { ShimConfig } from './config.ts';
-import { SENSOR_MODELS } from './drivers/catalog.ts';
-import { enabledSensors } from './flash/plan/sensors.ts';
 import { toolsVersion } from './gpio/tools.ts';
 import type { SensorFs } from './sensor-fs.ts';
 

@@ -1,11 +1,11 @@
 import { useEncryption } from '../core/base/encryption/index.ts';
 import { machineBoot } from '../core/base/files/index.ts';
+import { inputNames } from '../core/device/setup/inputs-config.ts';
 import { readDeviceTls } from '../core/device/tls/index.ts';
 import type { UplinkDeps } from '../core/device/uplink/index.ts';
 import { isTlsUrl } from '../core/net/index.ts';
 import { VERSION } from '../core/version.ts';
 import type { ShimConfig } from './config.ts';
-import { inputNames } from './inputs/config.ts';
 import { nodeSensorFs } from './sensor-fs.ts';
 
 const BOOT_ID_FILE = 'proc/sys/kernel/random/boot_id';

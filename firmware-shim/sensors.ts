@@ -1,6 +1,6 @@
 import { type Clock, delay, waitAtMost } from '../core/base/time/index.ts';
+import { toMetricUnit } from '../core/device/setup/sensor-catalog.ts';
 import { type MetricValue, metricOf } from '../core/protocol/index.ts';
-import { toMetricUnit } from './drivers/catalog.ts';
 import { readDisk } from './drivers/disk.ts';
 import type { Device, DeviceScanner, Driver, Sample } from './drivers/driver.ts';
 import { scanHwmon } from './drivers/hwmon.ts';

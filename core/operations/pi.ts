@@ -1,8 +1,7 @@
 import type { Readable } from 'node:stream';
 import { z } from 'zod';
-import type { SigningKey } from '../auth/index.ts';
 import { operation } from '../clients/gateway-client/index.ts';
-import { type ChangeTarget, type SignedChange, signedChangeSchema } from '../device/setup/index.ts';
+import { signedChangeSchema } from '../device/setup/index.ts';
 import { changeTargetSchema, setupReportSchema } from '../device/setup/schemas.ts';
 import { SHIPPED_MAPS } from '../inputs/modbus/shipped-maps.ts';
 import { anyJson } from '../protocol/index.ts';
@@ -58,15 +57,11 @@ export type PiSetup = z.output<typeof piSetupSchema>;
 
 /** What a Pi downloads. firmware-shim implements it, and the caller that starts a gateway passes it in. */
 export interface PiInstaller {
-  /** Returns the supported sensors. Throws USAGE if the given ones are unknown or in conflict. */
-  checkSensors(sensors: readonly string[]): string[];
   script(target: { url: string; pins: string; site: string; node: string }, sensors?: string[]): Promise<string>;
   /** A gzipped Node.js, if this machine has one for the architecture. */
   runtime(arch: string): Readable | undefined;
   /** A script that writes the Pi's own files. `bootConfig` is its present config.txt. */
   settings(login: PiLogin, bootConfig: Buffer, sensors?: string[]): string;
-  /** Throws USAGE and CONFIG_INVALID. */
-  sealChange(options: SetupOptions, target: ChangeTarget, key: SigningKey): SignedChange;
 }
 
 const withToken = {

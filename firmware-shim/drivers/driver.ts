@@ -1,7 +1,7 @@
+import type { Quantity } from '../../core/device/setup/sensor-catalog.ts';
 import type { MetricName } from '../../core/protocol/index.ts';
 import type { ReadKind } from '../read-scheduler.ts';
 import type { SensorFs } from '../sensor-fs.ts';
-import type { Quantity } from './catalog.ts';
 
 /** One measured value. A sensor that does not respond gives no sample, never a stale one. */
 export interface Sample {

@@ -1,5 +1,5 @@
+import { type Channels, findModel, TEMPERATURE } from '../../core/device/setup/sensor-catalog.ts';
 import { readNumber, type SensorFs } from '../sensor-fs.ts';
-import { type Channels, findModel, TEMPERATURE } from './catalog.ts';
 import type { Channel, Device, DeviceScanner } from './driver.ts';
 import { batteryNames } from './power-supply.ts';
 import { thermalZones } from './thermal.ts';

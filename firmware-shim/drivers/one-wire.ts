@@ -1,5 +1,5 @@
+import { TEMPERATURE } from '../../core/device/setup/sensor-catalog.ts';
 import { readNumber, type SensorFs } from '../sensor-fs.ts';
-import { TEMPERATURE } from './catalog.ts';
 import type { DeviceScanner } from './driver.ts';
 
 const FOLDER = 'sys/bus/w1/devices';

@@ -1,5 +1,5 @@
+import { BATTERY, type Channels, toMetricUnit } from '../../core/device/setup/sensor-catalog.ts';
 import { readNumber, type SensorFs } from '../sensor-fs.ts';
-import { BATTERY, type Channels, toMetricUnit } from './catalog.ts';
 import type { Driver, Sample } from './driver.ts';
 
 const FOLDER = 'sys/class/power_supply';

@@ -5,15 +5,13 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { shellQuote } from '../../core/base/command/shell-quote.ts';
-import { sealChange } from '../../core/device/setup/index.ts';
+import { addSensors, enabledSensors, overlaysOf, withSensors } from '../../core/device/setup/sensors.ts';
 import type { PiInstaller } from '../../core/operations/pi.ts';
 import { VERSION } from '../../core/version.ts';
 import { NODE_MAJOR, NODE_SHA256, NODE_VERSION } from '../node-release.ts';
 import { releaseName } from './node-runtime.ts';
 import { SCRIPTS } from './payload.ts';
-import { changeOf } from './plan/change.ts';
 import { shimYaml } from './plan/plan.ts';
-import { addSensors, enabledSensors, overlaysOf, sensorNames, withSensors } from './plan/sensors.ts';
 import { bundleShim } from './shim-bundle.ts';
 
 const cardFile = (name: string): Promise<Buffer> => readFile(new URL(`card/${name}`, import.meta.url));
@@ -22,10 +20,6 @@ const writeCommand = (name: string, content: Buffer | string): string =>
 
 /** The server's half of card/join.sh. */
 export const piInstaller: PiInstaller = {
-  checkSensors(sensors) {
-    overlaysOf(sensors);
-    return sensorNames();
-  },
   async script(target, sensors = []) {
     const variables = Object.entries({
       ...target,
@@ -66,5 +60,4 @@ export const piInstaller: PiInstaller = {
       say(sensors?.includes('none') ? 'Removed' : 'Removed, since a new sensor has the same pin or address', removed),
     ].join('');
   },
-  sealChange: (options, ...rest) => sealChange(changeOf(options), ...rest),
 };

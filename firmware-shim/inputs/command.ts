@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { messageOf } from '../../core/base/errors/index.ts';
 import { type Clock, delay } from '../../core/base/time/index.ts';
+import type { CommandConfig } from '../../core/device/setup/inputs-config.ts';
 import { columnsOfHeader, excerptOf, type NormalReading, READING_LIMITS, valuesOf } from '../../core/protocol/index.ts';
 import { textOf } from '../socket/line-splitter.ts';
 import { readingsOf } from '../socket/parse-input.ts';
-import type { CommandConfig } from './config.ts';
 import type { Input } from './input.ts';
 
 const OUTPUT_BYTES_MAX = READING_LIMITS.payloadBytesMax;

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
+import type { InputsConfig } from '../../core/device/setup/inputs-config.ts';
 import type { Output } from '../gpio/index.ts';
 import { repeatCommand } from './command.ts';
-import type { InputsConfig } from './config.ts';
 import { Input, type InputDeps } from './input.ts';
 import { followSerial } from './serial.ts';
 

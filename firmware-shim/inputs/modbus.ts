@@ -1,22 +1,15 @@
-import { parseConfig } from '../../core/base/config/index.ts';
 import { messageOf } from '../../core/base/errors/index.ts';
-import { loadMap } from '../../core/inputs/modbus/index.ts';
+import { modbusSettings } from '../../core/device/setup/inputs.ts';
+import type { ModbusConfig } from '../../core/device/setup/inputs-config.ts';
 import { declaredOf, type Poll, type ScheduledJob, Scheduler } from '../../core/inputs/polling/index.ts';
-import { type ModbusSettings, modbus } from '../../core/inputs/polling/modbus/index.ts';
+import { modbus } from '../../core/inputs/polling/modbus/index.ts';
 import { withIssues } from '../../core/protocol/index.ts';
 import type { Output } from '../gpio/index.ts';
 import { keepsFailing } from '../sensors.ts';
-import type { ModbusConfig } from './config.ts';
 import { Input, type InputDeps } from './input.ts';
 
 /** A write is dropped if the bus stays busy for this long. */
 const WRITE_WAIT_MS = 5_000;
-
-/** Validates a unit, and reads its map. Throws CONFIG_UNREADABLE and CONFIG_INVALID. */
-export function modbusSettings(name: string, { url, map }: Pick<ModbusConfig, 'url' | 'map'>): ModbusSettings {
-  const settings = { url, map: typeof map === 'string' ? loadMap(map) : map };
-  return parseConfig(JSON.stringify(settings), modbus.schema, `The Modbus unit ${name}`);
-}
 
 /** A point's metric, and its output if it is a writable switch, is named `UNIT.POINT`. Throws as `modbusSettings` does. */
 export function openModbus(units: Record<string, ModbusConfig>, deps: InputDeps) {

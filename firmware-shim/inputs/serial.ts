@@ -2,10 +2,10 @@ import type { Duplex } from 'node:stream';
 import { messageOf } from '../../core/base/errors/index.ts';
 import { openSerial } from '../../core/base/serial/index.ts';
 import { delay, repeat } from '../../core/base/time/index.ts';
+import type { SerialConfig } from '../../core/device/setup/inputs-config.ts';
 import { columnsOfHeader, excerptOf, type NormalReading, READING_LIMITS } from '../../core/protocol/index.ts';
 import { LineSplitter, TOO_LONG } from '../socket/line-splitter.ts';
 import { readingsOf } from '../socket/parse-input.ts';
-import type { SerialConfig } from './config.ts';
 import { type Input, WAITING } from './input.ts';
 
 const RETRY_MS = 1_000;

@@ -4,7 +4,13 @@ import { join } from 'node:path';
 import { errnoOf, LatticeError } from '../../core/base/errors/index.ts';
 import { writeFileAtomic } from '../../core/base/files/index.ts';
 import { type Clock, delay } from '../../core/base/time/index.ts';
-import { configLines, enabledSensors, I2C_OVERLAY_PATH, PI_UART, withSensors } from '../flash/plan/sensors.ts';
+import {
+  configLines,
+  enabledSensors,
+  I2C_OVERLAY_PATH,
+  PI_UART,
+  withSensors,
+} from '../../core/device/setup/sensors.ts';
 
 /*
  * The shim cannot write config.txt. It writes the wanted sensors to a request file, whereupon lattice-sensors.path runs `writeSensors`

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import { LatticeError } from '../../core/base/errors/index.ts';
+import type { Change, Section } from '../../core/device/setup/change.ts';
 import type { SetupItem } from '../../core/device/setup/index.ts';
+import { addSensors, driverOf, overlaysOf, placeOf } from '../../core/device/setup/sensors.ts';
 import { type ShimConfig, shimConfigSchema } from '../config.ts';
-import type { Change, Section } from '../flash/plan/change.ts';
-import { addSensors, driverOf, overlaysOf, placeOf } from '../flash/plan/sensors.ts';
 
 const SECTIONS = ['serial', 'commands', 'modbus', 'inputs', 'outputs'] as const;
 

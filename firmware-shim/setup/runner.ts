@@ -6,6 +6,7 @@ import { messageOf } from '../../core/base/errors/index.ts';
 import { serial } from '../../core/base/structures/index.ts';
 import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { Refusal } from '../../core/device/link/index.ts';
+import type { Change } from '../../core/device/setup/change.ts';
 import {
   type ChangeOutcome,
   SETUP_REPORT,
@@ -16,7 +17,6 @@ import {
 import { GATE_LIMITS, HealthGate } from '../../core/device/updates/index.ts';
 import type { Json, ShadowState } from '../../core/protocol/index.ts';
 import type { ShimConfig } from '../config.ts';
-import type { Change } from '../flash/plan/change.ts';
 import type { PartHost, ShimPart } from '../part.ts';
 import type { Shim } from '../shim.ts';
 import { isRelease } from '../updates/launch.ts';

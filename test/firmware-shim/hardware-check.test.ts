@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest';
 import { systemClock as clock } from '../../core/base/time/index.ts';
+import { configText, overlaysOf } from '../../core/device/setup/sensors.ts';
 import { shimConfigSchema } from '../../firmware-shim/config.ts';
-import { configText, overlaysOf } from '../../firmware-shim/flash/plan/sensors.ts';
 import { openHardwareCheck } from '../../firmware-shim/hardware-check.ts';
 import { nodeSensorFs } from '../../firmware-shim/sensor-fs.ts';
 import { Sensors } from '../../firmware-shim/sensors.ts';

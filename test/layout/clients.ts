@@ -24,8 +24,6 @@ export const USERS_OF_PARTS: readonly string[] = [
   'cli/commands/backup/take/',
   'cli/commands/decode/decode.ts',
   'cli/commands/detect/detect.ts',
-  // Plans a change of a Pi's shim as `flash` does, since a user's own key must not sign what the site has planned.
-  'cli/commands/device/setup.ts',
 ];
 
 /** Whether the command line or the console imports the internals of a part. */

@@ -6,13 +6,13 @@ import { oneLine, printResult, table } from '../../../core/base/command/output.t
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { callGateways } from '../../../core/clients/gateway-client/index.ts';
+import { changeOf } from '../../../core/device/setup/change.ts';
 import { type ChangeOutcome, isFailure, outcomeText, sealChange } from '../../../core/device/setup/index.ts';
 import { loadMap } from '../../../core/inputs/modbus/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { PI, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
 import { assertName } from '../../../core/site/accounts/index.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
-import { changeOf } from '../../../firmware-shim/flash/plan/change.ts';
 import { hasSettings, type SetOptions, setLabel } from './labels.ts';
 
 const POLL_MS = 250;

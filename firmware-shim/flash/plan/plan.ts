@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { stringify } from 'yaml';
 import { z } from 'zod';
+import { INPUTS_MARK } from '../../../core/device/setup/inputs.ts';
+import { configText, PI_UART } from '../../../core/device/setup/sensors.ts';
 import type { PiLogin } from '../../../core/operations/pi.ts';
 import { commandLineText, findFirstBoot, firstBootFiles } from './first-boot.ts';
 import type { FirstBoot } from './first-boots.ts';
 import type { NodeIdentity } from './identity.ts';
-import { INPUTS_MARK } from './inputs.ts';
-import { configText, PI_UART } from './sensors.ts';
 
 /** The files common to all cards (shim, Node and installer), by name in the `lattice` folder. */
 export type Payload = Readonly<Record<string, Uint8Array>>;

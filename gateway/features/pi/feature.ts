@@ -6,6 +6,7 @@ import { codeOf, LatticeError, messageOf } from '../../../core/base/errors/index
 import { readPem } from '../../../core/base/files/index.ts';
 import { untilDone } from '../../../core/base/time/index.ts';
 import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
+import { overlaysOf, sensorNames } from '../../../core/device/setup/sensors.ts';
 import { encodeWanted, FIRMWARE_TRACK } from '../../../core/device/updates/index.ts';
 import { quotasOf } from '../../../core/net/http/index.ts';
 import { hostOf, hostPort, isLoopback, portOf } from '../../../core/net/index.ts';
@@ -88,8 +89,11 @@ function routes(app: FastifyInstance, parts: Given): void {
     }
   };
 
-  setupRoutes(route, parts, { installer, hasInstallLine: (login) => tokens().has(login) });
-  route(PI.sensors, async ({ query }) => (await installer()).checkSensors(query.check?.match(/[^,]+/g) ?? []));
+  setupRoutes(route, parts, (login) => tokens().has(login));
+  route(PI.sensors, ({ query }) => {
+    overlaysOf(query.check?.match(/[^,]+/g) ?? []);
+    return sensorNames();
+  });
   route(PI.line, async ({ params, body: { sensors }, user }, request): Promise<InstallLine> => {
     const device = devices.inPath(params);
     const [login, entry, { gateways, deviceHosts }] = [devices.ownName(device), devices.entry(device), describe()];
@@ -97,7 +101,8 @@ function routes(app: FastifyInstance, parts: Given): void {
     const host = deviceHosts?.[0] ?? hostOf(own);
     // -k skips the checks of CA and date, which a new Pi cannot make. curl still checks the pin, before it sends the token.
     const curl = `curl -fsSk --pinnedpubkey ${shellQuote(pins())}`;
-    (await installer()).checkSensors(sensors ?? []);
+    // Throws if the sensors are unknown or in conflict.
+    overlaysOf(sensors ?? []);
     return editDevices(
       accountSite(),
       admin.clock,

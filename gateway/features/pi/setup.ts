@@ -1,14 +1,16 @@
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
+import { changeOf } from '../../../core/device/setup/change.ts';
 import {
   CHANGES_MAX,
   type ChangeOutcome,
   SETUP_REPORT,
   SETUP_SETTING,
   type SetupReport,
+  sealChange,
   signedChangesIn,
 } from '../../../core/device/setup/index.ts';
-import { PI, type PiInstaller, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
+import { PI, type PiSetup, type SetupOptions } from '../../../core/operations/pi.ts';
 import { auditedRequest } from '../../api/audit.ts';
 import type { Route } from '../../api/router.ts';
 import type { Needs } from '../../wiring/index.ts';
@@ -18,15 +20,10 @@ const QUEUE_BYTES_MAX = 7_000;
 
 const usage = (text: string): LatticeError => new LatticeError('USAGE', text);
 
-interface SetupDeps {
-  installer: () => Promise<PiInstaller>;
-  hasInstallLine: (login: string) => Promise<boolean>;
-}
-
 type Given = Needs<'admin' | 'devices' | 'fleet'>;
 
 /** Reads and changes a Pi's sensors and inputs, through its shadow. */
-export function setupRoutes(route: Route, parts: Given, { installer, hasInstallLine }: SetupDeps): void {
+export function setupRoutes(route: Route, parts: Given, hasInstallLine: (login: string) => Promise<boolean>): void {
   const { config, devices, fleet, admin } = parts;
   const { site } = config;
 
@@ -82,13 +79,13 @@ export function setupRoutes(route: Route, parts: Given, { installer, hasInstallL
     return found.setup === undefined ? found : found.setup;
   });
   route(PI.change, async ({ params, body: { signed, ...options }, user }, request) => {
-    const [name, files] = [devices.inPath(params), await installer()];
+    const name = devices.inPath(params);
     const { unavailable, setup, queue, shadowVersion } = await read(name);
     if (setup === undefined) throw usage(unavailable);
     const { device, version } = setup.next;
     if (signed && Object.keys(options).length > 0) throw usage('Give either `signed` or options.');
     if (signed && signed.version !== version) throw usage(`${name} was changed meanwhile. Try again.`);
-    const change = signed ?? files.sealChange(options, setup.next, siteArtifactKey(config.siteKey));
+    const change = signed ?? sealChange(changeOf(options), setup.next, siteArtifactKey(config.siteKey));
     const changes = [...queue, change];
     if (changes.length > CHANGES_MAX || JSON.stringify(changes).length > QUEUE_BYTES_MAX) {
       const remedy = queue.length > 0 ? 'Wait until the Pi has taken the earlier ones' : 'Split it, or shorten its map';

@@ -1,5 +1,5 @@
+import { DEFAULT_GPIO, overlayOf, SENSOR_MODELS } from '../../../core/device/setup/sensor-catalog.ts';
 import { METRICS } from '../../../core/protocol/index.ts';
-import { DEFAULT_GPIO, overlayOf, SENSOR_MODELS } from '../../../firmware-shim/drivers/catalog.ts';
 import { code, page, table } from './page.ts';
 
 export function sensorsPage(): string {

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { VirtualClock } from '../../../core/base/time/index.ts';
-import { SENSOR_MODELS } from '../../../firmware-shim/drivers/catalog.ts';
+import { SENSOR_MODELS } from '../../../core/device/setup/sensor-catalog.ts';
 import { nodeSensorFs } from '../../../firmware-shim/sensor-fs.ts';
 import { SensorNames } from '../../../firmware-shim/sensor-names.ts';
 import { Sensors } from '../../../firmware-shim/sensors.ts';

@@ -1,9 +1,9 @@
 import { expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
+import { type InputOptions, inputsYaml } from '../../../core/device/setup/inputs.ts';
+import { configLines, configText } from '../../../core/device/setup/sensors.ts';
 import { loadMap } from '../../../core/inputs/modbus/index.ts';
-import { type InputOptions, inputsYaml } from '../../../firmware-shim/flash/plan/inputs.ts';
 import { planFiles } from '../../../firmware-shim/flash/plan/plan.ts';
-import { configLines, configText } from '../../../firmware-shim/flash/plan/sensors.ts';
 import { shimConfigSchema } from '../../../firmware-shim/index.ts';
 import { BOOT_FILES } from './pi-image.ts';
 

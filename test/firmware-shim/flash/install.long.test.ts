@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { INPUTS_MARK } from '../../../firmware-shim/flash/plan/inputs.ts';
+import { INPUTS_MARK } from '../../../core/device/setup/inputs.ts';
 import { sha256 } from '../../../firmware-shim/flash/plan/plan.ts';
 
 const CARD = new URL('../../../firmware-shim/flash/card/', import.meta.url);

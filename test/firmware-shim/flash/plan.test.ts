@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
+import { configLines, configText, overlaysOf } from '../../../core/device/setup/sensors.ts';
 import { findFirstBoot } from '../../../firmware-shim/flash/plan/first-boot.ts';
 import { FIRST_BOOTS, type FirstBoot } from '../../../firmware-shim/flash/plan/first-boots.ts';
 import type { NodeIdentity } from '../../../firmware-shim/flash/plan/identity.ts';
 import { planFiles } from '../../../firmware-shim/flash/plan/plan.ts';
-import { configLines, configText, overlaysOf } from '../../../firmware-shim/flash/plan/sensors.ts';
 import { pskOf } from '../../../firmware-shim/flash/plan/wifi.ts';
 import { shimConfigSchema } from '../../../firmware-shim/index.ts';
 import { ARE_PEERS_REQUIRED } from '../../support/peers.ts';

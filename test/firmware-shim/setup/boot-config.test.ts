@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { configText, enabledSensors, overlaysOf, sensorNames } from '../../../firmware-shim/flash/plan/sensors.ts';
+import { configText, enabledSensors, overlaysOf, sensorNames } from '../../../core/device/setup/sensors.ts';
 import { writeSensors } from '../../../firmware-shim/setup/boot-config.ts';
 
 const BEFORE = configText('# Küche\ndtoverlay=w1-gpio,gpiopin=5\n', [

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { changeOf } from '../../../core/device/setup/change.ts';
 import { shimConfigSchema } from '../../../firmware-shim/config.ts';
-import { changeOf } from '../../../firmware-shim/flash/plan/change.ts';
 import { applyChange, currentOverrides, itemsOf, withOverrides } from '../../../firmware-shim/setup/overrides.ts';
 
 const fileOf = (more = {}) => shimConfigSchema.parse({ dataDir: '/data', ...more });

@@ -1,6 +1,5 @@
-import { LatticeError } from '../../../core/base/errors/index.ts';
-import { DEFAULT_GPIO, overlayOf, SENSOR_MODELS, type SensorModel } from '../../drivers/catalog.ts';
-import type { ReadBootFile } from './first-boots.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { DEFAULT_GPIO, overlayOf, SENSOR_MODELS, type SensorModel } from './sensor-catalog.ts';
 
 const ENABLE_I2C = 'dtparam=i2c_arm=on';
 /** Buses for the owner's scripts and programs, which `--sensors` takes like sensors. */
@@ -141,7 +140,7 @@ function blockOf(bootConfig: string): string[] {
 /** Our lines of config.txt. An omitted option keeps its lines from an earlier flash. Throws USAGE and IMAGE_UNUSABLE. */
 export function configLines(
   { sensors, overlay }: { sensors?: string[]; overlay?: string[] },
-  read: ReadBootFile,
+  read: (bootPath: string) => string | undefined,
 ): string[] {
   const earlier = blockOf(read('config.txt') ?? '');
   const sensorLines = sensors === undefined ? earlier.filter(isSensorLine) : overlaysOf(sensors);

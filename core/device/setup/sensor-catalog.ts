@@ -1,4 +1,4 @@
-import type { MetricName } from '../../core/protocol/index.ts';
+import type { MetricName } from '../../protocol/index.ts';
 
 /*
  * The supported sensors; `lattice flash --sensors`, the readers and docs/reference/sensors.md derive from this table. Units are

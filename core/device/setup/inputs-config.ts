@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { DAY_MS } from '../../core/base/time/units.ts';
-import { isMetricName } from '../../core/protocol/index.ts';
+import { DAY_MS } from '../../base/time/units.ts';
+import { isMetricName } from '../../protocol/index.ts';
 
 const name = z
   .string()

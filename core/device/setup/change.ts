@@ -1,7 +1,6 @@
 import { parse } from 'yaml';
-import { LatticeError } from '../../../core/base/errors/index.ts';
-import type { SetupOptions } from '../../../core/operations/pi.ts';
-import { inputsYaml } from './inputs.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { type InputOptions, inputsYaml } from './inputs.ts';
 import { overlaysOf } from './sensors.ts';
 
 export type Section = 'serial' | 'commands' | 'modbus' | 'inputs' | 'outputs';
@@ -14,8 +13,10 @@ export interface Change {
   remove: string[];
 }
 
+type ChangeOptions = InputOptions & { gpioInput?: string[]; gpioOutput?: string[]; remove?: string[] };
+
 /** Turns the options of `device set` into a change. Throws USAGE, CONFIG_UNREADABLE and CONFIG_INVALID. */
-export function changeOf(options: SetupOptions, warn: (text: string) => void = () => {}): Change {
+export function changeOf(options: ChangeOptions, warn: (text: string) => void = () => {}): Change {
   const { sensors, remove, serial = [], command = [], modbus = [], gpioInput, gpioOutput } = options;
   if ([...serial, ...command, ...modbus].includes('none'))
     throw new LatticeError('USAGE', 'To remove an input, give --remove NAME.');

@@ -1,9 +1,10 @@
 import { stringify } from 'yaml';
 import { z } from 'zod';
-import { parseConfig } from '../../../core/base/config/index.ts';
-import { LatticeError } from '../../../core/base/errors/index.ts';
-import { checkInputs, inputsShape, type ModbusConfig } from '../../inputs/config.ts';
-import { modbusSettings } from '../../inputs/modbus.ts';
+import { parseConfig } from '../../base/config/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { loadMap } from '../../inputs/modbus/index.ts';
+import { type ModbusSettings, modbus as poller } from '../../inputs/polling/modbus/index.ts';
+import { checkInputs, inputsShape, type ModbusConfig } from './inputs-config.ts';
 import { BUSES, overlaysOf } from './sensors.ts';
 
 /** Each input is `[NAME=]VALUE`. */
@@ -61,6 +62,12 @@ export function inputsYaml(options: InputOptions, warn: (text: string) => void):
   });
   parseConfig(yaml, z.object(inputsShape).superRefine(checkInputs), 'The list of inputs', 'USAGE');
   return INPUTS_MARK + yaml;
+}
+
+/** Validates a unit, and reads its map. Throws CONFIG_UNREADABLE and CONFIG_INVALID. */
+export function modbusSettings(name: string, { url, map }: Pick<ModbusConfig, 'url' | 'map'>): ModbusSettings {
+  const settings = { url, map: typeof map === 'string' ? loadMap(map) : map };
+  return parseConfig(JSON.stringify(settings), poller.schema, `The Modbus unit ${name}`);
 }
 
 function named(kind: string, values: readonly string[] = []): [name: string, value: string][] {
