@@ -17,7 +17,7 @@ import { addCredentialsCommand } from './commands/credentials.ts';
 import { addDataCommands } from './commands/data/command.ts';
 import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
 import { addDecodeCommand } from './commands/decode/command.ts';
-import { addDetectCommand } from './commands/detect/command.ts';
+import { addDetectCommand } from './commands/detect.ts';
 import { addDeviceCommands } from './commands/device/command.ts';
 import { addDoctorCommand } from './commands/doctor/command.ts';
 import { addDrainCommand } from './commands/drain/command.ts';

@@ -18,7 +18,7 @@ Examples:
 
 async function printCredentials({ data, json }: { data: string; json: boolean }): Promise<number> {
   const mesh = await import('../../core/site/local-mesh/index.ts');
-  const { loginText } = await import('./up/banner.ts');
+  const { loginText } = await import('../views/banner.ts');
   const [endpoints, secrets] = [mesh.loadEndpoints(resolve(data)), mesh.readSecrets(resolve(data))];
   if (secrets === undefined) throw new LatticeError('USAGE', `${data} has no site key. Run this command on a node.`);
   const login = {

@@ -2,7 +2,7 @@ import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import biome from '../../biome.json' with { type: 'json' };
-import { reachesIntoPart, USERS_OF_PARTS } from './clients.ts';
+import { OFFLINE_CALLERS, reachesIntoPart, reachesThroughException, USERS_OF_PARTS } from './clients.ts';
 import { cyclicImports, importsOf, ROOT, sourceImports } from './imports.ts';
 import { layerViolation } from './layers.ts';
 import { linesNamingReleases } from './release-names.ts';
@@ -87,8 +87,19 @@ describe('the check of the command line and the console', () => {
     ['cli/offline/restore/a.ts', 'gateway/index.ts'],
   ])('lets %s import %s', (from, to) => expect(verdicts(from, 'import { a } from PATH;', to)).toEqual([false]));
 
+  it.each([
+    ['cli/commands/alert/a.ts', 'cli/offline/store/remote.ts', true],
+    ['cli/clients/a.ts', 'cli/commands/serve/serve.ts', true],
+    ['cli/commands/time/set.ts', 'cli/commands/time/serve.ts', true],
+    ['cli/commands/time/command.ts', 'cli/commands/time/serve.ts', false],
+    ['cli/commands/status/command.ts', 'cli/offline/status/status.ts', false],
+  ])('judges whether %s may import the exempt %s', (from, to, isRefused) => {
+    expect(reachesThroughException({ from, to })).toBe(isRefused);
+  });
+
   it('exempts only paths that exist', () => {
-    expect(USERS_OF_PARTS.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+    const callers = Object.values(OFFLINE_CALLERS).flatMap((paths) => paths.map((path) => `cli/commands/${path}`));
+    expect([...USERS_OF_PARTS, ...callers].filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
   });
 });
 

@@ -1,5 +1,5 @@
 import { globSync, readFileSync } from 'node:fs';
-import { reachesIntoPart } from './clients.ts';
+import { reachesIntoPart, reachesThroughException } from './clients.ts';
 import { cyclicImports, sourceImports } from './imports.ts';
 import { layerViolation } from './layers.ts';
 import { linesNamingReleases } from './release-names.ts';
@@ -12,7 +12,7 @@ for (const edge of imports) {
   process.exitCode = 1;
 }
 
-for (const { from, to } of imports.filter(reachesIntoPart)) {
+for (const { from, to } of imports.filter((edge) => reachesIntoPart(edge) || reachesThroughException(edge))) {
   console.error(`${from} imports ${to}. Call an operation instead; test/layout/clients.ts lists the exceptions.`);
   process.exitCode = 1;
 }

@@ -57,12 +57,13 @@ Examples:
 To back up on a schedule, see \`lattice backups --help\`.`)
     .run(async (options, file) => {
       lowerPriority();
-      if (options.stdout && options.snapshot) return (await import('./take/snapshot.ts')).snapshotToStdout(options);
-      if (options.stdout) return (await import('./take/backup.ts')).backupToStdout(options);
-      if (options.snapshot) return (await import('./take/snapshot.ts')).snapshotTo(file, options);
+      if (options.stdout && options.snapshot)
+        return (await import('../../offline/backup/snapshot.ts')).snapshotToStdout(options);
+      if (options.stdout) return (await import('../../offline/backup/backup.ts')).backupToStdout(options);
+      if (options.snapshot) return (await import('../../offline/backup/snapshot.ts')).snapshotTo(file, options);
       if (options.keep || !options.history || options.release || options.rereadAll)
         throw new LatticeError('USAGE', '--keep, --no-history, --release and --reread-all need --snapshot.');
-      return (await import('./take/backup.ts')).backup(file, options);
+      return (await import('../../offline/backup/backup.ts')).backup(file, options);
     });
   meshOptions(program.command('backups'))
     .description('show or change scheduled backups')

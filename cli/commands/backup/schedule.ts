@@ -35,7 +35,7 @@ export async function backups(
   if (isRemoteAddress(folder ?? '')) throw new LatticeError('USAGE', "Give a server's address with --remote.");
   if (folder !== undefined && isLocal && at !== undefined) {
     folder = resolve(folder);
-    await (await import('./take/site-owner.ts')).prepareFolder(options.data, folder);
+    await (await import('../../offline/backup/site-owner.ts')).prepareFolder(options.data, folder);
   }
   const remote =
     options.remote === undefined ? undefined : { ...parseAddress(options.remote), password: await readPassword() };

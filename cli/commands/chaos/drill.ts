@@ -8,7 +8,7 @@ import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { CountingDevices, type Publication } from '../../clients/counting-devices.ts';
 import { eventually } from '../../clients/eventually.ts';
 import type { MeshStatus } from '../../offline/status/status.ts';
-import { consoleAddress, isOutputLogged } from '../up/banner.ts';
+import { consoleAddress, isOutputLogged } from '../../views/banner.ts';
 import { assertCopiesCurrent, assertDrained, type Check, fleetChecks, recoveryChecks, statusChecks } from './checks.ts';
 import { watchFailovers } from './failovers.ts';
 import { assertShardsBalanced, RECOVERY_TIMEOUT_MS, readmitGateway } from './operations.ts';

@@ -8,8 +8,8 @@ import { delay, systemClock } from '../../../core/base/time/index.ts';
 import { loadEndpoints, loginLink, readSecrets } from '../../../core/site/local-mesh/index.ts';
 import { replacingEmptySite } from '../../offline/restore/replace-site.ts';
 import { hasSystemd, systemctl } from '../../offline/restore/systemctl.ts';
+import { banner } from '../../views/banner.ts';
 import { BANNER_FILE } from '../service/unit.ts';
-import { banner } from '../up/banner.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const POLL_MS = 250;

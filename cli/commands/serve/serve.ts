@@ -19,7 +19,7 @@ import { confineTrial } from '../../../server/trial.ts';
 import { hasSecrets } from '../../../server/unfinished-join.ts';
 import { startWatchdog, type Watchdog } from '../../../server/watchdog.ts';
 import { inDataFolder, waitForShutdown } from '../../offline/data-folder/lifecycle.ts';
-import { banner } from '../up/banner.ts';
+import { banner } from '../../views/banner.ts';
 import { ConsoleNodes } from './console-nodes.ts';
 import { ConsoleRestore } from './console-restore.ts';
 

@@ -2,7 +2,7 @@ import { pasteableCommand, pasteableProgram } from '../../../core/base/command/p
 import { outputOf } from '../../../core/clients/store-client/index.ts';
 import { isLoopback, remoteTlsUrl, withHost } from '../../../core/net/index.ts';
 import { deviceBrokerUrls, type Endpoints, LOOPBACK, storeTitle } from '../../../core/site/local-mesh/index.ts';
-import { consoleAddress, isOutputLogged, serverFingerprint } from './banner.ts';
+import { consoleAddress, isOutputLogged, serverFingerprint } from '../../views/banner.ts';
 
 /** A terminal of 80 by 24, less one row for the live counts. */
 const SCREEN = { columns: 80, rows: 23 };

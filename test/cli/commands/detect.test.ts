@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { detect } from '../../../cli/commands/detect/detect.ts';
+import { detect } from '../../../cli/offline/dry-runs/detect.ts';
 import { sample } from '../../core/inputs/data-files/read.ts';
 import { tempFolder } from '../../store/servers.ts';
 import { outputOf } from '../../support/output-of.ts';

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { banner } from '../../../../cli/commands/up/banner.ts';
+import { banner } from '../../../../cli/views/banner.ts';
 import { checkJsonVersion } from '../../../../core/base/files/index.ts';
 import { gatewayRequest } from '../../../../core/clients/gateway-client/index.ts';
 import { loadSettings, saveEngines } from '../../../../core/site/local-mesh/index.ts';

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { banner } from '../../../../cli/commands/up/banner.ts';
+import { banner } from '../../../../cli/views/banner.ts';
 import { shellQuote } from '../../../../core/base/command/shell-quote.ts';
 import type { Endpoints } from '../../../../core/site/local-mesh/index.ts';
 import { flashCommand } from '../../../../dashboards/console/model/flash-command.ts';

@@ -1,17 +1,17 @@
 import { existsSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { io } from '../../../../core/base/command/io.ts';
-import { bytes } from '../../../../core/base/command/output.ts';
-import { progressOf } from '../../../../core/base/command/progress.ts';
-import { EXIT, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
-import { findKeyNote } from '../../../../core/base/files/index.ts';
-import { type Endpoints, guardSpace, loadEndpoints } from '../../../../core/site/local-mesh/index.ts';
-import { archiveOf, type BackupRecord, sealed, whileRoom, writeArchive } from '../../../../server/backup/archive.ts';
-import { betweenEdits } from '../../../../server/backup/between-edits.ts';
-import { externalStoreOf, fileRecords } from '../../../../server/backup/site-records.ts';
-import { Summary } from '../../../../server/backup/summary.ts';
-import { type StoreRemote, withStores } from '../../../offline/store/remote.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { bytes } from '../../../core/base/command/output.ts';
+import { progressOf } from '../../../core/base/command/progress.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { findKeyNote } from '../../../core/base/files/index.ts';
+import { type Endpoints, guardSpace, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
+import { archiveOf, type BackupRecord, sealed, whileRoom, writeArchive } from '../../../server/backup/archive.ts';
+import { betweenEdits } from '../../../server/backup/between-edits.ts';
+import { externalStoreOf, fileRecords } from '../../../server/backup/site-records.ts';
+import { Summary } from '../../../server/backup/summary.ts';
+import { type StoreRemote, withStores } from '../store/remote.ts';
 import { adviceFor, type KeyOptions, keyFacts, type Protection, protectionOf, reportBackup } from './keys.ts';
 
 interface BackupOptions extends KeyOptions {

@@ -1,6 +1,6 @@
-import { dataOption } from '../../arguments/common-options.ts';
-import { fileOptions } from '../../arguments/file-options.ts';
-import type { Command } from '../../arguments/lattice-command.ts';
+import { dataOption } from '../arguments/common-options.ts';
+import { fileOptions } from '../arguments/file-options.ts';
+import type { Command } from '../arguments/lattice-command.ts';
 
 export function addDetectCommand(program: Command): void {
   fileOptions(program.command('detect'))
@@ -18,5 +18,5 @@ Examples:
   $ lattice sim device-sim/scenarios/motes.yaml --dry-run --duration-s 2207 --truth truth.ndjson |
       lattice detect > alerts.ndjson
   $ lattice sim score truth.ndjson alerts.ndjson`)
-    .run(async (options, file) => (await import('./detect.ts')).detect(file, options));
+    .run(async (options, file) => (await import('../offline/dry-runs/detect.ts')).detect(file, options));
 }

@@ -12,7 +12,7 @@ import {
   streamSources,
   timeOf,
 } from '../../../core/protocol/index.ts';
-import { siteDecoding } from '../../offline/data-folder/decoding.ts';
+import { siteDecoding } from '../data-folder/decoding.ts';
 
 /** Limits memory use, since a CSV file's readings are sorted in memory. */
 const CSV_READINGS_MAX = 2_000_000;

@@ -3,16 +3,16 @@ import { realpath } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { io } from '../../../../core/base/command/io.ts';
-import { bytes, count, printResult } from '../../../../core/base/command/output.ts';
-import { replaceLine } from '../../../../core/base/command/terminal.ts';
-import { EXIT, LatticeError, messageOf } from '../../../../core/base/errors/index.ts';
-import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../../core/base/files/index.ts';
-import { callGateways } from '../../../../core/clients/gateway-client/index.ts';
-import { isRemoteAddress } from '../../../../core/operations/backup-remote.ts';
-import { BACKUPS } from '../../../../core/operations/backups.ts';
-import { guardSpace, loadEndpoints } from '../../../../core/site/local-mesh/index.ts';
-import { isTrialFolder, trialRefusal } from '../../../../core/site/trial/index.ts';
+import { io } from '../../../core/base/command/io.ts';
+import { bytes, count, printResult } from '../../../core/base/command/output.ts';
+import { replaceLine } from '../../../core/base/command/terminal.ts';
+import { EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../core/base/files/index.ts';
+import { callGateways } from '../../../core/clients/gateway-client/index.ts';
+import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
+import { BACKUPS } from '../../../core/operations/backups.ts';
+import { guardSpace, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
+import { isTrialFolder, trialRefusal } from '../../../core/site/trial/index.ts';
 import {
   AUTOMATIC_FOLDER,
   automaticBytesMax,
@@ -23,19 +23,19 @@ import {
   prefixOf,
   readRecoveryKey,
   whyUnwritable,
-} from '../../../../gateway/jobs/backups/index.ts';
-import { atAnyGateway, externalStoreOf } from '../../../../server/backup/site-records.ts';
-import { bytesOf, refsOf } from '../../../../server/backup/snapshots/manifest.ts';
-import { handOver } from '../../../../server/backup/snapshots/owner.ts';
-import type { RunOptions } from '../../../../server/backup/snapshots/run.ts';
-import { snapshotSite } from '../../../../server/backup/snapshots/take.ts';
-import { tarWriter } from '../../../../server/backup/snapshots/tar.ts';
-import { folderTarget, type Target } from '../../../../server/backup/snapshots/target.ts';
-import { isContext } from '../../../clients/contexts.ts';
-import { eachStore } from '../../../clients/store-damage.ts';
-import { withRemote } from '../../../offline/restore/prompts.ts';
-import { siteKeys } from '../../../offline/restore/saved-keys.ts';
-import { type StoreRemote, withStores } from '../../../offline/store/remote.ts';
+} from '../../../gateway/jobs/backups/index.ts';
+import { atAnyGateway, externalStoreOf } from '../../../server/backup/site-records.ts';
+import { bytesOf, refsOf } from '../../../server/backup/snapshots/manifest.ts';
+import { handOver } from '../../../server/backup/snapshots/owner.ts';
+import type { RunOptions } from '../../../server/backup/snapshots/run.ts';
+import { snapshotSite } from '../../../server/backup/snapshots/take.ts';
+import { tarWriter } from '../../../server/backup/snapshots/tar.ts';
+import { folderTarget, type Target } from '../../../server/backup/snapshots/target.ts';
+import { isContext } from '../../clients/contexts.ts';
+import { eachStore } from '../../clients/store-damage.ts';
+import { withRemote } from '../restore/prompts.ts';
+import { siteKeys } from '../restore/saved-keys.ts';
+import { type StoreRemote, withStores } from '../store/remote.ts';
 import {
   adviceFor,
   type KeyOptions,

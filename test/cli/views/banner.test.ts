@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { banner } from '../../../../cli/commands/up/banner.ts';
+import { banner } from '../../../cli/views/banner.ts';
 
 it("tells the service's user how to read its log and to stop it", () => {
   const dataDir = '/var/lib/lattice';

@@ -1,13 +1,13 @@
 import { X509Certificate } from 'node:crypto';
-import { LOGIN_LINK_LIMIT } from '../../../core/auth/index.ts';
-import { io } from '../../../core/base/command/io.ts';
-import { pasteableCommand } from '../../../core/base/command/pasteable-command.ts';
-import { shellQuote } from '../../../core/base/command/shell-quote.ts';
-import { readMirrored } from '../../../core/base/files/index.ts';
-import { serviceFolder } from '../../../core/base/files/service-folder.ts';
-import { outputOf } from '../../../core/clients/store-client/index.ts';
-import { hostOf, hostPort, isLoopback, remoteTlsUrl, withHost } from '../../../core/net/index.ts';
-import { serverFile } from '../../../core/net/tls/index.ts';
+import { LOGIN_LINK_LIMIT } from '../../core/auth/index.ts';
+import { io } from '../../core/base/command/io.ts';
+import { pasteableCommand } from '../../core/base/command/pasteable-command.ts';
+import { shellQuote } from '../../core/base/command/shell-quote.ts';
+import { readMirrored } from '../../core/base/files/index.ts';
+import { serviceFolder } from '../../core/base/files/service-folder.ts';
+import { outputOf } from '../../core/clients/store-client/index.ts';
+import { hostOf, hostPort, isLoopback, remoteTlsUrl, withHost } from '../../core/net/index.ts';
+import { serverFile } from '../../core/net/tls/index.ts';
 import {
   consoleOrigin,
   coordinatorIn,
@@ -16,8 +16,8 @@ import {
   readSettings,
   siteDirOf,
   storeTitle,
-} from '../../../core/site/local-mesh/index.ts';
-import { TRIAL_NOTICE } from '../../../core/site/trial/index.ts';
+} from '../../core/site/local-mesh/index.ts';
+import { TRIAL_NOTICE } from '../../core/site/trial/index.ts';
 
 const INDENT = `\n${' '.repeat(15)}`;
 
