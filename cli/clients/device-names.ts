@@ -9,8 +9,11 @@ import { USES } from '../../core/operations/uses.ts';
 import { type Endpoints, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 
 /** The present names of renamed devices, by their original names. Empty if no gateway responds. */
-export async function renamedDevices(endpoints: Endpoints): Promise<Map<string, string>> {
-  return new Map((await raceGateways(endpoints, EDITS.list))?.renamed);
+export async function renamedDevices(
+  endpoints: Endpoints,
+  limit?: { timeoutMs: number },
+): Promise<Map<string, string>> {
+  return new Map((await raceGateways(endpoints, EDITS.list, limit))?.renamed);
 }
 
 /**

@@ -1,10 +1,13 @@
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import mqtt, { type IClientOptions, type MqttClient } from 'mqtt';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { basicAuthHeader, releasePassword } from '../../core/auth/index.ts';
 import { readRetained } from '../../core/site/accounts/index.ts';
-import { loadEndpoints } from '../../core/site/local-mesh/index.ts';
+import { loadEndpoints, saveEndpoints } from '../../core/site/local-mesh/index.ts';
+import { PROTOCOL_HEADER, PROTOCOL_VERSION } from '../../core/protocol/versions.ts';
 import { eventually } from '../support/eventually.ts';
 import { freeze } from '../support/freeze.ts';
 import { TestCommand, TestSite } from '../support/in-process/index.ts';
@@ -211,6 +214,40 @@ describe('brokers in processes of their own [full]', () => {
       const read = await Promise.all(both.map((client) => readRetained(client, [topic])));
       expect(read.map((messages) => `${messages.get(topic)}`)).toEqual(['x', 'x']);
     }
+  });
+
+  it("revokes through another gateway if the node's own is down, and at the brokers if that is local-only", async () => {
+    const [endpoints, shed] = [loadEndpoints(mesh.dataDir), await json('device add shed')];
+    await json('device add barn');
+    const refusal = {
+      code: 'REFUSED_FOR_SAFETY',
+      detail: 'gateway-2 has admin.localOnly set; run this command on its machine.',
+    };
+    await using localOnly = createServer((_request, response) => {
+      response
+        .writeHead(403, { [PROTOCOL_HEADER]: PROTOCOL_VERSION, connection: 'close' })
+        .end(JSON.stringify(refusal));
+    }).listen(0, '127.0.0.1');
+    await once(localOnly, 'listening');
+    const withOther = (http: string) =>
+      saveEndpoints(mesh.dataDir, {
+        ...endpoints,
+        gateways: ['http://127.0.0.1:1', http].map((http, at) => ({ id: `gateway-${at + 1}`, http, pid: 0 })),
+      });
+    try {
+      await withOther(endpoints.gateways[0].http);
+      await patiently(async () =>
+        expect(await json('device remove --where name=shed --yes')).toMatchObject({ devices: ['shed'] }),
+      );
+      await withOther(`http://127.0.0.1:${localOnly.address().port}`);
+      // Stops at the question, since the mock cannot take the command's own audit entry.
+      expect(await command('device remove barn')).toMatchObject({
+        stderr: expect.stringContaining('confirm with --yes'),
+      });
+    } finally {
+      await saveEndpoints(mesh.dataDir, endpoints);
+    }
+    await expectMqtt(shed, false);
   });
 
   it('authenticates and revokes while no gateway responds', async () => {

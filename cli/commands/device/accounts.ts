@@ -67,10 +67,8 @@ export async function deviceRotate(name: string, options: Options): Promise<numb
 export async function deviceRemove(device: string, options: MeshOptions & { yes: boolean }): Promise<number> {
   const params = paramsOf(options, device);
   const remove = (dryRun: boolean) =>
-    orOffline(
-      options,
-      () => callSite(options, DEVICES.remove, { params, query: { dryRun: String(dryRun) } }),
-      ({ removeOne }) => removeOne(options.data, device, dryRun),
+    orOffline(options, DEVICES.remove, { params, query: { dryRun: String(dryRun) } }, ({ removeOne }) =>
+      removeOne(options.data, device, dryRun),
     );
   if (!options.yes) await remove(true);
   await warnOfUses(options, { devices: device, remove: 'true' });

@@ -8,7 +8,6 @@ import { DEVICE_BATCHES } from '../../../core/operations/device-batches.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { warnOfUses } from '../../clients/device-names.ts';
 import { confirm } from '../../clients/edits.ts';
-import { callSite } from '../../clients/gateway-api.ts';
 import { selectedDevices } from '../../clients/selection.ts';
 import { orOffline } from '../../offline/accounts/fallback.ts';
 import type { LockOutOptions } from '../../offline/accounts/lock-out.ts';
@@ -34,11 +33,7 @@ async function changeMatching<T extends { devices: string[]; skipped?: string[] 
 
 export async function removeMatching(pattern: string | undefined, options: BulkOptions): Promise<number> {
   const send = (body: Request) =>
-    orOffline(
-      options,
-      () => callSite(options, DEVICE_BATCHES.remove, { body }),
-      ({ removeMany }) => removeMany(options.data, body),
-    );
+    orOffline(options, DEVICE_BATCHES.remove, { body }, ({ removeMany }) => removeMany(options.data, body));
   const { site, devices } = await changeMatching(pattern, options, send, async () => {
     await warnOfUses(options, {
       ...(options.where ? { where: termsOf(pattern, options) } : { devices: pattern }),
@@ -60,10 +55,8 @@ export async function lockOutMatching(
   if (site !== undefined && site !== loadEndpoints(resolve(options.data)).site)
     throw new LatticeError('USAGE', '--site takes the name of one device.');
   const send = (request: Request) =>
-    orOffline(
-      options,
-      () => callSite(options, DEVICE_BATCHES.lockOut, { body: { ...request, undo, issuedSince } }),
-      ({ lockOutMany }) => lockOutMany(options.data, { ...request, undo, issuedSince }),
+    orOffline(options, DEVICE_BATCHES.lockOut, { body: { ...request, undo, issuedSince } }, ({ lockOutMany }) =>
+      lockOutMany(options.data, { ...request, undo, issuedSince }),
     );
   const result = await changeMatching(pattern, options, send, ({ skipped }) => {
     reportSkipped(skipped);

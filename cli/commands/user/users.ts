@@ -89,10 +89,8 @@ export async function userPasswd(username: string, options: PasswordOptions): Pr
   const { password, role, missed } =
     username === 'operator' && hasSiteKey(data)
       ? await (await import('../../offline/accounts/revoke.ts')).resetPassword(data, username, chosen)
-      : await orOffline(
-          options,
-          () => callSite(options, USERS.reset, { params, body: { password: chosen } }),
-          ({ resetPassword }) => resetPassword(data, username, chosen),
+      : await orOffline(options, USERS.reset, { params, body: { password: chosen } }, ({ resetPassword }) =>
+          resetPassword(data, username, chosen),
         );
   const saved = loadEndpoints(resolve(data));
   if (isContext(data) && saved.username === username) await saveEndpoints(resolve(data), { ...saved, password });
@@ -123,7 +121,8 @@ export async function userRemove(username: string, options: MeshOptions & { yes:
   const remove = (dryRun: boolean) =>
     orOffline(
       options,
-      () => callSite(options, USERS.remove, { params: paramsOf(username), query: { dryRun: String(dryRun) } }),
+      USERS.remove,
+      { params: paramsOf(username), query: { dryRun: String(dryRun) } },
       ({ removeUser }) => removeUser(options.data, username, dryRun),
     );
   if (!options.yes) await remove(true);

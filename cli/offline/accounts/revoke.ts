@@ -1,9 +1,10 @@
-/* What `orOffline` runs on a node while its gateway is down: the changes that take access away, or give it back to `operator`. */
+/* What `orOffline` runs on a node while the gateways are down: the changes that take access away, or give it back to `operator`. */
 import { resolve } from 'node:path';
 import { generatePassword, hashPassword, validPassword } from '../../../core/auth/index.ts';
 import { io } from '../../../core/base/command/io.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
+import { QUICK_READ } from '../../../core/operations/gateway.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import { type AccountEditor, removeDevice } from '../../../core/site/accounts/index.ts';
@@ -21,7 +22,7 @@ import { auditedOrDeferred } from '../audit-log.ts';
 import { editAccounts } from './brokers.ts';
 
 export async function removeOne(data: string, device: string, dryRun: boolean) {
-  const renamed = await renamedDevices(loadEndpoints(resolve(data)));
+  const renamed = await renamedDevices(loadEndpoints(resolve(data)), QUICK_READ);
   const own = ownNameIn(renamed, device);
   if ((renamed.get(own) ?? own) !== device)
     throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${renamed.get(own)}.`);
@@ -68,7 +69,7 @@ async function changeMany(
       'The gateway did not respond. Without it, give a name or a pattern instead of --where.',
     );
   if (dryRun) io().stderr.write('The gateway did not respond: unregistered devices are not included.\n');
-  const renamed = await renamedDevices(loadEndpoints(resolve(data)));
+  const renamed = await renamedDevices(loadEndpoints(resolve(data)), QUICK_READ);
   return editAccounts(data, async (editor) => {
     const { records, lockOuts } = editor.directory;
     const owns = [...records.keys(), ...lockOuts.keys()].filter((own) => {
