@@ -12,7 +12,7 @@ const FIELDS: [field: RegExp, names: RegExp][] = [
 ];
 const NAMES_MAX = 200;
 const STORED = /\/(data|device-metrics|metrics|rename|merge)\b/;
-const TAKES_IMPORTED = /\/(label|boards|notes|meters|prices)\b|^DELETE \/devices/;
+const TAKES_IMPORTED = /\/(label|boards|notes|meters|prices)\b|^DELETE \/devices|\/device-selection\//;
 /** Changes that have no effect on imported history. */
 const IGNORES_IMPORTED = /^P.*\/(alerts|automations|metrics\/add)\b/;
 const OWN = /^POST \/(devices\/:site\/:device(\/polling.*|\/install-line)?|inputs\/add)$/;
