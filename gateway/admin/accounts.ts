@@ -21,6 +21,7 @@ export interface AccountSite {
   tls?: TlsConfig | undefined;
   accounts: ConfiguredAccount[];
   brokers: BrokerConnectorOptions['brokers'];
+  warn?: (warning: string) => unknown;
 }
 
 /** Lists the accounts as the brokers have them, since the gateway's own copy can lag behind a change. */
@@ -54,6 +55,8 @@ export async function withBrokers<T>(site: AccountSite, work: (clients: MqttClie
   const accepted = await new BrokerConnector(site).connectAll(login).catch(() => []);
   const clients = accepted.filter(({ connected }) => connected);
   if (clients.length === 0) throw new LatticeError('UNREACHABLE', 'The gateway cannot reach a broker.');
+  if (clients.length < site.brokers.length)
+    site.warn?.('A broker is offline and gets account changes when its link is back.');
   const disconnected = new Promise<never>((_resolve, reject) => {
     for (const client of clients)
       client.once('close', () => reject(new LatticeError('UNREACHABLE', 'A broker closed the connection.')));

@@ -4,7 +4,7 @@ import { LatticeError } from '../../core/base/errors/index.ts';
 import { isLocalRequest } from '../../core/net/http/index.ts';
 import { describeSite } from '../admin/index.ts';
 import type { GatewayConfig } from '../config.ts';
-import type { AuditParts } from './audit.ts';
+import { type AuditParts, warnCaller } from './audit.ts';
 
 export interface AdminApi extends AuditParts {
   config: GatewayConfig;
@@ -27,5 +27,11 @@ export function adminAccess(config: GatewayConfig) {
   };
   const describe = (hasLeader = false, timeZone?: string) =>
     describeSite({ ...config, timeZone }, required(config.admin, 'admin'), hasLeader);
-  return { required, admits, assertAdmin, describe, accountSite: () => ({ ...config, brokers: describe().brokers }) };
+  /** A direct `request` is warned if its change misses a broker. */
+  const accountSite = (request?: FastifyRequest) => ({
+    ...config,
+    brokers: describe().brokers,
+    warn: (warning: string) => request && !request.delegation && warnCaller(request, warning),
+  });
+  return { required, admits, assertAdmin, describe, accountSite };
 }

@@ -2,7 +2,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { tryParseJson } from '../../core/base/bytes/index.ts';
 import { WARNING_HEADER } from '../../core/clients/gateway-client/index.ts';
 import type { Act } from '../cluster/audit-log/index.ts';
-import { type AuditParts, beginAudit } from './audit.ts';
+import { type AuditParts, beginAudit, callerWarnings } from './audit.ts';
 import type { RequestAudit } from './request-audit.ts';
 
 /** An audit entry lists at most this many of a request's ids, and only counts the rest. */
@@ -47,10 +47,8 @@ export function auditOperations(app: FastifyInstance, parts: AuditParts & { requ
     failures.set(request, await begun);
   });
   app.addHook('onSend', (request, reply, payload, done) => {
-    if (parts.requestAudit?.wasDeferred(request)) {
-      const warning = `The audit entry (${request.routeOptions.config.operation?.audit}) is deferred until the gateways have a quorum.`;
-      reply.header(WARNING_HEADER, [reply.getHeader(WARNING_HEADER) ?? [], warning].flat().join(' '));
-    }
+    const warnings = callerWarnings.get(request);
+    if (warnings) reply.header(WARNING_HEADER, [reply.getHeader(WARNING_HEADER) ?? [], ...warnings].flat().join(' '));
     done(null, payload);
   });
   app.addHook('onError', async (request, _reply, error) => void (await failures.get(request)?.(error)));

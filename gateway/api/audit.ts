@@ -21,6 +21,13 @@ export interface AuditParts {
   clock: Clock;
 }
 
+/** The warnings that a response's header will have, besides those that its handler sets. */
+export const callerWarnings = new WeakMap<FastifyRequest, Set<string>>();
+
+export function warnCaller(request: FastifyRequest, warning: string): void {
+  callerWarnings.getOrInsert(request, new Set()).add(warning);
+}
+
 export function auditLogOf({ agreement, author, clock }: AuditParts) {
   return { group: agreement.coordinator, clock, author };
 }

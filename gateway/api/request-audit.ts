@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util';
 import type { FastifyRequest } from 'fastify';
 import type { Logger } from 'pino';
 import { z } from 'zod';
@@ -7,7 +6,7 @@ import { type StateFile, stateFile } from '../../core/base/files/index.ts';
 import { serial } from '../../core/base/structures/index.ts';
 import { untilDone, waitAtMost } from '../../core/base/time/index.ts';
 import { type Act, actSchema, auditedTransaction, checkedAct } from '../cluster/audit-log/index.ts';
-import { type AuditParts, actorOf, auditedRequest, auditLogOf, callersEntry, failureOf } from './audit.ts';
+import { type AuditParts, actorOf, auditedRequest, auditLogOf, callersEntry, failureOf, warnCaller } from './audit.ts';
 
 const WAIT_MS = 2_000;
 const RETRY_MS = 1_000;
@@ -23,7 +22,6 @@ export class RequestAudit {
   readonly #file: StateFile<Act[]>;
   readonly #log: Logger;
   readonly #pending = new Set<Act>();
-  readonly #deferred = new WeakSet<FastifyRequest>();
   readonly #appending = serial();
   readonly #saving = serial();
   readonly #stopped = new AbortController();
@@ -60,7 +58,7 @@ export class RequestAudit {
     act = request.routeOptions.config.operation?.audit,
   ): Promise<(error: unknown) => Promise<unknown>> {
     const { staff } = request.routeOptions.config.operation ?? {};
-    if (act === undefined || (await this.#isEntered(request, details))) return async () => {};
+    if (act === undefined || (await this.#isEntered(request))) return async () => {};
     if ([...this.#pending].filter((each) => each.act === act).length >= PENDING_MAX) {
       // What staff may do, such as stopping a pump, can be urgent.
       if (!staff) throw new LatticeError('COORDINATION_UNAVAILABLE', 'Too many audit entries wait for a quorum.');
@@ -69,13 +67,9 @@ export class RequestAudit {
     }
     if (this.#stopped.signal.aborted) throw new LatticeError('UNREACHABLE', 'The gateway is stopping.');
     const sequence = await this.record({ act, details: { ...details, ...actorOf(request) } });
-    if (sequence === undefined) this.#deferred.add(request);
+    if (sequence === undefined)
+      warnCaller(request, `The audit entry (${act}) is deferred until the gateways have a quorum.`);
     return (error) => this.record(failureOf(act, sequence, error, request));
-  }
-
-  /** Whether the request's entry still waited for a quorum when the request went ahead. */
-  wasDeferred(request: FastifyRequest): boolean {
-    return this.#deferred.has(request);
   }
 
   /** Runs an action between `begin` and, if it fails, the entry for that. */
@@ -113,12 +107,11 @@ export class RequestAudit {
     return undefined;
   }
 
-  /** A caller's entry stands for one request. Callers word their own entries, so that of an admin operation must also have its details. */
-  async #isEntered(request: FastifyRequest, details: Act['details']): Promise<boolean> {
+  /** A caller's entry stands for one request. Callers word their own entries, so an admin operation accepts none. */
+  async #isEntered(request: FastifyRequest): Promise<boolean> {
     const { audit, access } = request.routeOptions.config.operation ?? {};
-    const entry = this.#isDeferring ? undefined : await callersEntry(this.#parts, request);
+    const entry = this.#isDeferring || access === 'admin' ? undefined : await callersEntry(this.#parts, request);
     if (!entry || entry.act !== audit || entry.sequence <= this.#acceptedSequence) return false;
-    if (access === 'admin' && !isDeepStrictEqual(entry.details, { ...entry.details, ...details })) return false;
     this.#acceptedSequence = entry.sequence;
     return true;
   }

@@ -262,4 +262,9 @@ describe('brokers in processes of their own [full]', () => {
     await expectDevice(device, false);
     await patiently(async () => expect((await command('audit list')).stdout).toMatch(/device\.remove .*"porch"/));
   });
+
+  it('warns of a change that misses a broker', async () => {
+    await nodes[1].interrupt();
+    expect((await command('device remove barn --yes')).stderr).toContain('A broker is offline');
+  });
 });

@@ -56,8 +56,11 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
   const [{ site, siteKey }, { clock }] = [config, parts.admin];
   const { assertAdmin, describe, accountSite } = adminAccess(config);
   const route = router(app, { assertAdmin });
-  const edit = <T>(names: string[], work: (editor: accounts.AccountEditor) => Promise<T>): Promise<T> =>
-    admin.editDevices(accountSite(), clock, work, { names });
+  const edit = <T>(
+    request: FastifyRequest,
+    names: string[],
+    work: (editor: accounts.AccountEditor) => Promise<T>,
+  ): Promise<T> => admin.editDevices(accountSite(request), clock, work, { names });
   /** A renamed device keeps its login and its topics. */
   const ownNameOf = (params: { site: string; device: string }): string => {
     accounts.assertName(devices.inPath(params));
@@ -104,7 +107,7 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
       kind,
       httpKind: isHttpKind(kind) ? kind : undefined,
     };
-    return edit([device], async (editor) => {
+    return edit(request, [device], async (editor) => {
       const wasRemoved = editor.directory.records.get(device)?.isRemoved;
       const issued = await accounts.addDevice(editor, device, options);
       return { ...credentials(device, kind, issued), acl: options.acl, wasRemoved };
@@ -113,7 +116,7 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
   route(DEVICES.rotate, ({ params, body: { kind, ...custom } }, request) => {
     assertDirect(request, custom);
     const device = ownNameOf(params);
-    return edit([device], async (editor) => {
+    return edit(request, [device], async (editor) => {
       await assertDevice(parts, editor.directory, params.device);
       const { httpKind, poll } = editor.directory.records.get(device) ?? {};
       const certify = certifier(device, httpKind, custom.certificate);
@@ -123,7 +126,7 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
   });
   route(DEVICES.acl, ({ params, body }, request) => {
     const device = ownNameOf(params);
-    return edit([device], async (editor) => {
+    return edit(request, [device], async (editor) => {
       await assertDevice(parts, editor.directory, params.device);
       return admin.changeAcl(editor, device, body, auditOf(request));
     });
@@ -132,7 +135,7 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
     const [own, { device }] = [ownNameOf(params), params];
     if (devices.nameOf(own) !== device)
       throw new LatticeError('ACCOUNT_NOT_FOUND', `${device} is now named ${devices.nameOf(own)}.`);
-    return edit([own], async (editor) => {
+    return edit(request, [own], async (editor) => {
       // Skips the existence check if the device has a record, even a removed one, so that an interrupted removal can be repeated.
       if (editor.directory.records.get(own)?.role !== 'device') await assertDevice(parts, editor.directory, device);
       if (!dryRun) await auditOf(request)({ site, device }, () => accounts.removeDevice(editor, own));
@@ -157,7 +160,8 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
   });
   route(DEVICE_BATCHES.remove, async ({ body: { dryRun, ...selection } }, request) => {
     const names = await selected(parts, selection);
-    if (!dryRun) await edit([], (editor) => admin.removeDevices(editor, revocationOf(names, selection, request)));
+    if (!dryRun)
+      await edit(request, [], (editor) => admin.removeDevices(editor, revocationOf(names, selection, request)));
     return { site, devices: names };
   });
   route(DEVICE_BATCHES.lockOut, async ({ body: { dryRun, undo, issuedSince, ...selection } }, request) => {
@@ -165,7 +169,7 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
     const { names = [], skipped = [] } = Object.groupBy(matching, (name) => (hasLogin(name) ? 'names' : 'skipped'));
     const access = admin.accessOf({ undo, issuedSince }, clock);
     if (!dryRun)
-      await edit([], (editor) => {
+      await edit(request, [], (editor) => {
         const publish = (topic: string, payload: string) => editor.publish(topic, payload, true);
         return admin.lockOutDevices({ site, publish }, revocationOf(names, selection, request), access);
       });
@@ -197,7 +201,7 @@ export function accountRoutes(app: FastifyInstance, parts: Given): void {
     const entries = stopped?.flatMap((own) => devices.entry(devices.nameOf(own)) ?? []) ?? devices.entries();
     const marked = entries.filter((each) => each.meta?.manufacturer === SIMULATOR);
     const ownOf = ({ device }: DeviceEntry): string => devices.ownName(device);
-    return edit(marked.map(ownOf), async (editor) => {
+    return edit(request, marked.map(ownOf), async (editor) => {
       const simulated = marked.filter((each) => editor.directory.records.get(ownOf(each))?.isRemoved !== false);
       // A running simulated device would reappear with its next reading, and would no longer be marked as simulated.
       // A connected device may be in a dropout, so it counts as running while any device of its fleet reports.

@@ -58,8 +58,11 @@ function serve(app: FastifyInstance, site: Given): void {
     invitations(collections.of(INVITATIONS), clock, { keys: config, directory });
   const codes = ({ directory }: Pick<AccountEditor, 'directory'>) =>
     recoveryCodes(collections.of(RECOVERY_CODES), clock, directory);
-  const withUser = <T>(username: string, work: (editor: AccountEditor) => Promise<T>): Promise<T> =>
-    editDevices(accountSite(), admin.clock, work, { names: [username], groups: ['users'] });
+  const withUser = <T>(
+    request: FastifyRequest,
+    username: string,
+    work: (editor: AccountEditor) => Promise<T>,
+  ): Promise<T> => editDevices(accountSite(request), admin.clock, work, { names: [username], groups: ['users'] });
   /** Revoking or changing a login must not wait for a quorum. */
   const auditOf =
     (request: FastifyRequest): Audit =>
@@ -75,7 +78,7 @@ function serve(app: FastifyInstance, site: Given): void {
   const edit = <T>(request: FastifyRequest, user: Partial<ListedUser>, work: (editor: AccountEditor) => Promise<T>) => {
     const { username = '', role, scope } = user;
     const details = { username, ...(role && { role, scope: auth.scopeText(scope) }) };
-    return auditedRequest(admin, request, details, () => withUser(username, work));
+    return auditedRequest(admin, request, details, () => withUser(request, username, work));
   };
   const isDevice = (name: string): boolean =>
     (devices.entry(name) ?? devices.entry(devices.nameOf(name))) !== undefined || devices.hasLogin(name);
@@ -107,10 +110,10 @@ function serve(app: FastifyInstance, site: Given): void {
   ) => {
     const { username } = body;
     const secret = await secretOf(request, body.password);
-    const { role, scope } = await withUser(username, async (editor) => check(editor));
+    const { role, scope } = await withUser(request, username, async (editor) => check(editor));
     const details = { username, role, ...(more && { scope: auth.scopeText(scope), ...auditedGrants(more.acl) }) };
     const written = await auditOf(request)(details, () =>
-      withUser(username, async (editor) => setPassword(editor, meshDir, await check(editor), secret, more)),
+      withUser(request, username, async (editor) => setPassword(editor, meshDir, await check(editor), secret, more)),
     );
     return { ...written, password: secret.password, role };
   };
@@ -153,7 +156,7 @@ function serve(app: FastifyInstance, site: Given): void {
   route(
     USERS.set,
     ({ params: { username }, body }, request) =>
-      withUser(username, async (editor) => {
+      withUser(request, username, async (editor) => {
         const [before, { bridge }] = [userOf(editor, username), body];
         assertDirect(request, { bridge, role: body.role === 'client' || undefined });
         if (before.isSso) refuse(`The groups of ${username} at the sign-on provider decide this.`);
@@ -174,11 +177,13 @@ function serve(app: FastifyInstance, site: Given): void {
     listed,
   );
   route(USERS.acl, ({ params: { username }, body }, request) =>
-    withUser(username, (editor) => changeAcl(editor, userOf(editor, username).username, body, auditOf(request))),
+    withUser(request, username, (editor) =>
+      changeAcl(editor, userOf(editor, username).username, body, auditOf(request)),
+    ),
   );
   route(USERS.remove, ({ params: { username }, query: { dryRun }, user }, request) => {
     if (username === 'operator' || username === user) refuse('You cannot remove yourself or the user operator.');
-    return withUser(username, async (editor) => {
+    return withUser(request, username, async (editor) => {
       const { role } = userOf(editor, username);
       if (!dryRun) await auditOf(request)({ username, role }, () => removeUser(editor, meshDir, username));
       return { role };

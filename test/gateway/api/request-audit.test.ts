@@ -101,10 +101,12 @@ it("accepts a caller's own entry for one request only", async () => {
   expect((await entries()).slice(2)).toMatchObject([{ details: { name: 'second', by: 'ada' } }]);
 });
 
-it("accepts a caller's own entry for an admin operation only if it has the request's details", async () => {
+it("accepts no caller's own entry for an admin operation", async () => {
   const { group, start, entries, enter } = await open();
   const [audit, header] = [await start(group), await enter('device.password', { device: 'lamp' })];
   const request = requestOf({ audit: 'device.password', access: 'admin' }, header);
   for (const device of ['pump', 'lamp']) await audit.begin(request, { device });
-  expect((await entries()).slice(2)).toMatchObject([{ details: { device: 'pump', by: 'ada' } }]);
+  expect((await entries()).slice(2)).toMatchObject(
+    ['pump', 'lamp'].map((device) => ({ details: { device, by: 'ada' } })),
+  );
 });
