@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { sampleClocks } from '../../cli/clients/mesh-clocks.ts';
+import { savedKeysDir } from '../../cli/offline/restore/saved-keys.ts';
 import { systemClock } from '../../core/base/time/index.ts';
 import { callGateways } from '../../core/clients/gateway-client/index.ts';
 import { SHADOWS } from '../../core/operations/desired-state.ts';
@@ -149,6 +150,8 @@ describeWithPeers('a laptop whose login node is down', ['mcopy', 'fsck.fat', 'sf
     onTestFinished(async () => {
       await Promise.all([restored.destroy(), next.destroy()]).finally(() => clock.uninstall());
     });
+    // The backup saved its recovery key on the laptop.
+    cpSync(join(laptop.folder, 'config/lattice/recovery-keys'), savedKeysDir(), { recursive: true });
     const { readings } = await restored.json(`restore ${join(laptop.folder, 'site.backup')}`);
     await laptop.destroy();
     await restored.up();
