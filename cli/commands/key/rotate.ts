@@ -8,6 +8,7 @@ import { GATEWAY } from '../../../core/operations/gateway.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { awaitHolders, keyHolders } from '../../clients/key-holders.ts';
 import { type MeshOptions, printJson } from '../../clients/site.ts';
+import { hasSiteKey } from '../../offline/accounts/fallback.ts';
 import { summaryLines } from './status.ts';
 
 const HUB_NOTE =
@@ -34,7 +35,11 @@ async function changeKeys(
   const status = await callGateways(endpoints, GATEWAY.status).catch(() => undefined);
   const backups =
     status && op === ADMIN.rotateKey ? await callGateways(endpoints, BACKUPS.get).catch(() => undefined) : undefined;
-  const summary = await callGateways(endpoints, op, body && { body });
+  // Unlike a removal, a rotation is not safe to repeat, so a gateway's failure does not lead to the local path.
+  const summary =
+    status === undefined && hasSiteKey(data)
+      ? await (await import('../../offline/accounts/revoke.ts')).changeKeys(data, op.audit, body)
+      : await callGateways(endpoints, op, body && { body });
   const { pending: names, isLate } = await awaitHolders(endpoints, online, summary.keyState);
   if (json) printJson({ ...summary, pending: names });
   else {

@@ -1,14 +1,16 @@
-/* What `orOffline` runs on a node while the gateways are down: the changes that take access away, or give it back to `operator`. */
+/* What commands run on a node while the gateways are down: the changes that take access away, or give it back to `operator`. */
 import { resolve } from 'node:path';
 import { generatePassword, hashPassword, validPassword } from '../../../core/auth/index.ts';
 import { io } from '../../../core/base/command/io.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { DEVICES } from '../../../core/operations/devices.ts';
 import { QUICK_READ } from '../../../core/operations/gateway.ts';
 import { USERS } from '../../../core/operations/users.ts';
 import { meshTopic } from '../../../core/protocol/index.ts';
 import { type AccountEditor, removeDevice } from '../../../core/site/accounts/index.ts';
-import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
+import { loadEndpoints, rotatedKeys, updateKeys, withoutGrace } from '../../../core/site/local-mesh/index.ts';
+import { summarizeKeys } from '../../../gateway/admin/key-status.ts';
 import {
   accessOf,
   lockOutDevices,
@@ -112,4 +114,15 @@ export async function resetPassword(data: string, username: string, password = g
     return { ...written, password, role: user.role };
   };
   return editAccounts(data, reset, { names: [username] });
+}
+
+/** Replaces the site key in the data folder, or without a `rotation` ends the grace period. The node need not run. */
+export function changeKeys(data: string, act: string, rotation: { graceMs: number } | undefined) {
+  return auditedOrDeferred(data, { act, details: { ...rotation } }, async () => {
+    const nowMs = systemClock.wallMs();
+    const keys = await updateKeys(resolve(data), (old) =>
+      rotation ? rotatedKeys(old, nowMs, rotation.graceMs) : withoutGrace(old),
+    );
+    return summarizeKeys(keys, nowMs);
+  });
 }

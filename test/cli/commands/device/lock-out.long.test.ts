@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { loadEndpoints, saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
+import { loadEndpoints, readSecrets, saveEndpoints } from '../../../../core/site/local-mesh/index.ts';
 import { PlainBroker } from '../../../support/plain-broker.ts';
 import { CliSite } from '../../support/site.ts';
 
@@ -48,4 +48,10 @@ it('locks a device out also while no gateway answers, and defers the audit entry
     ),
   });
   expect(accessTold().at(-1)).toBe('{"issuedSince":7}');
+});
+
+it("replaces the site key in the node's folder while no gateway answers", async () => {
+  const before = readSecrets(site.data)?.siteKey;
+  expect(await site.run('key rotate')).toMatchObject({ code: 0, stderr: expect.stringContaining('is deferred') });
+  expect(readSecrets(site.data)?.siteKey).not.toBe(before);
 });
