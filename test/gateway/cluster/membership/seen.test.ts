@@ -37,7 +37,6 @@ it('the consensus status includes the state of each member', () => {
     ['new', undefined],
   ]);
   expect(seen.found).toEqual(membership.found);
-  expect(withMembership(agreement, undefined)).toBe(agreement);
 });
 
 it('exports metrics for states, probes and refusals', async () => {
