@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { LatticeError } from '../../base/errors/index.ts';
 import type { Random } from '../../base/random/index.ts';
 import { backoffMs, type Clock, delay } from '../../base/time/index.ts';
-import { type Call, type Operation, type Output, send } from '../../clients/gateway-client/index.ts';
+import { type Call, type Operation, type Output, send, urlOf } from '../../clients/gateway-client/index.ts';
 import { COORDINATION_PATH, REPEATED_HEADER, REQUEST_HEADER, TIMEOUT_HEADER } from '../../operations/coordination.ts';
 import { type RequestTimes, RequestWindow } from '../request-window.ts';
 import type { CallOptions } from '../types.ts';
@@ -65,7 +65,7 @@ export class GatewaysCaller {
     request: Request<Op>,
     { timeoutMs = TIMEOUT_MS_DEFAULT, signal }: CallOptions = {},
   ): Promise<Output<Op, 'response'>> {
-    const what = nameOf(op);
+    const what = nameOf(op, request);
     if (this.closed.aborted) throw closedError(what);
     if (signal?.aborted) {
       throw new LatticeError('COORDINATION_UNAVAILABLE', `${what} was aborted before it was sent.`);
@@ -103,7 +103,7 @@ export class GatewaysCaller {
     headers: Record<string, string>,
   ): Promise<Output<Op, 'response'>> {
     const { clock, random } = this.deps;
-    const [what, isOnce] = [nameOf(op), !op.isIdempotent && !isDeduplicated(op)];
+    const [what, isOnce] = [nameOf(op, request), !op.isIdempotent && !isDeduplicated(op)];
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     const abandoned = AbortSignal.any([this.closed, ...(signal === undefined ? [] : [signal])]);
     let mayBeDone = false;
@@ -167,7 +167,8 @@ export class GatewaysCaller {
 
 const isDeduplicated = ({ headers }: Operation): boolean =>
   headers instanceof z.ZodObject && REQUEST_HEADER in headers.shape;
-const nameOf = ({ name }: Operation): string => name.replace(`${COORDINATION_PATH}/`, '');
+const nameOf = (op: Operation, { params = {} }: { params?: object }): string =>
+  `${op.method} ${urlOf(op, { params }).replace(`${COORDINATION_PATH}/`, '')}`;
 
 export function closedError(what: string): LatticeError {
   return new LatticeError('COORDINATION_UNAVAILABLE', `${what}: the client is closed.`);
