@@ -40,6 +40,7 @@ export const OFFLINE_CALLERS: Readonly<Record<string, readonly string[]>> = {
     'device/bulk-access.ts',
     'device/command.ts',
     'key/command.ts',
+    'key/rotate.ts',
     'user/users.ts',
   ],
   'drain or remove a node': ['drain/command.ts', 'node/nodes.ts'],
