@@ -32,7 +32,7 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
     const rule = 'condition' in record ? (record as Rule) : ruleOf(record);
     const { id, isEdit, selection, silences, staffSilences, createdBy, createdAtMs, ...rest } = rule;
     const { condition, flapWindowMs, timeZone, factsOf, ...declared } = rest;
-    // A save may spell out a default, and it encrypts the destinations again, even an empty list.
+    // A save may spell out a default, and may encrypt an empty list of destinations again.
     const defaults = {
       severity: severityOf(rule),
       notifiesScopes: !!rule.notifiesScopes,

@@ -263,7 +263,7 @@ export class RuleBook {
       ...settings,
       selection: hasSameDevices ? known.selection : fnv1a(selected),
       destinations: describeDestinations(request.destinations),
-      secret: encryptDestinations(request.destinations, keys),
+      secret: encryptDestinations(request.destinations, keys, known?.secret),
       silences: known?.silences ?? [],
       recurringSilences: known?.recurringSilences,
       ...policyOf(request),

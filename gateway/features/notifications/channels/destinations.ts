@@ -35,8 +35,10 @@ function describeDestination(destination: AlertDestination): AlertRule['destinat
   };
 }
 
-export function encryptDestinations(destinations: readonly AlertDestination[], keys: SiteKeyRing): string {
-  return encryptSecret(PURPOSE, destinations, keys);
+export function encryptDestinations(destinations: readonly AlertDestination[], keys: SiteKeyRing, saved = ''): string {
+  // A record's revision covers the encrypted text, so that stays while the destinations and the site key do.
+  const known = saved && decryptSecret(PURPOSE, saved, { siteKey: keys.siteKey });
+  return JSON.stringify(known) === JSON.stringify(destinations) ? saved : encryptSecret(PURPOSE, destinations, keys);
 }
 
 /** Also tries previous site keys. Throws a DeliveryError. */
