@@ -132,7 +132,10 @@ describe('a test site', () => {
     onTestFinished(async () => void (await device.close()));
     await eventually(() => site.run('shadow', 'get', 'pump'));
     const set = async (value: string) => (await site.run('shadow', 'set', 'pump', 'intervalMs', value)).stdout;
-    expect(await set('5')).toMatch(/intervalMs +5 +1000 +not applied; last refusal: Too fast/);
+    await expect(set('5')).rejects.toMatchObject({
+      exitCode: 1,
+      stdout: expect.stringMatching(/intervalMs +5 +1000 +not applied; last refusal: Too fast/),
+    });
     expect(await set('500')).toMatch(/intervalMs +500 +500\n/);
   });
 

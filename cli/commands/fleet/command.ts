@@ -17,6 +17,7 @@ export function addFleetCommands(program: Command): void {
     .details(`
 Values are parsed as JSON, falling back to text. If a site times out or a concurrent change conflicts, nothing
 changes (TRANSACTION_ABORTED). A warning names each setting that a device refuses, or does not confirm in about 2 s.
+Exit code 1 if a device refuses one in that time.
 
 Examples:
   $ lattice fleet set pump/mode eco

@@ -33,8 +33,10 @@ export async function fleetSet({ data, json, site }: FleetOptions, pairs: string
   // Match results to patches by position, since a renamed device comes back under its current name. The results repeat the order of
   // `devices` once per site.
   const patches = [...devices.values()];
-  await Promise.all(rolledOut.devices.map((one, at) => warnOfRefusals({ data }, one, patches[at % patches.length]!)));
-  return EXIT.ok;
+  const reports = await Promise.all(
+    rolledOut.devices.map((one, at) => warnOfRefusals({ data }, one, patches[at % patches.length]!)),
+  );
+  return reports.some((report) => report?.isRefused) ? EXIT.failed : EXIT.ok;
 }
 
 /** Exit code 1 if a site has no desired settings for the device. */

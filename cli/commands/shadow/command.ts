@@ -35,6 +35,7 @@ Examples:
     .details(`
 Values are parsed as JSON, falling back to text. Objects are merged; null deletes a setting, and the device returns
 to its own value. A warning names each setting that the device refuses, or does not confirm in about 2 s.
+Exit code 1 if it refuses one in that time. With a pattern or --where, the command does not wait for the devices.
 
 Examples:
   $ lattice shadow set pi intervalMs 1000

@@ -15,12 +15,12 @@ const POLLS_MAX = 20;
 /** The minimum number of polls after deleting a setting. A deletion leaves no delta to wait for, but the device may still refuse it. */
 const DELETION_POLLS = 7;
 
-/** Waits briefly for a device to report on a change, and warns of each setting that it refused or has not confirmed. Returns the shadow as last read. */
+/** Waits briefly for a device to report on a change, and warns of each setting that it refused or has not confirmed. `shadow` is the last one read. */
 export async function warnOfRefusals(
   options: { data: string },
   { site, device, version }: { site: string; device: string; version: number },
   patch: ShadowState,
-): Promise<ShadowDocument | undefined> {
+): Promise<{ shadow: ShadowDocument; isRefused: boolean } | undefined> {
   const warn = (text: string): unknown => io().stderr.write(`Warning: ${site}/${device} ${oneLine(text, 400)}\n`);
   const pollsMin = isSame(patch, mergePatch({}, patch)) ? 0 : DELETION_POLLS;
   const call = { params: { site, device } };
@@ -42,6 +42,7 @@ export async function warnOfRefusals(
     if (!isLast && (open.length > 0 || polls < pollsMin)) continue;
     for (const { setting, reason } of refused) warn(`refused ${setting}: ${reason}`);
     if (open.length > 0) warn(`has not confirmed ${open.join(', ')} yet. Check with \`lattice shadow get ${device}\`.`);
-    return shadow;
+    // A device may repeat its refusal of another setting, which is no fault of this change.
+    return { shadow, isRefused: refused.some(({ setting }) => setting in patch) };
   }
 }

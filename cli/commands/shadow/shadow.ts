@@ -49,7 +49,7 @@ export function updateOf(pairs: string[]) {
   return { state: { desired: Object.fromEntries(desired) } };
 }
 
-/** Throws USAGE, UNREACHABLE and the gateway's errors. */
+/** Exit code 1 if the device refuses one of the settings. Throws USAGE, UNREACHABLE and the gateway's errors. */
 export async function shadowSet(options: ShadowOptions, device: string, pairs: string[]): Promise<number> {
   const body = updateOf(pairs);
   const { params } = ofDevice(options, device);
@@ -59,9 +59,9 @@ export async function shadowSet(options: ShadowOptions, device: string, pairs: s
   const version = document.version + (document.waiting === undefined ? 0 : 1);
   const latest = await warnOfRefusals(options, { ...params, version }, body.state.desired);
   // The table shows the device's response, if it came in time.
-  const { state } = latest?.version === document.version ? latest : document;
+  const { state } = latest?.shadow.version === document.version ? latest.shadow : document;
   if (!options.json) print(options, { ...document, state });
-  return EXIT.ok;
+  return latest?.isRefused ? EXIT.failed : EXIT.ok;
 }
 
 export async function shadowSettle(

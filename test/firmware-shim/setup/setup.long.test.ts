@@ -19,7 +19,10 @@ async function startPi(name: string, config?: object) {
 const stateOf = (name: string) => node.json(`device set ${name} --inputs`);
 const namesOf = async (name: string) => (await stateOf(name)).items.map((item) => item.name);
 const shadowOf = async (name: string) => (await node.json(`shadow get ${name}`)).state;
-const desire = (name: string, setup: unknown) => node.cli(`shadow set ${name} setup`, JSON.stringify(setup));
+const desire = (name: string, setup: unknown) =>
+  node
+    .cli(`shadow set ${name} setup`, JSON.stringify(setup))
+    .catch((error) => expect(error.message).toMatch(/with 1: .*refused setup/s));
 const refusal = (name: string, reason: RegExp) =>
   eventually(async () => expect((await shadowOf(name)).reported.refused[0].reason).toMatch(reason), 15_000);
 const offline = (name: string) =>

@@ -82,7 +82,7 @@ ok 'a broken program is rolled back'
 lattice artifact key /tmp/other.pem
 says 'not trusted' not lattice deploy working.ts --device gh-1 --key /tmp/other.pem
 says 'refused.*not signed' not lattice device set gh-1 --command 'forged=echo 1' --key /tmp/other.pem
-lattice shadow set gh-1 setup '{"commands":{"plain":{"run":"echo 1"}}}'
+lattice shadow set gh-1 setup '{"commands":{"plain":{"run":"echo 1"}}}' || test $? = 1
 eventually says 'It is not signed\.' lattice shadow get gh-1 --json
 lattice shadow set gh-1 setup null
 not shows 'forged|plain'

@@ -65,17 +65,18 @@ test('the command line names the setting that a library device refuses, and a de
 
   await eventually(async () => {
     warned.mockClear();
-    expect(await fleetSet(options, ['gh/min', '3', 'gh/max', 'oops'])).toBe(0);
+    expect(await fleetSet(options, ['gh/min', '3', 'gh/max', 'oops'])).toBe(1);
     expect(warned.mock.calls).toEqual([[expect.stringMatching(/gh refused max: .*expected number/)]]);
   });
   expect(device.settings).toEqual({ min: 3, max: 20 });
+  await eventually(async () => expect(await shadowSet(options, 'gh', ['max', 'wrong'])).toBe(1));
   warned.mockClear();
-  await shadowSet(options, 'gh', ['max', '30']);
+  expect(await shadowSet(options, 'gh', ['max', '30'])).toBe(0);
   expect(warned.mock.calls.join()).not.toContain('refused');
   await shadowSet(options, 'gh', ['min', 'null']);
   await eventually(() => expect(device.settings).toEqual({ min: 10, max: 30 }));
 
-  await shadowSet(options, 'plug', ['min', '4']);
+  expect(await shadowSet(options, 'plug', ['min', '4'])).toBe(0);
   expect(warned.mock.calls.join()).toContain('plug has not reported any settings');
   await device.close();
   await eventually(async () => {
