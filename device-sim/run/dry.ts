@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
-import { once } from 'node:events';
-import { io } from '../../core/base/command/io.ts';
+import { io, printPaced } from '../../core/base/command/io.ts';
 import { dryRun } from '../dry-run.ts';
 import { endS, type Scenario } from '../scenario.ts';
 import type { RunSimOptions } from './options.ts';
@@ -25,7 +24,7 @@ export async function runDry(scenario: Scenario, { hash, json, truth, historyMs 
     const line = `${JSON.stringify(reading)}\n`;
     readings++;
     if (hash) sha256.update(line);
-    else if (!io().stdout.write(line)) await once(io().stdout, 'drain');
+    else await printPaced(line);
   }
   truthFile.close();
   if (hash) {

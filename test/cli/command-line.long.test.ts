@@ -28,8 +28,8 @@ describe('the command line', () => {
     for (const text of texts) expect(text).toMatch(/default|-h, --help|--json|--dry-run/);
   });
 
-  it('exits quietly on EPIPE', async () => {
-    const command = `"${process.execPath}" "${ENTRY}" --help | (exec 0<&-; sleep 1); echo "\${PIPESTATUS[0]}"`;
+  it.each(['--help', 'sim --dry-run --duration-s 100000'])('exits quietly on EPIPE: %s', async (args) => {
+    const command = `"${process.execPath}" "${ENTRY}" ${args} | (exec 0<&-; sleep 1); echo "\${PIPESTATUS[0]}"`;
     const { stdout, stderr } = await promisify(execFile)('bash', ['-c', command]);
     expect({ stdout, stderr }).toEqual({ stdout: '0\n', stderr: '' });
   });

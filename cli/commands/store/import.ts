@@ -1,6 +1,5 @@
-import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { io } from '../../../core/base/command/io.ts';
+import { io, printPaced } from '../../../core/base/command/io.ts';
 import { count, oneLine, table } from '../../../core/base/command/output.ts';
 import { replaceLine, writeRaw } from '../../../core/base/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
@@ -112,8 +111,7 @@ async function preview(pieces: AsyncIterable<ImportPiece>, { json }: ImportOptio
   let lines = 0;
   for await (const piece of pieces) {
     if (piece.type === 'lines') lines += piece.lines;
-    if (!json && !io().stdout.write(`${piece.type === 'lines' ? '' : '# '}${piece.text}\n`))
-      await once(io().stdout, 'drain');
+    if (!json) await printPaced(`${piece.type === 'lines' ? '' : '# '}${piece.text}\n`);
   }
   return { lines, refusals: [] };
 }

@@ -31,3 +31,9 @@ export function ownKey(name: string): string {
 
 /** False for a command that runs inside another program, whose process it must not change. */
 export const ownsProcess = (): boolean => io().stdout === process.stdout;
+
+/** Prints, and waits while the reader is behind. `events.once` would add an error listener, which keeps lattice.ts from exiting on EPIPE. */
+export async function printPaced(text: string): Promise<void> {
+  const { stdout } = io();
+  if (!stdout.write(text)) await new Promise((resolve) => stdout.once('drain', resolve));
+}
