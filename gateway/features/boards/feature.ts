@@ -1,5 +1,6 @@
+import { z } from 'zod';
 import { seesSite } from '../../../core/auth/index.ts';
-import { LatticeError } from '../../../core/base/errors/index.ts';
+import { LatticeError, schemaFacts } from '../../../core/base/errors/index.ts';
 import { untilDone } from '../../../core/base/time/index.ts';
 import { BOARDS } from '../../../core/operations/boards.ts';
 import { boardSchema, visibleBoards } from '../../../core/protocol/boards.ts';
@@ -51,10 +52,17 @@ function start(own: Given): Running {
   const stopped = new AbortController();
   void untilDone(own.deps.clock, RETRY_MS, () => all.adoptLinks(), stopped.signal);
   return {
-    routes: (app) => serve(router(app, { assertAdmin }), all, own),
+    routes: (app) => serve(router(app, { assertAdmin, invalid }), all, own),
     tokens: (read) => all.tokens(read),
     stop: () => stopped.abort(),
   };
+}
+
+function invalid(error: z.ZodError): LatticeError {
+  return new LatticeError('BOARD_INVALID', z.prettifyError(error), {
+    facts: schemaFacts(error),
+    remedy: 'Correct the request.',
+  });
 }
 
 function serve(route: Route, all: Boards, gateway: Needs<'currentAuthority'>): void {

@@ -387,6 +387,10 @@ it('asks for `replace`, not for another read, if a board has the named revision'
   await expect(write).rejects.toThrow('A board named Cold exists');
 });
 
+it('refuses a malformed board as invalid', async () => {
+  await expect(call(staging, '/boards', { name: 7 })).rejects.toThrow(/^400 .*"BOARD_INVALID".*name/);
+});
+
 it("keeps a contact's revision when the site's services change", async () => {
   const revisionOf = async () => named('ann', 'contacts')(await call(staging, '/alerts')).revision;
   const before = await revisionOf();
