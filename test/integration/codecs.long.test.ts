@@ -64,6 +64,14 @@ test.each([
   expect(JSON.parse(stdout).devices).toMatchObject([{ fields: { level: 0x42 } }]);
 });
 
+test('names the limit that a decoded frame exceeds, and blames no earlier message', async () => {
+  const codec = file(Buffer.from('function decodeUplink() { for (;;) JSON.stringify([1]); }'));
+  const args = ['--hex', '--codec', codec, '--data', join(node.dataDir, 'none')];
+  const { stdout } = await lattice('decode', 'tank/frame', '41', ...args);
+  expect(stdout).toMatch(/exceeds 250000 steps|runs for over 1000 ms/);
+  expect(stdout).not.toContain('earlier');
+});
+
 test('previews the last binary messages of an unread topic, and a sample that leaves the rule alone', async () => {
   const { username, password } = await node.json('device add silo --publish silo/#');
   const client = await connectAsync({ ...node.broker(0), username, password, reconnectPeriod: 0 });

@@ -37,7 +37,9 @@ export async function explainLocally(
   }
   // Only a gateway knows the names of devices behind a bridge, so a first pass collects those to ask for.
   const names = new Map<string, string | undefined>();
-  if (!options.config) explainMessage(message, { ...decoding, sharedName: (name) => void names.set(name, undefined) });
+  const first = explainMessage(message, { ...decoding, sharedName: (name) => void names.set(name, undefined) });
+  // A codec that has exceeded a limit would be penalized in a second pass.
+  if (options.config || names.size === 0) return withoutInvalid(first);
   const ask = (device: string) => callSite(options, DEVICES.storedName, { query: { account, device } });
   await Promise.allSettled([...names.keys()].map(async (name) => names.set(name, (await ask(name)).device)));
   return withoutInvalid(explainMessage(message, { ...decoding, sharedName: (name) => names.get(name) }));
