@@ -9,6 +9,19 @@ import type { MeshOptions } from '../../clients/site.ts';
 /** The most devices that one deletion takes. */
 const DELETE_MAX = 1_000;
 
+/** Deletes the devices' readings, all of them unless `from` is given. Returns the end of a sentence that starts with "Their history". */
+export async function deleteHistory(options: { data: string }, devices: string[], from?: string): Promise<string> {
+  let outcome = 'is deleted';
+  for (let at = 0; at < devices.length; at += DELETE_MAX) {
+    const { id, notes } = await callSite(options, EDITS.delete, {
+      body: { device: devices.slice(at, at + DELETE_MAX), from },
+    });
+    for (const note of notes) io().stderr.write(`${note}\n`);
+    if (id && (await followEdit(options, id)).state !== 'done') outcome = 'is being deleted; see lattice data edits';
+  }
+  return outcome;
+}
+
 export async function removeSimulated(
   options: MeshOptions & { yes: boolean; deleteHistory: boolean },
 ): Promise<number> {
@@ -21,14 +34,7 @@ export async function removeSimulated(
     options.yes,
   );
   // Deletes first, so that the command can be repeated if this fails.
-  let history = options.deleteHistory ? 'is deleted' : 'stays in the store';
-  for (let at = 0; options.deleteHistory && at < devices.length; at += DELETE_MAX) {
-    const { id, notes } = await callSite(options, EDITS.delete, {
-      body: { device: devices.slice(at, at + DELETE_MAX) },
-    });
-    for (const note of notes) io().stderr.write(`${note}\n`);
-    if (id && (await followEdit(options, id)).state !== 'done') history = 'is being deleted; see lattice data edits';
-  }
+  const history = options.deleteHistory ? await deleteHistory(options, devices) : 'stays in the store';
   const json = await callSite(options, DEVICES.removeSimulated, { body: {} });
   const kept = json.running ? ` Kept ${json.running} that are still running.` : '';
   const noun = json.devices.length === 1 ? 'device. Its' : 'devices. Their';

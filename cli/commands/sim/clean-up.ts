@@ -6,24 +6,30 @@ import { DEVICES } from '../../../core/operations/devices.ts';
 import { deviceIds, type Scenario } from '../../../device-sim/index.ts';
 import { allDevices } from '../../clients/device-view.ts';
 import { callSite } from '../../clients/gateway-api.ts';
+import { deleteHistory } from '../device/simulated.ts';
 
 const OFFLINE_TIMEOUT_MS = 15_000;
 const POLL_MS = 250;
 
 /**
  * Removes the devices of stopped fleets whose names were unused when they started. Keeps a name that a real device has taken since. No
- * password is revoked, so the simulator can use the names again.
+ * password is revoked, so the simulator can use the names again. An unfinished history, which starts at `unfinishedFromMs`, is deleted.
  */
-export async function removeFleets(data: string, fleets: Scenario['fleets']): Promise<void> {
+export async function removeFleets(data: string, fleets: Scenario['fleets'], unfinishedFromMs?: number): Promise<void> {
   const names = new Set(fleets.flatMap(deviceIds));
   io().stderr.write('Removing the simulated devices …\n');
   try {
     const kept = await untilOffline(data, names);
     const stopped = [...names.difference(kept)];
+    // Deletes first, since the devices' marks let `device remove --simulated` find the readings if this fails.
+    const history =
+      unfinishedFromMs === undefined
+        ? 'stays in the store'
+        : await deleteHistory({ data }, stopped, new Date(unfinishedFromMs).toISOString());
     await callSite({ data }, DEVICES.removeSimulated, { body: { stopped } });
     const others = kept.size > 0 ? ` Kept ${[...kept].join(', ')}, no longer marked as simulated.` : '';
     io().stderr.write(
-      `Removed ${count(stopped.length)} simulated ${stopped.length === 1 ? 'device. Its' : 'devices. Their'} history stays in the store.${others}\n`,
+      `Removed ${count(stopped.length)} simulated ${stopped.length === 1 ? 'device. Its' : 'devices. Their'} history ${history}.${others}\n`,
     );
   } catch (cause) {
     throw new LatticeError('UNREACHABLE', `The simulated devices were not removed: ${messageOf(cause)}`, {

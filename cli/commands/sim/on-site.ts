@@ -1,4 +1,5 @@
 import { messageOf } from '../../../core/base/errors/index.ts';
+import { systemClock } from '../../../core/base/time/index.ts';
 import { printWarning } from '../../../core/inputs/data-files/report.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import { type ImitatedMessage, type RunSimOptions, runSim, type Scenario } from '../../../device-sim/index.ts';
@@ -10,7 +11,7 @@ const SETTINGS_TIMEOUT_MS = 3_000;
 
 /** Runs a fleet on the data folder's own site: in its time zone, and under names that are free there. */
 export async function runOnSite(options: FitOptions, run: RunSimOptions): Promise<number> {
-  const { data, demo, cleanUp } = options;
+  const { data, demo, cleanUp, historyMs = 0 } = options;
   const timeZone = await siteTimeZone(data).catch((error: unknown) => {
     // A fleet also runs while the gateways are down, but only they know which devices were there before it.
     if (cleanUp) throw error;
@@ -18,13 +19,19 @@ export async function runOnSite(options: FitOptions, run: RunSimOptions): Promis
   });
   return withReservations(data, async (reserve) => {
     let fitted: Scenario | undefined;
+    let fittedMs = 0;
+    let unfinishedFromMs: number | undefined;
     const prepare = async (given: Scenario): Promise<Scenario> => {
       fitted = await fitToSite(options, reserve, (await run.prepare?.(given)) ?? given);
+      fittedMs = systemClock.wallMs();
       return fitted;
     };
     const writeHistory: RunSimOptions['writeHistory'] = async (...history) => {
       await markBeforeHistory(data, fitted as Scenario);
+      // `fitToSite` found no readings of these names since then. Older ones may be those of a removed device.
+      unfinishedFromMs = fittedMs - historyMs;
       await (await import('./history.ts')).writeHistory(data, ...history);
+      unfinishedFromMs = undefined;
     };
     const marked: Promise<void>[] = [];
     const onImitation = (first: ImitatedMessage): void => {
@@ -39,8 +46,9 @@ export async function runOnSite(options: FitOptions, run: RunSimOptions): Promis
       return code;
     } finally {
       await Promise.all(marked);
+      if (!cleanUp && unfinishedFromMs !== undefined) printRemovalHint(data, ' --delete-history');
       // The names are still reserved, so no other simulator has taken them.
-      if (cleanUp && fitted) await (await import('./clean-up.ts')).removeFleets(data, fitted.fleets);
+      if (cleanUp && fitted) await (await import('./clean-up.ts')).removeFleets(data, fitted.fleets, unfinishedFromMs);
     }
   });
 }

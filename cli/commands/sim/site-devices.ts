@@ -104,8 +104,8 @@ export async function markSimulated(
   await Promise.race([Promise.all(names.map(mark)), connectionLost(client)]).finally(() => client.end());
 }
 
-export function printRemovalHint(data: string): void {
-  const command = pasteableCommand(resolve(data))('device remove --simulated');
+export function printRemovalHint(data: string, flags = ''): void {
+  const command = pasteableCommand(resolve(data))(`device remove --simulated${flags}`);
   io().stderr.write(
     `The devices stay on the site, marked as simulated, and fire \`silent\` rules. To remove them: ${command}\n`,
   );

@@ -85,7 +85,7 @@ it('on Ctrl-C, removes its own devices, but no earlier or real one', async () =>
   await eventually(async () => expect(await names()).toEqual([...before, 'z-002']));
 });
 
-it('removes its devices if it is stopped during the history', async () => {
+it('removes its devices and their readings if it is stopped during the history', async () => {
   const before = await names();
   const file = saved({ fleets: [{ kind: 'simulated', prefix: 'stopped', count: 3, intervalMs: 1_000 }] });
   const args = [ENTRY, 'sim', file, '--data', node.dataDir, '--history', '30d', '--clean-up'];
@@ -95,6 +95,7 @@ it('removes its devices if it is stopped during the history', async () => {
   await eventually(async () => expect(await stored('stopped-003')).toBeDefined());
   child.kill('SIGINT');
   expect((await ended)[1]).toMatch(/Removed 3 simulated devices.*before the history was complete/s);
+  await eventually(async () => expect(await stored('stopped-003')).toBeUndefined());
   await eventually(async () => expect(await names()).toEqual(before));
 });
 
