@@ -19,7 +19,11 @@ const STATE = /^(active|deliveries|state|reason|reasonFact|reported|warnings|war
 /** A release's listing without its state, and without the texts that encoded a whole selector as one `device`. */
 function defined(listed: unknown): object {
   const copy = JSON.parse(JSON.stringify(listed), (key, value) => (STATE.test(key) ? undefined : value));
-  for (const automation of copy.automations.automations) delete automation.sinceMs;
+  for (const automation of copy.automations.automations) {
+    delete automation.sinceMs;
+    // A revision is opaque, and now has another form.
+    automation.revision = expect.any(String);
+  }
   // The site's contact now also gets the alarms of the rules without recipients.
   const unheard = copy.alerts.rules.filter(hasNoRecipient).map(({ name }) => name);
   for (const contact of copy.alerts.contacts)

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { accountTopic } from '../../core/auth/index.ts';
+import { accountTopic, loadOrCreateSigningKey } from '../../core/auth/index.ts';
 import { type CachedMessages, readAccountCache, readRetained } from '../../core/site/accounts/index.ts';
 import { KillableNode } from '../integration/killable-node.ts';
 import { eventually } from '../support/eventually.ts';
@@ -73,6 +73,8 @@ beforeAll(async () => {
   const [rotated] = await Promise.all(
     ['device rotate tank', 'device remove plug --yes', 'user remove reader --yes'].map((line) => json(node, line)),
   );
+  // Only a command that signs its own audit entry creates this key.
+  await loadOrCreateSigningKey(at('operator.key'));
   valid = { tank: rotated as Login, ada: ada as Login };
   revoked = { plug: plug as Login, tank: tank as Login, reader };
   const client = await connect(node, node.endpoints, SESSION);
