@@ -13,8 +13,8 @@ const canHide = spawnSync('unshare', ['--mount', 'sh', '-c', HIDE]).status === 0
 
 /** Tries a folder's lock and a snapshot's, reports the outcome, and holds them until its input ends. */
 const LOCKER = `
-import { hasLock, lockDirectory } from './core/files/index.ts';
-import { VirtualClock } from './core/time/index.ts';
+import { hasLock, lockDirectory } from './core/base/files/index.ts';
+import { VirtualClock } from './core/base/time/index.ts';
 import { withLock } from './server/backup/snapshots/lock.ts';
 import { folderTarget } from './server/backup/snapshots/target.ts';
 const [, folder, aheadMs] = process.argv;

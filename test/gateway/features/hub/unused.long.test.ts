@@ -9,8 +9,8 @@ const SCRIPT = `
   registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) });
   const { startGateway } = await import('./gateway/gateway.ts');
   const gateway = await startGateway(JSON.parse(process.argv[1]), {
-    clock: (await import('./core/time/index.ts')).systemClock,
-    random: (await import('./core/random/index.ts')).systemRandom(),
+    clock: (await import('./core/base/time/index.ts')).systemClock,
+    random: (await import('./core/base/random/index.ts')).systemRandom(),
     log: (await import('pino')).pino({ level: 'silent' }),
   });
   const headers = { authorization: 'Basic ${btoa(`${OPERATOR.username}:${OPERATOR.password}`)}' };
@@ -26,5 +26,8 @@ it('loads none of the modules of a hub or an uplink in a gateway that uses neith
   const { stdout } = await promisify(execFile)(process.execPath, args);
   for (const expected of ['gateway/features/hub/feature.ts', '/hub/uplink 200', '/status 200'])
     expect(stdout).toContain(expected);
-  expect(stdout.match(/\/(core|features)\/(hub|uplink)\/(?!(feature|collection|deletions\/routes)\.ts).*/g)).toBeNull();
+  // These files declare the features. The uplink's source.ts has only types and the list of services that it needs.
+  expect(
+    stdout.match(/\/(core|features)\/(hub|uplink)\/(?!(feature|collection|source|deletions\/routes)\.ts).*/g),
+  ).toBeNull();
 });
