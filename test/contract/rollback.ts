@@ -109,7 +109,7 @@ export function rollbackContract(name: string, engineOf: () => RestorableEngine)
       expect(await Promise.all(watches)).toEqual(['REVISION_COMPACTED', 'REVISION_COMPACTED']);
       for (const [at, gateway] of writers.entries()) {
         expect(await eventually(() => gateway.value())).toBe('old');
-        expect((await eventually(() => gateway.kv.get(BOARD_KEY)))?.value).toBe(JSON.stringify(BOARD));
+        expect(JSON.parse((await eventually(() => gateway.kv.get(BOARD_KEY)))?.value ?? '')).toEqual(BOARD);
         expect(damageProblems(gateway.dataDir)).toEqual([
           {
             code: 'COORDINATION_ROLLED_BACK',

@@ -12,11 +12,13 @@ it("keeps a Shelly's wake-up period through other messages, a rename and a resta
   const metaOf = async (device: string) => (await node.json(`device show ${device}`)).meta;
 
   await publish('mesh/v1/home/shellyht/meta', { name: 'shellyht', area: 'Cellar' });
-  await notify({ wakeup_period: 7_200 });
-  expect((await node.json('device show shellyht')).silence).toMatchObject({ source: 'declared', limitMs: 25_200_000 });
+  await notify({ wakeup_period: 21_600 });
+  expect((await node.json('device show shellyht')).silence).toMatchObject({ source: 'declared', limitMs: 75_600_000 });
   for (const period of [undefined, 0, -1, '60', null, 1e12]) await notify({ wakeup_period: period });
-  expect(await metaOf('shellyht')).toMatchObject({ area: 'Cellar', reportIntervalMs: 7_200_000 });
-  // It has now reported far more often than it declares, so the ceiling applies.
+  expect(await metaOf('shellyht')).toMatchObject({ area: 'Cellar', reportIntervalMs: 21_600_000 });
+  // It has now reported far more often than it declares, so it gets only 1.5 periods.
+  expect((await node.json('device show shellyht')).silence).toMatchObject({ source: 'declared', limitMs: 32_400_000 });
+  await notify({ wakeup_period: 7_200 });
   expect((await node.json('device show shellyht')).silence).toMatchObject({ source: 'declared', limitMs: 12_600_000 });
 
   // On USB power, the sensor wakes more often.
