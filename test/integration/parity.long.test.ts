@@ -264,7 +264,7 @@ async function compareListings(): Promise<void> {
   expect((await session.send('GET', '/api/gateway/device-names?where=name=*')).body.devices).toEqual(names);
   for (const each of devices.filter(({ device }: Row) => String(device).startsWith('cli'))) {
     expect(brief(await node.json(`device show ${each.device}`))).toEqual(each);
-    expect(brief(await get(`${DEVICE}/${each.device}`))).toEqual(each);
+    expect((await get(`/device-list?names=${each.device}`)).devices.map(brief)).toEqual([each]);
   }
 
   const users = await get('/users');
