@@ -10,7 +10,7 @@ import { isTrustedProxy, proxiesIn } from './trusted-proxies.ts';
  */
 
 /** An accepted socket, with or without TLS. */
-export type Peer = Partial<Pick<TLSSocket, 'remoteAddress' | 'localAddress' | 'encrypted'>>;
+export type Peer = { [Key in 'remoteAddress' | 'localAddress' | 'encrypted']?: TLSSocket[Key] | undefined };
 
 /** Whether a connection crosses the network unencrypted. A trusted proxy is responsible for its own clients' encryption. */
 export function isExposed({ encrypted, remoteAddress = '', localAddress }: Peer, proxies: readonly string[]): boolean {

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest, FastifyServerOptions } from 'fastify';
 import { LatticeError } from '../../../core/base/errors/index.ts';
-import { isExposed, isForwarded, isLocalRequest, isTrustedProxy } from '../../../core/net/http/index.ts';
+import { isExposed, isForwarded, isLocalRequest, isTrustedProxy, type Peer } from '../../../core/net/http/index.ts';
 import { isWildcard, linkBase, parseHost, tlsUrl } from '../../../core/net/index.ts';
 import { withoutBase } from '../model/base-path.ts';
 import { rebaseHtml } from './html.ts';
@@ -66,9 +66,12 @@ export function checkEntry(app: FastifyInstance, options: EntryOptions): void {
   const { names, settings, hasTls } = options;
   app.decorateRequest('entry');
   app.addHook('onRequest', async (request, reply) => {
+    // A socket forgets its addresses when it closes. Without them, the request would seem to come from another machine, which ends its session.
+    const { remoteAddress, localAddress, encrypted }: Peer = request.socket;
+    if (remoteAddress === undefined) return void reply.hijack().raw.destroy();
     if (request.url !== '/health' || !isKnownHost(request.headers.host, names)) await settings.refresh();
     if (request.url === withoutBase(baseOf(settings), request.originalUrl)) {
-      request.entry = entryOf(request, options);
+      request.entry = entryOf(request, { remoteAddress, localAddress, encrypted }, options);
       return;
     }
     // The request was routed with outdated proxy settings, so it is routed again.
@@ -101,7 +104,7 @@ export function redirectToTls(request: FastifyRequest, reply: FastifyReply): Fas
   return reply.redirect(origin + request.originalUrl, 307);
 }
 
-function entryOf(request: FastifyRequest, { names, hasTls, settings: { current } }: EntryOptions): Entry {
+function entryOf(request: FastifyRequest, peer: Peer, { names, hasTls, settings: { current } }: EntryOptions): Entry {
   const { host, origin } = request.headers;
   const url = URL.parse(current?.publicUrl ?? '');
   const advice = current === undefined ? NOT_LOADED : ADVICE;
@@ -116,7 +119,7 @@ function entryOf(request: FastifyRequest, { names, hasTls, settings: { current }
   const isPublic = url !== null && (isProxied || (host === url.host && !hasOwnPort));
   return {
     isSecure: (origin ?? (isPublic ? url.protocol : (request.protocol ?? ''))).startsWith('https'),
-    isExposed: hasTls && isExposed(request.socket, current?.trustedProxies ?? []),
+    isExposed: hasTls && isExposed(peer, current?.trustedProxies ?? []),
     isProxied: isProxied || (isPublic && url.protocol === 'https:'),
     isLocal: url === null && current?.trustedProxies.length === 0 && isLocalRequest(request.raw),
     warning: url === null && isProxied && hasOwnPort ? advice : undefined,

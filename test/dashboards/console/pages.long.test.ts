@@ -486,14 +486,10 @@ describeWithPeers('the pages of the console, on a real site', ['chromium'], () =
     await page.keyboard.press('Enter');
     await page.locator('#state').waitFor();
     for (const [path, loaded] of PAGES.filter(([path]) => /^\/(alerts|cluster)/.test(path))) {
-      // A step that a reload of the page interrupts is repeated, but the assertion is not.
-      const buttons = await eventually(async () => {
-        await show(path);
-        await page.locator('button[title="rita (reader)"]').waitFor();
-        await page.locator(loaded).first().waitFor();
-        return page.locator('main button').allTextContents();
-      });
-      expect(buttons, path).toEqual([]);
+      await show(path);
+      await page.locator('button[title="rita (reader)"]').waitFor();
+      await page.locator(loaded).first().waitFor();
+      expect(await page.locator('main button').allTextContents(), path).toEqual([]);
     }
     await show('/');
     await page.locator('button[title="rita (reader)"]').waitFor();
