@@ -1,6 +1,5 @@
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { siteArtifactKey } from '../../../core/device/artifacts/index.ts';
-import { changeOf } from '../../../core/device/setup/change.ts';
 import {
   CHANGES_MAX,
   type ChangeOutcome,
@@ -79,6 +78,8 @@ export function setupRoutes(route: Route, parts: Given, hasInstallLine: (login: 
     return found.setup === undefined ? found : found.setup;
   });
   route(PI.change, async ({ params, body: { signed, ...options }, user }, request) => {
+    // Loaded on demand, since it brings the Modbus code along.
+    const { changeOf } = await import('../../../core/device/setup/change.ts');
     const name = devices.inPath(params);
     const { unavailable, setup, queue, shadowVersion } = await read(name);
     if (setup === undefined) throw usage(unavailable);
