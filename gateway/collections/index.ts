@@ -5,3 +5,4 @@ export { assertRevision, recordIn, revisionOf, withRevision } from './declaratio
 export { followName, movedScope, scopeRefs } from './names.ts';
 export { engineOptions, restoredEntry } from './restore.ts';
 export { type RestorePolicy, withFields } from './restore-policy.ts';
+export { type Call, type Plan, type Section, section } from './section.ts';

@@ -7,6 +7,7 @@ import type { GatewayStatus } from '../../core/protocol/index.ts';
 import type { BackupSource } from '../admin/index.ts';
 import type { Expiry } from '../api/index.ts';
 import type { ReadOptions } from '../cluster/coordination/index.ts';
+import type { Section } from '../collections/index.ts';
 import type { DeviceEntry } from '../devices/registry/index.ts';
 import type { EditEvent } from '../edits/index.ts';
 import type { SiteView } from '../history/index.ts';
@@ -78,6 +79,8 @@ export interface Running {
   onEdit?(event: EditEvent): unknown;
   /** The feature's tokens and links that still work, for `lattice token list`. */
   tokens?(read: ReadOptions): Promise<Revocable[]>;
+  /** The feature's records that `lattice site export` and `lattice apply` cover. */
+  sections?: readonly Section[];
   findings?(): Finding[];
   /** The feature's own sections of `GET /status`. The `limits` of all features are joined. */
   status?(): Partial<GatewayStatus>;
