@@ -1,12 +1,19 @@
 import { LatticeError, textOf } from '../core/base/errors/index.ts';
-import { checkVersion, errorOf, type Input, readResponse, tryGateways } from '../core/clients/gateway-client/index.ts';
+import {
+  checkVersion,
+  errorOf,
+  gatewayRequest,
+  type Input,
+  readResponse,
+  tryGateways,
+} from '../core/clients/gateway-client/index.ts';
 import { readDeviceTls } from '../core/device/tls/index.ts';
 import { AGGREGATE_COLUMNS, type ExportRow, readEvents } from '../core/history/events.ts';
 import { urlForLogin } from '../core/net/http/plaintext.ts';
 import { tlsUrl } from '../core/net/index.ts';
 import { EXPORT } from '../core/operations/export.ts';
 import type * as api from './api.d.ts';
-import { post } from './http.ts';
+import { fetchWith } from './http.ts';
 import { checkKeys, HISTORY_OPTIONS, invalid } from './options.ts';
 
 /** A result is held in memory, at about 100 bytes a value, and three times that while it is read. */
@@ -85,7 +92,12 @@ async function open(options: Options, body: object, signal: AbortSignal): Promis
   const gateways = [...new Set(urls)].map((http) => ({ http }));
   return tryGateways(gateways, true, async ({ http }) => {
     const url = http.replace(/\/$/, '') + EXPORT.readings.path;
-    const response = await post(url, { username, password, tls, body, signal });
+    const response = await gatewayRequest(url, {
+      account: { username, password },
+      fetch: fetchWith(tls),
+      body,
+      signal,
+    });
     checkVersion(response);
     return response.ok ? response : readResponse(response).then(() => undefined);
   });

@@ -1,35 +1,44 @@
+import type { Agent } from 'node:http';
 import { Readable } from 'node:stream';
-import { basicAuthHeader } from '../core/auth/index.ts';
+import type { Fetch } from '../core/clients/gateway-client/index.ts';
 import { certificateError, type DeviceTls, tlsOptions } from '../core/device/tls/index.ts';
-import { httpStream } from '../core/net/http/request.ts';
+import { httpStream, transportOf } from '../core/net/http/request.ts';
 
-const CONNECT_TIMEOUT_MS = 10_000;
-/** A store may work this long between two parts of a response. */
-const IDLE_TIMEOUT_MS = 120_000;
+const CONNECT_TIMEOUT_MS = 5_000;
+/** A store may work this long between two parts of a response. It applies to an export; other requests have a time limit. */
+const IDLE_TIMEOUT_MS = 600_000;
+/** Well below the gateway's own limit, so that no request is sent on a connection that the gateway is closing. */
+const KEEP_ALIVE_MS = 4_000;
 
-interface Post {
-  username: string;
-  password: string;
-  tls: DeviceTls;
-  body: object;
-  signal: AbortSignal;
-}
-
-/** Posts JSON, and rejects as `fetch` does, or with CERTIFICATE_INVALID. `fetch` itself has no option for a CA. */
-export async function post(url: string, { username, password, tls, body, signal }: Post): Promise<Response> {
-  const response = await httpStream(url, {
-    ...(url.startsWith('https:') && (tlsOptions(tls) as object)),
-    method: 'POST',
-    body: JSON.stringify(body),
-    signal,
-    agent: false,
-    timeout: CONNECT_TIMEOUT_MS,
-    headers: { authorization: basicAuthHeader(username, password), 'content-type': 'application/json' },
-    prepare: (sent) => sent.setTimeout(IDLE_TIMEOUT_MS, () => sent.destroy(new Error('timed out'))),
-  }).catch((cause: Error) => {
-    throw certificateError(cause, url, Date.now()) ?? new Error(cause.message, { cause });
-  });
-  const stream = Readable.toWeb(response) as ReadableStream;
-  const init = { status: response.statusCode as number, headers: response.headers as Record<string, string> };
-  return Object.defineProperty(new Response(stream, init), 'url', { value: url });
+/** A `fetch` that trusts only the CA of `tls`, and leaves the process's trust store alone. It also rejects with CERTIFICATE_INVALID. */
+export function fetchWith(tls: DeviceTls): Fetch {
+  const agents = new Map<string, Agent>();
+  return async (target, { method, headers, body, signal }) => {
+    const url = new URL(target);
+    const agent = agents.getOrInsertComputed(
+      url.protocol,
+      () => new (transportOf(url).Agent)({ keepAlive: true, timeout: KEEP_ALIVE_MS }),
+    );
+    const response = await httpStream(url, {
+      ...(url.protocol === 'https:' && (tlsOptions(tls) as object)),
+      method,
+      headers: Object.fromEntries(new Headers(headers)),
+      body: body as string | Uint8Array | undefined,
+      signal: signal ?? undefined,
+      agent,
+      timeout: CONNECT_TIMEOUT_MS,
+      prepare: (sent) =>
+        sent.setTimeout(IDLE_TIMEOUT_MS, () => {
+          const code = sent.socket?.connecting ? 'UND_ERR_CONNECT_TIMEOUT' : 'ETIMEDOUT';
+          sent.destroy(Object.assign(new Error('timed out'), { code }));
+        }),
+    }).catch((cause: Error) => {
+      throw certificateError(cause, url.origin, Date.now()) ?? new Error(cause.message, { cause });
+    });
+    const init = { status: response.statusCode as number, headers: response.headers as Record<string, string> };
+    const hasBody = ![204, 205, 304].includes(init.status);
+    if (!hasBody) response.resume();
+    const stream = hasBody ? (Readable.toWeb(response) as ReadableStream) : null;
+    return Object.defineProperty(new Response(stream, init), 'url', { value: url.href });
+  };
 }

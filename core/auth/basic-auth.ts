@@ -8,5 +8,6 @@ export function parseBasicAuth(header: string | undefined): { username: string; 
 }
 
 export function basicAuthHeader(username: string, password: string): string {
-  return `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`;
+  // Without Buffer, since browsers run this too.
+  return `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${username}:${password}`)))}`;
 }

@@ -1,6 +1,7 @@
 import { LatticeError } from '../../base/errors/index.ts';
 import { tryGateways } from './failover.ts';
 import type { Input, Operation, Output, PathParams } from './operation.ts';
+import type { Fetch } from './request.ts';
 import { readResponse } from './responses.ts';
 import { siteRequest } from './site-request.ts';
 import { urlOf } from './url.ts';
@@ -13,6 +14,7 @@ export interface Account {
   username: string;
   password: string;
   gateways: readonly Gateway[];
+  fetch?: Fetch | undefined;
 }
 type Gateway = { id?: string; http: string };
 
@@ -69,6 +71,7 @@ export async function send<Op extends Operation>(
   const { body, timeoutMs = op.timeoutMs ?? TIMEOUT_MS, signal } = call;
   const response = await siteRequest(http, urlOf(op, call), {
     account,
+    fetch: account.fetch,
     method: op.method,
     headers: { ...call.headers },
     body,

@@ -1,7 +1,7 @@
-export { type Call, callGateways, findAtGateways, openAtGateways, raceGateways, send } from './client.ts';
+export { type Account, type Call, callGateways, findAtGateways, openAtGateways, raceGateways, send } from './client.ts';
 export { neverSent, tryGateways } from './failover.ts';
 export { type Input, type Operation, type Output, operation, type PathParams } from './operation.ts';
-export { gatewayRequest } from './request.ts';
+export { type Fetch, gatewayRequest } from './request.ts';
 export { errorOf, errorSchema, readResponse } from './responses.ts';
 export { checkVersion, siteRequest } from './site-request.ts';
 export { urlOf } from './url.ts';

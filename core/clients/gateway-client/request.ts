@@ -12,11 +12,15 @@ export interface GatewayRequest {
   timeoutMs?: number;
   signal?: AbortSignal | undefined;
   redirect?: 'error';
+  fetch?: Fetch | undefined;
 }
+
+/** Takes the place of `fetch`, which has no option for a CA. */
+export type Fetch = (url: string | URL, init: RequestInit) => Promise<Response>;
 
 /** Sends one request to a gateway's HTTP API, and rejects as `fetch` does. Only the caller knows whether a retry is safe. */
 export function gatewayRequest(url: string | URL, request: GatewayRequest): Promise<Response> {
-  const { account, body, timeoutMs = Number.POSITIVE_INFINITY, signal } = request;
+  const { account, body, timeoutMs = Number.POSITIVE_INFINITY, signal, fetch = globalThis.fetch } = request;
   const headers = new Headers(request.headers);
   if (account !== undefined) headers.set('authorization', basicAuthHeader(account.username, account.password));
   const timeout = timeoutMs === Number.POSITIVE_INFINITY ? undefined : AbortSignal.timeout(Math.ceil(timeoutMs));

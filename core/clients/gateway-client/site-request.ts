@@ -23,8 +23,8 @@ export function checkVersion(response: Response): void {
 export async function siteRequest(gateway: string, path: string, request: GatewayRequest): Promise<Response> {
   const base = gateway.replace(/\/$/, '');
   const probe = async (): Promise<void> => {
-    const { timeoutMs = Number.POSITIVE_INFINITY, signal } = request;
-    const response = await gatewayRequest(`${base}/health`, { timeoutMs, signal });
+    const { timeoutMs = Number.POSITIVE_INFINITY, signal, fetch } = request;
+    const response = await gatewayRequest(`${base}/health`, { timeoutMs, signal, fetch });
     await response.arrayBuffer();
     checkVersion(response);
     if (isCurrent(response)) current.add(base);

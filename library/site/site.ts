@@ -1,0 +1,25 @@
+import { type Account, callGateways } from '../../core/clients/gateway-client/index.ts';
+import { SITE } from '../../core/operations/site.ts';
+import { Link } from './link.ts';
+
+export type Site = ReturnType<typeof siteOf>;
+
+export async function openWith(account: Account): Promise<Site> {
+  const { site } = await callGateways(account, SITE.describe);
+  return siteOf(new Link(account, site));
+}
+
+function siteOf(link: Link) {
+  return {
+    /** The site's name, as in its topics. */
+    name: link.site,
+
+    // Named consumers.
+
+    // Coordination and shared state.
+
+    /** Releases locks and leadership, ends consumers and watches, and aborts the requests in flight. Idempotent. */
+    close: (): Promise<void> => link.close(),
+    [Symbol.asyncDispose]: (): Promise<void> => link.close(),
+  };
+}
