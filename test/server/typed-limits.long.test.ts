@@ -106,7 +106,8 @@ it('takes units in exports, records and formulas, and leaves other conditions al
   await cli(exported, '41F');
   const month = new Date().toISOString().slice(0, 7);
   const { sections } = await json(`data report --device fridge --metric temperature --month ${month} --max 5C`);
-  expect(sections[0].limits).toMatchObject([{ value: 41 }]);
+  // The lower limits come from the rules that the other tests leave behind.
+  expect(sections[0].limits.filter(({ operator }) => operator.startsWith('>'))).toMatchObject([{ value: 41 }]);
   const { settings } = await json('metric add fridge warm --formula', 'temperature > 41F ? 1 : 0');
   expect(settings.formula).toBe('temperature > 5 ? 1 : 0');
   await cli('metric set fridge temperature --sent-in °F');
