@@ -134,7 +134,7 @@ export class Sampling {
   async #checkHardware(): Promise<void> {
     const { checkHardware, clock, log } = this.#deps;
     if (checkHardware === undefined || clock.monotonicMs() - this.#openedMs < FIRST_CHECK_MS) return;
-    const status = (await checkHardware(this.#sensors.working)) ?? INPUT_STATUS.ok;
+    const status = (await checkHardware(this.#sensors.working, this.#inputs.faults)) ?? INPUT_STATUS.ok;
     if (status === this.#latest[HARDWARE_STATUS] || this.#isStopping) return;
     if (status !== INPUT_STATUS.ok) log.warn({ status }, 'hardware is missing');
     await this.recordInput({ [HARDWARE_STATUS]: status });

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { type Clock, delay } from '../../core/base/time/index.ts';
 import type { GpioLine } from './line.ts';
-import { setArguments, type ToolsVersion, toolsVersion } from './tools.ts';
+import { locate, setArguments, type ToolsVersion, toolsVersion } from './tools.ts';
 
 /** libgpiod 1 does not confirm success but fails at once, so no error within this time means success. */
 const SET_WITHIN_MS = 150;
@@ -34,9 +34,10 @@ export class HeldLines {
       this.#version = undefined;
     });
     const version = await this.#version;
+    const args = setArguments(version, await locate(folder, line), value);
     // Stops the previous gpioset first, since the kernel gives a GPIO line to one process at a time.
     await this.#release(name);
-    const holder = spawn(`${folder}gpioset`, setArguments(version, line, value), { stdio: ['pipe', 'pipe', 'pipe'] });
+    const holder = spawn(`${folder}gpioset`, args, { stdio: ['pipe', 'pipe', 'pipe'] });
     let complaint = '';
     holder.stderr.on('data', (text) => {
       complaint += text;

@@ -1,11 +1,11 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { LatticeError } from '../../core/base/errors/index.ts';
+import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import { type Clock, delay, type Timer } from '../../core/base/time/index.ts';
 import { LineSplitter, TOO_LONG } from '../socket/line-splitter.ts';
 import type { GpioInputLine } from './line.ts';
-import { getArguments, monitorArguments, toolsVersion, valueOfEdge } from './tools.ts';
+import { getArguments, locate, monitorArguments, toolsVersion, valueOfEdge } from './tools.ts';
 
 export interface GpioInputsOptions {
   /** Keyed by metric name. */
@@ -32,7 +32,7 @@ export class GpioInputs {
   readonly #settling = new Map<string, Timer>();
   readonly #monitors = new Set<ChildProcess>();
   readonly #stopping = new AbortController();
-  readonly #faulty = new Set<string>();
+  readonly #faulty = new Map<string, string>();
   #watching: Promise<unknown> = Promise.resolve();
   #notifying: Promise<void> | undefined;
   #isDue = false;
@@ -44,6 +44,11 @@ export class GpioInputs {
   /** Null for an unreadable line. */
   get values(): Readonly<Record<string, boolean | null>> {
     return this.#values;
+  }
+
+  /** Why each unreadable line cannot be read, by name. */
+  get faults(): ReadonlyMap<string, string> {
+    return this.#faulty;
   }
 
   start(): void {
@@ -65,7 +70,7 @@ export class GpioInputs {
       const error = await this.#follow(name, line).catch((reason: unknown) => reason);
       if (signal.aborted) return;
       if (!this.#faulty.has(name)) onFault(name, error);
-      this.#faulty.add(name);
+      this.#faulty.set(name, messageOf(error).trim().split('\n').at(-1)!);
       this.#set(name, null);
       await delay(clock, RETRY_MS, signal);
     }
@@ -75,10 +80,13 @@ export class GpioInputs {
   async #follow(name: string, line: GpioInputLine): Promise<unknown> {
     const { folder = '', clock } = this.#options;
     const version = await toolsVersion(folder);
-    const { stdout } = await promisify(execFile)(`${folder}gpioget`, getArguments(version, line));
+    const located = await locate(folder, line);
+    const { stdout } = await promisify(execFile)(`${folder}gpioget`, getArguments(version, located));
     this.#set(name, stdout.trim() === '1');
     this.#faulty.delete(name);
-    const monitor = spawn(`${folder}gpiomon`, monitorArguments(version, line), { stdio: ['ignore', 'pipe', 'pipe'] });
+    const monitor = spawn(`${folder}gpiomon`, monitorArguments(version, located), {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    });
     this.#monitors.add(monitor);
     if (this.#stopping.signal.aborted) monitor.kill();
     let complaint = '';

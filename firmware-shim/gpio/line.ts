@@ -5,8 +5,10 @@ const line = {
   chip: z
     .string()
     .regex(/^[\w/-]{1,64}$/, 'must be a GPIO chip, such as gpiochip0')
-    .default('gpiochip0')
-    .describe('Chip name, number or path, as listed by `gpiodetect`.'),
+    .optional()
+    .describe(
+      'Chip name, label, number or path, as listed by `gpiodetect`. Default: the header of a Raspberry Pi, or else gpiochip0.',
+    ),
   activeLow: z.boolean().default(false).describe('Treat low voltage as on.'),
   bias: z.enum(['as-is', 'disabled', 'pull-up', 'pull-down']).default('as-is').describe('Internal pull resistor.'),
 };

@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process';
+import { type ExecException, execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { LatticeError, messageOf } from '../../core/base/errors/index.ts';
 import type { GpioLine } from './line.ts';
@@ -12,16 +12,22 @@ import type { GpioLine } from './line.ts';
  */
 export type ToolsVersion = 1 | 2;
 
+/** A line whose chip is known. */
+type Located = GpioLine & { chip: string };
+
+/** The labels of the chip behind a Raspberry Pi's header. Its number varies with the kernel: 0, 4 or over 10 on a Pi 5. */
+const HEADER_LABEL = /^pinctrl-(rp1|bcm2835|bcm2711)$/;
+
 const BIAS_OF_V1 = { 'as-is': 'as-is', disabled: 'disable', 'pull-up': 'pull-up', 'pull-down': 'pull-down' } as const;
 
-export function getArguments(version: ToolsVersion, line: GpioLine): string[] {
+export function getArguments(version: ToolsVersion, line: Located): string[] {
   return version === 1
     ? [...wiring(1, line), line.chip, `${line.line}`]
     : ['--numeric', ...wiring(2, line), `${line.line}`];
 }
 
 /** Arguments for gpioset. Version 1 exits with the shim, when its stdin closes; version 2 relies on the service manager. */
-export function setArguments(version: ToolsVersion, line: GpioLine, value: boolean): string[] {
+export function setArguments(version: ToolsVersion, line: Located, value: boolean): string[] {
   const setting = `${line.line}=${Number(value)}`;
   return version === 1
     ? ['--mode=wait', ...wiring(1, line), line.chip, setting]
@@ -29,7 +35,7 @@ export function setArguments(version: ToolsVersion, line: GpioLine, value: boole
 }
 
 /** Prints one line per edge; see valueOfEdge. */
-export function monitorArguments(version: ToolsVersion, line: GpioLine): string[] {
+export function monitorArguments(version: ToolsVersion, line: Located): string[] {
   return version === 1
     ? ['--line-buffered', '--format=%e', ...wiring(1, line), line.chip, `${line.line}`]
     : ['--format=%e', ...wiring(2, line), `${line.line}`];
@@ -51,7 +57,20 @@ export async function toolsVersion(folder: string): Promise<ToolsVersion> {
   }
 }
 
-function wiring(version: ToolsVersion, { chip, activeLow, bias }: GpioLine): string[] {
+/** Finds the line's chip by its label. Rejects with DEVICE_CALL_FAILED if the machine lacks it. */
+export async function locate(folder: string, line: GpioLine): Promise<Located> {
+  const { stdout, stderr } = await promisify(execFile)(`${folder}gpiodetect`).catch((failed: ExecException) => failed);
+  // The list is incomplete if gpiodetect may not open one of the chips, and it has no paths, which may be links that udev made.
+  const unlisted = stderr || line.chip?.startsWith('/') ? line.chip : undefined;
+  const chips = Array.from(`${stdout}`.matchAll(/^(gpiochip(\d+)) \[(.*)\]/gm), ([, ...names]) => names);
+  const wanted = line.chip ?? chips.find(([, , label = '']) => HEADER_LABEL.test(label))?.[0] ?? 'gpiochip0';
+  const chip = chips.find((names) => names.includes(wanted))?.[0] ?? unlisted;
+  if (chip !== undefined) return { ...line, chip };
+  const found = chips.map(([name, , label]) => `${name} [${label}]`).join(', ') || `${stderr}`.trim() || 'none';
+  throw new LatticeError('DEVICE_CALL_FAILED', `There is no GPIO chip ${wanted}; gpiodetect lists: ${found}.`);
+}
+
+function wiring(version: ToolsVersion, { chip, activeLow, bias }: Located): string[] {
   return [
     ...(version === 2 ? [`--chip=${chip}`] : []),
     ...(activeLow ? ['--active-low'] : []),

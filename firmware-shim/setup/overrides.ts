@@ -109,7 +109,10 @@ function sharedPins({ gpio }: ShimConfig, sensors: readonly string[]): string[] 
   const lines = [gpio.inputs, gpio.outputs].flatMap((section) => Object.entries(section));
   const users = [
     ...sensors.map((name) => [name, placeOf(name)]),
-    ...lines.map(([name, { line, chip }]) => [name, `GPIO ${line}${chip === 'gpiochip0' ? '' : ` of ${chip}`}`]),
+    ...lines.map(([name, { line, chip = 'gpiochip0' }]) => [
+      name,
+      `GPIO ${line}${chip === 'gpiochip0' ? '' : ` of ${chip}`}`,
+    ]),
   ];
   return users.flatMap(([name, pin], at) => {
     const [other] = users.slice(0, at).find((each) => each[1] === pin) ?? [];

@@ -7,6 +7,7 @@ import { nodeSensorFs } from '../../firmware-shim/sensor-fs.ts';
 import { Sensors } from '../../firmware-shim/sensors.ts';
 import { probe } from './drivers/fixtures.ts';
 import { FakeSysfs } from './fake-sysfs.ts';
+import { FakeGpioTools } from './gpio/fake-tools.ts';
 
 let sysfs: FakeSysfs;
 afterEach(() => sysfs.remove());
@@ -18,9 +19,9 @@ async function pi(requested: string[], config = {}) {
   const fs = nodeSensorFs(sysfs.root);
   const check = await openHardwareCheck(shimConfigSchema.parse({ dataDir: '.', ...config }), fs, `${sysfs.root}/`);
   const sensors = new Sensors({ fs, clock });
-  const problem = async () => {
+  const problem = async (faults = new Map()) => {
     for (let sample = 0; sample < 3; sample++) await sensors.read();
-    return check?.(sensors.working);
+    return check?.(sensors.working, faults);
   };
   return { check, problem };
 }
@@ -52,6 +53,15 @@ it('tells sensors of one kind apart', async () => {
 it('says that an output needs gpiod', async () => {
   const { problem } = await pi([], { gpio: { outputs: { fan: 18 } } });
   expect(await problem()).toContain('install gpiod');
+});
+
+it('names a GPIO chip that is missing, and an input that cannot be read', async () => {
+  const { problem } = await pi([], { gpio: { outputs: { fan: 18 } } });
+  await FakeGpioTools.create(sysfs.root, 2, 'gpiochip3', 'mcp23017');
+  expect(await problem()).toMatch(/^There is no GPIO chip gpiochip0; gpiodetect lists: .*gpiochip3 \[mcp23017\]\.$/);
+  await FakeGpioTools.create(sysfs.root, 2, 'gpiochip15', 'pinctrl-rp1');
+  expect(await problem()).toBeUndefined();
+  expect(await problem(new Map([['door', 'busy']]))).toBe('The input door cannot be read: busy');
 });
 
 it("checks neither the owner's own overlays nor a driver that is off", async () => {

@@ -12,11 +12,22 @@ export class FakeGpioTools {
     this.folder = `${folder}/`;
   }
 
-  static async create(folder: string, version: 1 | 2): Promise<FakeGpioTools> {
+  /** Only the lines of the chip `header` work. */
+  static async create(
+    folder: string,
+    version: 1 | 2,
+    header = 'gpiochip0',
+    label = 'pinctrl-bcm2711',
+  ): Promise<FakeGpioTools> {
     await mkdir(folder, { recursive: true });
+    const chips = `gpiochip10 [gpio-brcmstb@107d508500] (32 lines)\n${header} [${label}] (54 lines)`;
+    await writeFile(join(folder, 'gpiodetect'), `#!/bin/sh\necho '${chips}'\n`, { mode: 0o755 });
     for (const name of ['gpioget', 'gpioset', 'gpiomon']) {
       const path = join(folder, name);
-      await writeFile(path, script(name, version));
+      await writeFile(
+        path,
+        script(name, version).replaceAll('--chip=*', `--chip=${header}`).replace('gpiochip0', header),
+      );
       await chmod(path, 0o755);
     }
     return new FakeGpioTools(folder);

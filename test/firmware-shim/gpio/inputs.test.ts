@@ -20,7 +20,7 @@ afterEach(async () => {
 
 describe.each([1, 2] as const)('inputs by the programs of libgpiod %i', (version) => {
   it('report their state, each debounced change, and their removal', async () => {
-    const tools = await FakeGpioTools.create(folder, version);
+    const tools = await FakeGpioTools.create(folder, version, 'gpiochip15', 'pinctrl-rp1');
     await writeFile(join(folder, 'line17'), '1\n');
     execFileSync('mkfifo', [join(folder, 'edges17')]);
     const seen: unknown[] = [];
@@ -42,6 +42,7 @@ describe.each([1, 2] as const)('inputs by the programs of libgpiod %i', (version
     await edges.close();
     await eventually(() => expect(seen).toEqual([true, false, null]));
     expect(faults).toEqual(['door']);
+    expect([...inputs.faults]).toEqual([['door', 'gpiomon exited.']]);
   });
 });
 

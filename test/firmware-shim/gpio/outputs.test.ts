@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../core/base/time/index.ts';
+import { systemClock, VirtualClock } from '../../../core/base/time/index.ts';
 import { GpioOutputs, gpioLineSchema } from '../../../firmware-shim/gpio/index.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FakeGpioTools } from './fake-tools.ts';
@@ -88,6 +88,21 @@ describe.each([1, 2] as const)('outputs by the programs of libgpiod %i', (versio
     expect(await tools.log()).toEqual(all);
     await outputs.stop();
     expect(await tools.log()).toEqual([...all, '18 released']);
+  });
+
+  it.each([
+    ['gpiochip15', 'pinctrl-rp1', undefined],
+    ['gpiochip4', 'pinctrl-rp1', undefined],
+    ['gpiochip0', '1c20800.pinctrl', undefined],
+    ['gpiochip2', 'mcp23017', 'mcp23017'],
+    ['gpiochip2', 'mcp23017', '2'],
+  ])('drive %s [%s] when the chip is %s', async (name, label, chip) => {
+    const tools = await FakeGpioTools.create(folder, version, name, label);
+    const lines = { fan: gpioLineSchema.parse({ line: 18, chip }) };
+    const outputs = new GpioOutputs({ lines, clock: systemClock, folder: tools.folder });
+    await outputs.set('fan', true);
+    await eventually(async () => expect(await tools.log()).toEqual(['18=1']));
+    await outputs.stop();
   });
 
   it('report errors', async () => {
