@@ -137,6 +137,11 @@ install_shim() {
   for group in gpio dialout i2c spi video bluetooth; do
     if getent group "$group" >/dev/null; then usermod -aG "$group" lattice; fi
   done
+  # Raspberry Pi OS gives the group gpio the files of GPIO and PWM in /sys, but not those of LEDs, which is how a relay is often bound.
+  mkdir -p "$root/etc/udev/rules.d"
+  echo 'SUBSYSTEM=="leds", ACTION!="remove", RUN+="/bin/chgrp -R lattice /sys%p", RUN+="/bin/chmod -R g=u /sys%p"' \
+    >"$root/etc/udev/rules.d/90-lattice.rules"
+  if [ -z "$root" ]; then udevadm control --reload && udevadm trigger --subsystem-match=leds || true; fi
   # Scripts reach the I2C bus through /dev/i2c-1, which needs this module.
   mkdir -p "$root/etc/modules-load.d"
   echo i2c-dev >"$root/etc/modules-load.d/lattice.conf"

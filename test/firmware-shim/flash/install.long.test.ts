@@ -93,6 +93,7 @@ it('lets scripts use serial ports, I²C, SPI and Bluetooth', () => {
   writeFileSync(at('bin/usermod'), `#!/bin/sh\necho "$2" >>${at('groups')}\n`);
   install('kitchen');
   expect(read('groups')).toBe('gpio\ndialout\ni2c\nspi\nvideo\nbluetooth\n');
+  expect(read('root/etc/udev/rules.d/90-lattice.rules')).toMatch(/^SUBSYSTEM=="leds".*chgrp -R lattice/);
   expect(read('root/etc/modules-load.d/lattice.conf')).toBe('i2c-dev\n');
   expect(read('root/etc/systemd/system/lattice-shim.service')).toMatch(/^RestrictAddressFamilies=.* AF_BLUETOOTH$/m);
 });

@@ -77,7 +77,7 @@ step_downgrade() {
 
 step_deploy() {
   build_release
-  boot "$work/OLD.deb" node_modules/ms
+  boot "$work/OLD.deb" node_modules/ms docs/writing-a-device.md
 }
 
 # Boots a copy of an image that fleet.sh wrote, until that script ends.

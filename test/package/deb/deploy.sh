@@ -105,6 +105,29 @@ eventually shows 'moisture +12'
 eventually shows 'tank +73\.5'
 ok 'after a new line it keeps its program and script, and takes a kernel sensor'
 
+# The manual's example. A tmpfs stands in for an LED's files, since the container has none.
+install -d -o lattice /run/bed
+echo 21.5 >/run/bed/moisture
+mount -t tmpfs -o uid=$(id -u lattice) leds /sys/class
+systemctl restart lattice-shim
+sed -n '/^\/\/ hardware\.ts$/,/^```$/p' /check/writing-a-device.md | sed '$d' >hardware.ts
+cat >greenhouse.ts <<'END'
+import { writeFileSync } from 'node:fs';
+import { defineDevice } from 'lattice-mesh';
+import { open } from './hardware.ts';
+
+export default defineDevice({
+  metrics: { moisture: { unit: '%' }, water: { unit: 'L' } },
+  settings: { intervalMs: 1000 },
+  start: () => (writeFileSync('/sys/class/brightness', '1'), open()),
+});
+END
+lattice deploy greenhouse.ts --device gh-1
+eventually grep -x 1 /run/bed/valve
+grep -x 1 /sys/class/brightness
+eventually shows 'moisture +21\.5'
+ok "the manual's hardware example writes its file in /run, and a program can write in /sys"
+
 kill $counter
 is_complete() {
   lattice data export --device gh-1 --metric tick --format ndjson | grep -oP '"(value|tick)":\K\d+' | sort -u >/tmp/stored
