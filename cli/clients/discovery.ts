@@ -8,6 +8,7 @@ import { writeFileAtomic } from '../../core/base/files/index.ts';
 import { readResponse, siteRequest, tryGateways } from '../../core/clients/gateway-client/index.ts';
 import { remoteTlsUrl } from '../../core/net/index.ts';
 import { SITE } from '../../core/operations/site.ts';
+import { loginUrl } from '../../core/site/local-mesh/contexts.ts';
 import {
   hasCertificates,
   loadEndpoints,
@@ -15,7 +16,6 @@ import {
   type SiteDescription,
   siteDescriptionSchema,
 } from '../../core/site/local-mesh/index.ts';
-import { loginUrl } from './contexts.ts';
 
 const TIMEOUT_MS = 5_000;
 /** How long the first gateway (the last to respond) has to answer before the others are asked too. */

@@ -1,5 +1,6 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { outputOf, type StoreConfig, type StoreTask } from '../../core/clients/store-client/index.ts';
+import { isContext } from '../../core/site/local-mesh/contexts.ts';
 import {
   type Endpoints,
   loadSettings,
@@ -7,7 +8,6 @@ import {
   siteEngines,
   storeTitle,
 } from '../../core/site/local-mesh/index.ts';
-import { isContext } from './contexts.ts';
 
 export function engineAdvice(store: StoreEndpoint, task: StoreTask): string {
   return `${outputOf(store).advice?.[task] ?? 'Use its own tools'}.`;

@@ -6,6 +6,7 @@ import { urlForLogin } from '../../core/net/http/plaintext.ts';
 import { hostOf, isTlsUrl, remoteTlsUrl } from '../../core/net/index.ts';
 import { BrokerConnector } from '../../core/net/mqtt/index.ts';
 import { trustCa } from '../../core/net/tls/index.ts';
+import { isContext } from '../../core/site/local-mesh/contexts.ts';
 import {
   commandBrokerUrl,
   type Endpoints,
@@ -13,7 +14,6 @@ import {
   loadEndpoints,
   readSecrets,
 } from '../../core/site/local-mesh/index.ts';
-import { isContext } from './contexts.ts';
 
 export interface ConnectionOptions {
   data: string;

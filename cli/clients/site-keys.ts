@@ -4,8 +4,8 @@ import { LatticeError } from '../../core/base/errors/index.ts';
 import type { Output } from '../../core/clients/gateway-client/index.ts';
 import { type Release, signRelease, siteArtifactKey } from '../../core/device/artifacts/index.ts';
 import { ADMIN } from '../../core/operations/admin.ts';
+import { isContext } from '../../core/site/local-mesh/contexts.ts';
 import { readSecrets } from '../../core/site/local-mesh/index.ts';
-import { isContext } from './contexts.ts';
 import { callSite } from './gateway-api.ts';
 
 /** What is derived from the site key. None of it changes the site, so a node does it without a gateway. */

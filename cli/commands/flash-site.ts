@@ -9,10 +9,10 @@ import { ENROLMENT } from '../../core/operations/enrolment.ts';
 import { TOKENS } from '../../core/operations/tokens.ts';
 import { USERS } from '../../core/operations/users.ts';
 import { type DeviceLabel, deviceLabelSchema } from '../../core/protocol/index.ts';
+import { isContext } from '../../core/site/local-mesh/contexts.ts';
 import { apiUrls, loadEndpoints } from '../../core/site/local-mesh/index.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { namesOf } from '../../firmware-shim/flash/settings.ts';
-import { isContext } from '../clients/contexts.ts';
 import { ownNameIn, renamedDevices } from '../clients/device-names.ts';
 import { callSite } from '../clients/gateway-api.ts';
 

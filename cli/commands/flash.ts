@@ -1,11 +1,11 @@
 import { InvalidArgumentError, Option } from 'commander';
 import { LatticeError } from '../../core/base/errors/index.ts';
+import { isContext } from '../../core/site/local-mesh/contexts.ts';
 import type { FlashOptions } from '../../firmware-shim/flash/flash.ts';
 import { FIRST_BOOTS } from '../../firmware-shim/flash/plan/first-boots.ts';
 import { dataOption, jsonOption, whole } from '../arguments/common-options.ts';
 import { positiveDurationOf } from '../arguments/duration.ts';
 import type { Command } from '../arguments/lattice-command.ts';
-import { isContext } from '../clients/contexts.ts';
 
 /** The options for a card of another site or broker. */
 const FOREIGN = ['siteKeyFile', 'passwordFile'];

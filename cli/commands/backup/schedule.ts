@@ -5,8 +5,8 @@ import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { isRemoteAddress, parseAddress } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS, type BackupsChange, type BackupsView, type RecoverySheet } from '../../../core/operations/backups.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
-import { isContext } from '../../clients/contexts.ts';
 
 /** Shows the backup schedule, after any change. Without a change, exits with 1 if backups are failing or overdue. */
 export async function backups(

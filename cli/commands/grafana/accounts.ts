@@ -15,8 +15,8 @@ import {
   unreachableAt,
 } from '../../../core/clients/store-client/index.ts';
 import { USERS } from '../../../core/operations/users.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { type Endpoints, loadSettings, siteEngines, storeTitle } from '../../../core/site/local-mesh/index.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { StoreOptions } from './data-source.ts';
 

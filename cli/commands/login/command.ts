@@ -4,9 +4,9 @@ import type { Command as Commander } from 'commander';
 import { Option } from 'commander';
 import { io } from '../../../core/base/command/io.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
+import { assertContext, contextDir, currentContext, LOCAL } from '../../../core/site/local-mesh/contexts.ts';
 import { jsonOption } from '../../arguments/common-options.ts';
 import type { Command } from '../../arguments/lattice-command.ts';
-import { assertContext, contextDir, currentContext, LOCAL } from '../../clients/contexts.ts';
 
 /** Commands whose --data is always a local folder. */
 const LOCAL_COMMANDS = [

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { printResult, table } from '../../../core/base/command/output.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { removeMirrored } from '../../../core/base/files/index.ts';
-import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import {
   assertContext,
   contextDir,
@@ -13,7 +12,8 @@ import {
   loginUrl,
   setCurrentContext,
   URL_FILE,
-} from '../../clients/contexts.ts';
+} from '../../../core/site/local-mesh/contexts.ts';
+import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 
 interface Options {
   json: boolean;

@@ -7,8 +7,8 @@ import { readPassword } from '../../../core/base/command/prompter.ts';
 import { codeOf, EXIT, LatticeError } from '../../../core/base/errors/index.ts';
 import { makePrivateDirectory, readPem, writeFileAtomic } from '../../../core/base/files/index.ts';
 import { hostOf, isLoopback, remoteTlsUrl, tlsUrl } from '../../../core/net/index.ts';
+import { contextDir, isContext, LOCAL, setCurrentContext, URL_FILE } from '../../../core/site/local-mesh/contexts.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
-import { contextDir, isContext, LOCAL, setCurrentContext, URL_FILE } from '../../clients/contexts.ts';
 import { type Credentials, type Discovered, discover, getFrom, saveSite } from '../../clients/discovery.ts';
 import { hasTls, trustServer } from './server-trust.ts';
 

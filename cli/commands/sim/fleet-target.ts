@@ -3,8 +3,8 @@ import { LatticeError } from '../../../core/base/errors/index.ts';
 import type { TlsFiles } from '../../../core/base/files/index.ts';
 import { urlForLogin } from '../../../core/net/http/plaintext.ts';
 import { hostOf, hostPort, tlsUrl } from '../../../core/net/index.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { loadEndpoints, readSecrets } from '../../../core/site/local-mesh/index.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { meshOf } from '../../clients/mqtt.ts';
 import { siteKeysOf } from '../../clients/site-keys.ts';
 

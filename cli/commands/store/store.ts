@@ -4,8 +4,8 @@ import { bytes, count, printResult } from '../../../core/base/command/output.ts'
 import { EXIT, errnoOf } from '../../../core/base/errors/index.ts';
 import { makePrivateDirectory } from '../../../core/base/files/index.ts';
 import { storeDamageSchema } from '../../../core/clients/store-client/index.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { keepBytesOf } from '../../../core/site/local-mesh/index.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { type StoreRemote, type Stores, withStores } from '../../offline/store/remote.ts';
 import { openSink } from '../data/sink.ts';
 

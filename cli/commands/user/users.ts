@@ -15,6 +15,7 @@ import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { hostOf, isLoopback, tlsUrl } from '../../../core/net/index.ts';
 import { type ListedUser, USERS } from '../../../core/operations/users.ts';
 import { assertName } from '../../../core/site/accounts/index.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import {
   apiUrls,
   brokerAddresses,
@@ -24,7 +25,6 @@ import {
   saveEndpoints,
   webSocketUrls,
 } from '../../../core/site/local-mesh/index.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { confirmRemoval } from '../../clients/edits.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import type { MeshOptions } from '../../clients/site.ts';

@@ -3,10 +3,10 @@ import { messageOf } from '../../../core/base/errors/index.ts';
 import { type EncryptionKey, keyFor, readKeyFile } from '../../../core/base/files/index.ts';
 import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { type Endpoints, storeTitle } from '../../../core/site/local-mesh/index.ts';
 import { isOffDisk, readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
 import { atAnyGateway, externalStoreOf } from '../../../server/backup/site-records.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { engineAdvice } from '../../clients/external-store.ts';
 import { saveKey, siteKeys } from '../restore/saved-keys.ts';
 

@@ -8,11 +8,11 @@ import {
   serviceOwnerOf,
 } from '../../../core/base/files/index.ts';
 import { READINGS_BACK } from '../../../core/operations/readings-back.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { DRIVE_FOLDER, lacksDrive } from '../../../gateway/jobs/backups/index.ts';
 import { handOver } from '../../../server/backup/snapshots/owner.ts';
 import { Repository } from '../../../server/backup/snapshots/repository.ts';
 import { folderTarget } from '../../../server/backup/snapshots/target.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 /** As root, the user who runs the site, and so can read its keys already. Nobody else may get a snapshot's files. */

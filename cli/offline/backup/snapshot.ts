@@ -11,6 +11,7 @@ import { type EncryptionKey, findKeyNote, makePrivateDirectory } from '../../../
 import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { isRemoteAddress } from '../../../core/operations/backup-remote.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { guardSpace, loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { isTrialFolder, trialRefusal } from '../../../core/site/trial/index.ts';
 import {
@@ -31,7 +32,6 @@ import type { RunOptions } from '../../../server/backup/snapshots/run.ts';
 import { snapshotSite } from '../../../server/backup/snapshots/take.ts';
 import { tarWriter } from '../../../server/backup/snapshots/tar.ts';
 import { folderTarget, type Target } from '../../../server/backup/snapshots/target.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { eachStore } from '../../clients/store-damage.ts';
 import { withRemote } from '../restore/prompts.ts';
 import { siteKeys } from '../restore/saved-keys.ts';

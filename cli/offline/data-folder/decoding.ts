@@ -4,10 +4,10 @@ import { createInputs, type InputRule, type InputsConfig, withRules } from '../.
 import { hasDigest, rejecting } from '../../../core/inputs/sources.ts';
 import { SETTINGS } from '../../../core/operations/settings.ts';
 import type { DecodeOptions } from '../../../core/protocol/index.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { loadEndpoints, readSettings, readSiteName } from '../../../core/site/local-mesh/index.ts';
 import { gatewayConfigSchema } from '../../../gateway/config.ts';
 import { decodeOptionsOf } from '../../../gateway/wiring/device-notes.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 
 const TIMEOUT_MS = 10_000;

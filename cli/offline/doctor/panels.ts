@@ -1,10 +1,10 @@
 import { messageOf } from '../../../core/base/errors/index.ts';
 import type { Clock } from '../../../core/base/time/index.ts';
 import { createReader, MetricsQlReader, outputOf } from '../../../core/clients/store-client/index.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { type Endpoints, loadSettings, siteEngines } from '../../../core/site/local-mesh/index.ts';
 import { queryStore } from '../../../core/site/local-mesh/store-query.ts';
 import { panelFault } from '../../../dashboards/grafana/index.ts';
-import { isContext } from '../../clients/contexts.ts';
 
 export interface PanelCheck {
   /** False for a write-only store, and for an external one away from the site's machines, which have its credentials. */

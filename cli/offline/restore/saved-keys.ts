@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { type EncryptionKey, makePrivateDirectory, writeFileAtomic } from '../../../core/base/files/index.ts';
 import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import { BACKUPS } from '../../../core/operations/backups.ts';
+import { configDir } from '../../../core/site/local-mesh/contexts.ts';
 import type { Endpoints } from '../../../core/site/local-mesh/index.ts';
 import { readRecoveryKey } from '../../../gateway/jobs/backups/index.ts';
 import { atAnyGateway } from '../../../server/backup/site-records.ts';
-import { configDir } from '../../clients/contexts.ts';
 
 export const siteKeys = (endpoints: Endpoints) =>
   atAnyGateway(endpoints, (at) => callGateways(endpoints, BACKUPS.keys, { at }));

@@ -6,9 +6,9 @@ import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
 import { systemClock } from '../../../core/base/time/index.ts';
 import { outputOf, type StoreTask } from '../../../core/clients/store-client/index.ts';
 import { StoreRemote } from '../../../core/clients/store-client/remote.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { type StoreService, startStore, storeConfigSchema } from '../../../store/index.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { externalStoreError, externalTarget } from '../../clients/external-store.ts';
 
 const PING_TIMEOUT_MS = 10_000;

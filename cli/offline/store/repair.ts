@@ -7,6 +7,7 @@ import { DAY_MS, HOUR_MS, systemClock } from '../../../core/base/time/index.ts';
 import { driverAt, outputOf } from '../../../core/clients/store-client/index.ts';
 import { printWarning } from '../../../core/inputs/data-files/index.ts';
 import { MEASUREMENTS, type Point } from '../../../core/protocol/index.ts';
+import { isContext } from '../../../core/site/local-mesh/contexts.ts';
 import { loadEndpoints, loadSettings } from '../../../core/site/local-mesh/index.ts';
 import {
   createStore,
@@ -19,7 +20,6 @@ import {
   type TimeSeriesStore,
 } from '../../../gateway/outputs/index.ts';
 import { parseEngineUrl } from '../../../server/engines/urls.ts';
-import { isContext } from '../../clients/contexts.ts';
 import { startRecomputing } from '../../clients/recomputing.ts';
 import { copyEditor } from '../../clients/store-edits.ts';
 import { withStores } from './remote.ts';

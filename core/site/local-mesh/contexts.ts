@@ -1,8 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { LatticeError } from '../../core/base/errors/index.ts';
-import { makePrivateDirectory, writeFileAtomic } from '../../core/base/files/index.ts';
+import { LatticeError } from '../../base/errors/index.ts';
+import { makePrivateDirectory, writeFileAtomic } from '../../base/files/index.ts';
 
 /*
  * A context is a folder that commands use in place of a data folder. It holds a mesh.json with remote addresses and the user's
