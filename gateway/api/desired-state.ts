@@ -15,6 +15,7 @@ export type ShadowsApi = Pick<Shadows, 'get' | 'desire' | 'settle'>;
 
 const FLEET_STATUSES: Partial<Record<ErrorCode, number>> = {
   COORDINATION_REJECTED: 400,
+  REQUEST_INVALID: 400,
   TRANSACTION_ABORTED: 409,
   COORDINATION_UNAVAILABLE: 503,
   TRANSACTION_IN_DOUBT: 503,
@@ -22,7 +23,7 @@ const FLEET_STATUSES: Partial<Record<ErrorCode, number>> = {
 };
 
 export function fleetRoutes(app: FastifyInstance, fleet: Fleet): void {
-  const errorHandler = sendErrorWith('COORDINATION_REJECTED', (error) => FLEET_STATUSES[codeOf(error)] ?? 500);
+  const errorHandler = sendErrorWith('REQUEST_INVALID', (error) => FLEET_STATUSES[codeOf(error)] ?? 500);
   const route = router(app, { errorHandler });
   route(FLEET.change, ({ body, user }) => fleet.rollOut(body.changes, user));
   route(FLEET.desired, async ({ params: { site, device } }, _request, reply) => {

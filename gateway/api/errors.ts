@@ -33,6 +33,7 @@ const STATUSES: Partial<Record<ErrorCode, number>> = {
   DEVICE_METHOD_UNKNOWN: 400,
   COORDINATION_REJECTED: 400,
   QUERY_INVALID: 400,
+  REQUEST_INVALID: 400,
   USAGE: 400,
   OPERATOR_REQUIRED: 403,
   OUT_OF_SCOPE: 403,
@@ -96,7 +97,7 @@ export function describeError(error: unknown): {
 export const sendError: ErrorHandler = (error, _request, reply) => {
   // Fastify itself rejects a body that is too large or is not JSON.
   const isRefusal = (error.statusCode ?? 500) < 500;
-  const described = describeError(isRefusal ? new LatticeError('COORDINATION_REJECTED', error.message) : error);
+  const described = describeError(isRefusal ? new LatticeError('REQUEST_INVALID', error.message) : error);
   return reply.code(STATUSES[described.code] ?? 500).send(described);
 };
 
@@ -115,11 +116,9 @@ export function notFound(reply: FastifyReply, what: string): FastifyReply {
   return reply.code(404).send({ code: 'NOT_FOUND', what });
 }
 
-/** Validates a client's input. Throws COORDINATION_REJECTED with every fault, unless `invalid` makes another error. */
+/** Validates a client's input. Throws REQUEST_INVALID with every fault, unless `invalid` makes another error. */
 export function checked<T>(schema: z.ZodType<T>, given: unknown, invalid?: (error: z.ZodError) => LatticeError): T {
   const { data, error } = schema.safeParse(given);
   if (error === undefined) return data as T;
-  throw (
-    invalid?.(error) ?? new LatticeError('COORDINATION_REJECTED', z.prettifyError(error), { facts: schemaFacts(error) })
-  );
+  throw invalid?.(error) ?? new LatticeError('REQUEST_INVALID', z.prettifyError(error), { facts: schemaFacts(error) });
 }

@@ -19,6 +19,10 @@ export const ERROR_CODES = {
     remedy: 'See docs/import.md for formats and options.',
   },
   USAGE: { what: 'The command-line arguments are invalid.', remedy: 'Run the command with --help.' },
+  REQUEST_INVALID: {
+    what: 'The request is malformed or too large.',
+    remedy: 'Correct the value that the message names. docs/reference/http-api.md lists the keys of each request.',
+  },
   UNREACHABLE: {
     what: 'The connection failed or was closed.',
     remedy:

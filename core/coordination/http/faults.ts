@@ -31,6 +31,9 @@ export function answerFault(status: number, text: string, base: string): Fault {
     if (status > 500) return { outcome: 'unknown', error: new LatticeError('COORDINATION_TIMEOUT', detail) };
     return { outcome: 'refused', error: new LatticeError('UNREACHABLE', detail) };
   }
+  // A Coordinator has one code for an invalid request, whichever driver checks it.
+  if (error.code === 'REQUEST_INVALID')
+    return { outcome: 'refused', error: new LatticeError('COORDINATION_REJECTED', error.message) };
   if (error.code === 'COORDINATION_UNAVAILABLE') return { outcome: 'undone', error };
   return { outcome: error.code === 'COORDINATION_TIMEOUT' ? 'unknown' : 'refused', error };
 }

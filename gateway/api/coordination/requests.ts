@@ -17,10 +17,10 @@ export function rangeOf({ key, prefix, from, to }: z.output<typeof keyRangeQuery
     if (prefix !== undefined) return { prefix };
     if (from !== undefined && to !== undefined) return { from, to };
   }
-  throw new LatticeError('COORDINATION_REJECTED', 'The query requires key, prefix, or from and to.');
+  throw new LatticeError('REQUEST_INVALID', 'The query requires key, prefix, or from and to.');
 }
 
-/** Throws COORDINATION_REJECTED. */
+/** Throws REQUEST_INVALID. */
 export function callOptions(headers: IncomingHttpHeaders): CallOptions & { timeoutMs: number } {
   const timeoutMs = Math.min(checked(timeout, headers[TIMEOUT_HEADER]), TIMEOUT_MS_MAX);
   if (headers[REQUEST_HEADER] === undefined) return { timeoutMs };

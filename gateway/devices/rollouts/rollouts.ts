@@ -115,7 +115,7 @@ export class Rollouts {
   async begin(request: RolloutRequest, by: string): Promise<RolloutView> {
     const { group, artifacts, clock, ownName, site } = this.#options;
     const { where, devices: patterns = where && [`${site}/*`] } = request;
-    if (patterns === undefined) throw new LatticeError('COORDINATION_REJECTED', 'Give devices, where, or both.');
+    if (patterns === undefined) throw new LatticeError('REQUEST_INVALID', 'Give devices, where, or both.');
     const artifact = await artifacts.get(request.name, request.version);
     if (artifact === undefined)
       throw new LatticeError('ARTIFACT_UNKNOWN', `There is no such release of ${request.name}.`);

@@ -160,7 +160,7 @@ describe('devices', () => {
       [ada, 'plug.child', {}, 'USAGE'],
       [ada, 'bob/rotate', {}, 'ACCOUNT_NOT_FOUND'],
       [ada, 'nobody/label', { label: 'x' }, 'ACCOUNT_NOT_FOUND'],
-      [ada, 'plug/label', { label: '\u001b[2J' }, 'COORDINATION_REJECTED'],
+      [ada, 'plug/label', { label: '\u001b[2J' }, 'REQUEST_INVALID'],
       ...['other', 'plug/rotate', 'plug/label', 'plug/call'].map(
         (path) => [bob, path, {}, 'OPERATOR_REQUIRED'] as const,
       ),

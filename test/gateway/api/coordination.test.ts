@@ -95,9 +95,9 @@ describe('/v1/coordination', () => {
     const codes: [string, Asked, number, string][] = [
       [`range?key=r&revision=${revision - 1}`, {}, 410, 'REVISION_COMPACTED'],
       [`range?key=r&revision=${revision + 99}`, {}, 416, 'REVISION_IN_FUTURE'],
-      ['range', {}, 400, 'COORDINATION_REJECTED'],
-      ['range?key=r&prefix=r', {}, 400, 'COORDINATION_REJECTED'],
-      ['transaction', { method: 'POST', body: { nonsense: 1 } }, 400, 'COORDINATION_REJECTED'],
+      ['range', {}, 400, 'REQUEST_INVALID'],
+      ['range?key=r&prefix=r', {}, 400, 'REQUEST_INVALID'],
+      ['transaction', { method: 'POST', body: { nonsense: 1 } }, 400, 'REQUEST_INVALID'],
       ['leases/none/keepalive', { method: 'POST' }, 404, 'LEASE_NOT_FOUND'],
       [
         'members',

@@ -68,7 +68,7 @@ describe('the fleet in the API of a gateway', () => {
     ['what is no list of changes', {}],
   ])('refuses %s', async (_what, payload) => {
     const answer = await post(payload);
-    expect([answer.statusCode, answer.json().code]).toEqual([400, 'COORDINATION_REJECTED']);
+    expect([answer.statusCode, answer.json().code]).toEqual([400, 'REQUEST_INVALID']);
     expect(asked).toEqual([]);
   });
 

@@ -64,7 +64,9 @@ describe('the shards in the API of a gateway', () => {
       ['g2', { weight: 1, more: 1 }],
       ['g9', { weight: 1 }],
     ] as const) {
-      expect((await weigh(gateway, body)).json()).toMatchObject({ code: 'COORDINATION_REJECTED' });
+      expect((await weigh(gateway, body)).json()).toMatchObject({
+        code: gateway === 'g9' ? 'COORDINATION_REJECTED' : 'REQUEST_INVALID',
+      });
     }
     expect(set).toHaveLength(1);
   });
