@@ -1,5 +1,6 @@
 import { fnv1a } from '../core/protocol/fnv1a.ts';
 import { withoutReleasedKind } from './automations.ts';
+import { editConditionCopies, editConditions } from './conditions.ts';
 import { editJson, editObject, type Stored } from './json.ts';
 import { type KvMigration, migratedEntry } from './kv-migration.ts';
 
@@ -55,8 +56,9 @@ function migratedSilence<T extends { device?: string; location?: unknown; where?
 }
 
 function editRule(rule: Stored): void {
+  if (rule.selector === undefined) unwrapConditions(rule);
+  if (rule.when !== undefined) editConditions(rule);
   if (rule.selector !== undefined) return;
-  unwrapConditions(rule);
   rule.selector = selectorOfText(rule.device);
   // Open "no data" alerts have this hash, and would end if it changed.
   rule.selection ??= fnv1a(rule.device);
@@ -99,6 +101,7 @@ function editAlert(key: string, alert: Stored, when: string): void {
 
 function editBucket(bucket: Stored): void {
   unwrapConditions(bucket);
+  editConditionCopies(bucket);
   for (const [key, alert] of bucket.alerts) editAlert(key, alert, bucket.when);
 }
 
@@ -112,6 +115,7 @@ function editInbox({ observations }: Stored): void {
 function editEvent(event: Stored): void {
   const { notification: sent } = event;
   unwrapConditions(sent);
+  editConditionCopies(sent);
   if (sent.facts === undefined) {
     const remaining = /; (\d+) still firing$/.exec(sent.summary)?.[1];
     sent.facts = { kind: 'notice', ...(remaining && { remaining: Number(remaining) }) };
@@ -156,6 +160,7 @@ export function migratedAuditDetails<T>(act: string, logged: T): T {
   if (!act.startsWith('alert.')) return logged;
   return editObject(logged, (details) => {
     unwrapConditions(details);
+    editConditionCopies(details);
     if (act === 'alert.add' && details.device !== undefined) {
       Object.assign(details, selectorOfText(details.device));
       delete details.device;

@@ -1,3 +1,4 @@
+import { editConditions } from './conditions.ts';
 import { editJson, editObject, type Stored } from './json.ts';
 import type { KvMigration } from './kv-migration.ts';
 
@@ -45,6 +46,7 @@ function editRule(rule: Stored): void {
   if (written !== undefined) rule.when = written || undefined;
   delete rule.runsWhen;
   delete rule.newerWhen;
+  editConditions(rule);
   // In 0.3.0 every state expired, and the author of a rule with its own `staleMs` may rely on that.
   rule.holdsStates ??= rule.staleMs === STALE_MS_DEFAULT;
 }

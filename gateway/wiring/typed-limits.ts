@@ -8,6 +8,7 @@ import { metricOf } from '../../core/protocol/metrics.ts';
 import { amountIn, displayUnit } from '../../core/protocol/units/index.ts';
 import {
   conversionFor,
+  hourly,
   type Limit,
   limitsIn,
   mapLimits,
@@ -144,7 +145,10 @@ export class TypedLimits {
     const amount = amountOf(text);
     try {
       if (amount)
-        new TypedLimits(this.#site, { user: this.#options.user, devices: [device] }).#stored({ ...amount, role }, []);
+        new TypedLimits(this.#site, { user: this.#options.user, devices: [device] }).#stored(
+          { ...hourly(amount, role), role },
+          [],
+        );
     } catch (error) {
       if (!(error instanceof LatticeError) || error.code !== 'USAGE') throw error;
       refuse(`The attribute ${attribute} of ${device} is a rule's limit. ${error.message}`);

@@ -62,6 +62,7 @@ it('gives the absent fields of a rule their old meaning, and keeps the hash that
   const when = '"mode == \teco\t or t > 1" == "needs a newer Lattice"';
   expect(migrated('rules/a', { when, device, silences: [{ device: '*', untilMs: 5 }] })).toEqual({
     when: 'mode == "eco" or t > 1',
+    syntax: 2,
     selector: { devices: ['a*'], exclude: ['a9'], locations: ['Cold room'], where: ['type=chest'] },
     selection: fnv1a(device),
     ackForMs: 0,

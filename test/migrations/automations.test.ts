@@ -36,9 +36,9 @@ it("keeps a switch's state, run time and history without a quorum", async () => 
 
 it('unwraps the condition of a rule', () => {
   expect(OLD.rule).toContain('needs a newer Lattice');
-  expect(migrated(OLD.rule)).toEqual(OLD.file.rules[0]);
+  expect(migrated(OLD.rule)).toEqual({ ...OLD.file.rules[0], syntax: 2 });
   const scheduled = { onEnter: [], when: '"needs a newer Lattice" > 0', runsWhen: '', holdsStates: true };
-  expect(migrated(JSON.stringify(scheduled))).toEqual({ onEnter: [], holdsStates: true });
+  expect(migrated(JSON.stringify(scheduled))).toEqual({ onEnter: [], syntax: 2, holdsStates: true });
 });
 
 it.each([

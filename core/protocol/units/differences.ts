@@ -52,7 +52,11 @@ function weightOf(metric: string, device: Device, known: Map<string, Weight>): W
   known.set(metric, Number.NaN);
   try {
     const { root, references } = parseExpression(formula);
-    const inputs = references.map((input) => weightOf(input.metric, input.device ? {} : device, known));
+    const inputs = references.map(({ metric, window, ...input }) => {
+      const weight =
+        window?.fn === 'count' || window?.test ? undefined : weightOf(metric, input.device ? {} : device, known);
+      return weight !== undefined && (window?.fn === 'change' || window?.fn === 'rate') ? 0 : weight;
+    });
     const weight = Number(weigh(root, inputs)?.toFixed(6));
     known.set(metric, weight === 0 || weight === 1 ? weight : named(metricOf(metric)));
   } catch {}

@@ -1,4 +1,6 @@
-import { type Amount, amountAs, SYMBOL } from '../amounts.ts';
+import { parseDuration } from '../../base/time/duration.ts';
+import { HOUR_MS } from '../../base/time/units.ts';
+import { type Amount, amountAs } from '../amounts.ts';
 import { parseExpression } from '../expression/parse.ts';
 import { COMPARISONS, type ExpressionNode, type Reference } from '../expression/tree.ts';
 import { type Conversion, type DisplayUnit, displayUnit, MARKS } from './display.ts';
@@ -29,16 +31,17 @@ function childrenOf(node: ExpressionNode): readonly ExpressionNode[] {
   if (node.type === 'unary') return [node.operand];
   if (node.type === 'binary') return [node.left, node.right];
   if (node.type === 'conditional') return [node.test, node.consequent, node.alternate];
+  if (node.type === 'reference') return node.argument ? [node.argument] : [];
   return node.type === 'call' ? node.args : [];
 }
 
 const nodesIn = (node: ExpressionNode): ExpressionNode[] => [node, ...childrenOf(node).flatMap(nodesIn)];
 
-/** The role of each literal and attribute in the comparisons of a tree. An attribute is a reference whose name starts with `@`. */
+/** The role of each literal and attribute in the comparisons of a tree. */
 export function rolesIn(root: ExpressionNode, references: readonly Reference[]): Map<ExpressionNode, Role> {
   const roles = new Map<ExpressionNode, Role>();
   const isAttribute = (node: ExpressionNode): boolean =>
-    node.type === 'reference' && references[node.index]!.metric.startsWith('@');
+    node.type === 'reference' && references[node.index]!.attribute !== undefined;
   const termsOf = (node: ExpressionNode, sign: number): [ExpressionNode, number][] =>
     isSum(node)
       ? [...termsOf(node.left, sign), ...termsOf(node.right, node.operator === '+' ? sign : -sign)]
@@ -48,6 +51,7 @@ export function rolesIn(root: ExpressionNode, references: readonly Reference[]):
     if (node.type === 'call')
       return KEEPS_UNIT.includes(node.name) ? node.args.slice(0, node.name === 'round' ? 1 : undefined) : [];
     if (node.type === 'conditional') return [node.consequent, node.alternate];
+    if (node.type === 'reference') return [];
     if (node.type !== 'binary' || isSum(node)) return childrenOf(node);
     if (node.right.type === 'literal' && /^[*/]$/.test(node.operator)) return [node.left];
     return node.left.type === 'literal' && node.operator === '*' ? [node.right] : [];
@@ -59,8 +63,13 @@ export function rolesIn(root: ExpressionNode, references: readonly Reference[]):
   };
   /** Undefined for a constant. */
   const measure = (node: ExpressionNode): Role | undefined => {
-    if (node.type === 'reference')
-      return isAttribute(node) ? undefined : { subject: references[node.index]!, weight: 1 };
+    if (node.type === 'reference') {
+      const subject = references[node.index]!;
+      const { fn, test } = subject.window ?? {};
+      // A count, and the share of time in which a comparison held, have no unit.
+      if (isAttribute(node) || fn === 'count' || test) return undefined;
+      return { subject, weight: fn === 'change' || fn === 'rate' ? 0 : 1 };
+    }
     if (node.type === 'call' && node.name === 'dew_point') return { subject: { metric: 'dew_point' }, weight: 1 };
     const terms = isSum(node) ? termsOf(node, 1) : partsOf(node).map((part) => [part, factorOf(node)] as const);
     const found = terms.flatMap(([term, by]) => {
@@ -95,66 +104,39 @@ export function rolesIn(root: ExpressionNode, references: readonly Reference[]):
   return roles;
 }
 
-const NUMBER = `(?<sign>[-−]\\s*)?(?<digits>(?:\\d+\\.?\\d*|\\.\\d+)(?:e[+-]?\\d+)?)`;
-/** A `%` before an operand is the remainder. */
-const UNIT = `(?:\\s*(?!%\\s*(?!and\\b|or\\b)[\\w(.@])(?<symbol>${SYMBOL.source}))?`;
-const ATTRIBUTE = '@(?<attribute>\\p{L}[\\p{L}\\p{N}_]*)';
-const SIMPLE = new RegExp(
-  `^(?<head>\\s*(?<name>"[^"]*"|'[^']*'|[^\\s<>=!"'(@+*^\`]+)\\s*(?:[<>=!]=|[<>=])\\s*)(?:\\+?${NUMBER}${UNIT}|${ATTRIBUTE})\\s*$`,
-  'iu',
-);
-const NAME =
-  '(?:any\\s+(?<quantity>\\w+)|battery\\s+low\\b|[\\p{L}_][\\p{L}\\d_]*(?:(?:-\\d\\w*(?=\\.\\p{L}))?\\.[\\p{L}\\d_]+)*|`[^`]*`)';
-const TOKEN = new RegExp(
-  `"[^"]*"|'[^']*'|${NAME}(?<device>@(?:[\\w.-]+|\`[^\`]*\`))?|${ATTRIBUTE}|${NUMBER}${UNIT}`,
-  'giu',
-);
-
 /**
  * Passes each number and attribute of a condition to `use`, and replaces the number by the result, if there is one. The subject of a limit on
- * `any temperature` has that name. A condition that cannot be parsed is returned without its units, so that its parser names the real fault.
+ * `any temperature` has that name. A condition that cannot be parsed is returned as it is.
  */
 export function mapLimits(text: string, use: (limit: Limit) => number | string | undefined): string {
-  const simple = SIMPLE.exec(text)?.groups;
-  if (simple) {
-    const { head, name = '', sign, digits, symbol, attribute } = simple;
-    const role = { subject: { metric: name.replace(/^["']|["']$/g, '') }, weight: 1 };
-    if (/^disk$/i.test(name) && symbol === '%') return text;
-    const stored = use({ value: Number(`${sign ? '-' : ''}${digits}`), symbol, role, ...(attribute && { attribute }) });
-    return stored === undefined ? text : `${head}${stored}`;
-  }
-  const replaced = (to: (token: Record<string, string | undefined>, all: string) => string): string =>
-    text.replace(TOKEN, (all, ...rest) => to(rest.at(-1), all));
-  const bare = ({ sign = '', digits }: Record<string, string | undefined>, all: string): string =>
-    digits === undefined ? all : sign.replace('−', '-') + digits;
   let parsed: ReturnType<typeof parseExpression>;
   try {
-    parsed = parseExpression(
-      replaced((token, all) => {
-        const { quantity, device = '', attribute } = token;
-        if (quantity ?? attribute) return `\`${quantity ? `any ${quantity}` : `@${attribute}`}\`${device}`;
-        // Leaves only the written numbers as numeric literals.
-        return /^(?:true|false)$/i.test(all) ? '""' : bare(token, all.replace(/^battery\s+low/i, 'battery_low'));
-      })
-        .replaceAll('−', '-')
-        .replace(/(?<![<>=!])=(?!=)/g, '=='),
-    );
+    parsed = parseExpression(text, 'typed');
   } catch {
-    return replaced(bare);
+    return text;
   }
-  const roles = rolesIn(parsed.root, parsed.references);
-  const numbers = nodesIn(parsed.root).filter((node) => node.type === 'literal' && typeof node.value === 'number');
+  if (/^\s*disk\s*[<>=!]+[\s\d.]+%\s*$/i.test(text)) return text;
+  const references = parsed.references.map(({ isQuantity, ...each }) =>
+    isQuantity ? { ...each, metric: `any ${each.metric}` } : each,
+  );
+  const roles = rolesIn(parsed.root, references);
   for (const [node, role] of roles)
-    if (node.type === 'reference')
-      use({ value: Number.NaN, role, attribute: parsed.references[node.index]!.metric.slice(1) });
-  return replaced(({ sign = '', digits, symbol }, all) => {
-    if (digits === undefined) return all;
-    const node = numbers.shift() as ExpressionNode & { type: 'literal' };
-    // The minus is the number's own unless it subtracts.
-    const isOwnSign = sign !== '' && Number(node.value) <= 0;
-    const stored = use({ value: Number(digits) * (isOwnSign ? -1 : 1), symbol, role: roles.get(node) });
-    return stored === undefined ? all : `${isOwnSign ? '' : sign}${stored}`;
+    if (node.type === 'reference') use({ value: Number.NaN, role, attribute: references[node.index]!.attribute! });
+  const stored = parsed.numbers.map(({ node, symbol }) => {
+    const role = roles.get(node);
+    return use({ ...hourly({ value: node.value, symbol }, role), role });
   });
+  return parsed.numbers.reduceRight(
+    (all, { from, to }, at) => (stored[at] === undefined ? all : all.slice(0, from) + stored[at] + all.slice(to)),
+    text,
+  );
+}
+
+/** A rate is per hour, so its limit `2 °F/min` is `120 °F`. */
+export function hourly(amount: Amount, role: Role | undefined): Amount {
+  const [, symbol, time] = /^(.+)\/(\p{L}+)$/u.exec(amount.symbol ?? '') ?? [];
+  const perMs = role?.subject.window?.fn === 'rate' ? parseDuration(`1${time}`) : Number.NaN;
+  return perMs > 0 ? { value: Number(((amount.value * HOUR_MS) / perMs).toPrecision(12)), symbol } : amount;
 }
 
 export function limitsIn(condition: string | null | undefined): Limit[] {

@@ -11,6 +11,7 @@ import {
   type Rule,
   type RuleRecord,
   ruleOf,
+  SYNTAX,
   selectedRefs,
   selectorOf,
   settingsOf,
@@ -30,7 +31,7 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
   configurationOf(record) {
     // A listing passes rules that it has already parsed.
     const rule = 'condition' in record ? (record as Rule) : ruleOf(record);
-    const { id, isEdit, selection, silences, staffSilences, createdBy, createdAtMs, ...rest } = rule;
+    const { id, isEdit, syntax, selection, silences, staffSilences, createdBy, createdAtMs, ...rest } = rule;
     const { condition, flapWindowMs, timeZone, factsOf, ...declared } = rest;
     // A save may spell out a default, and may encrypt an empty list of destinations again.
     const defaults = {
@@ -60,6 +61,7 @@ export const ALERT_RULES: Declaration<RuleRecord> = {
       : { ...(change?.replaced && { replaced: change.replaced }) },
   example: ({ device, metric, location, contact }) => ({
     ...settingsOf({ when: `${metric} > 5`, device, locations: [location] }),
+    syntax: SYNTAX,
     name: 'example',
     id: '1',
     selection: 0,

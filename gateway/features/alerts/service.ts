@@ -35,7 +35,6 @@ import {
   isProbe,
   isSameText,
   matchesPattern,
-  storedName,
 } from '../../../core/protocol/index.ts';
 import { isKnownLimit } from '../../../core/protocol/liveness/words.ts';
 import type { UnitSystem } from '../../../core/protocol/units/index.ts';
@@ -50,7 +49,6 @@ import { ALERT_RULES, AWAY, HEARTBEAT } from './collection.ts';
 import {
   type Alert,
   acknowledge,
-  clarifiedWhen,
   conditionFor,
   hasWildcard,
   isAboutDevices,
@@ -275,34 +273,26 @@ export class AlertService {
 
   async add(request: RuleRequest, by: string, revision?: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(request));
-    const until = request.until && this.#clarified(request.until);
     const forMs =
       request.forMs ?? this.#silentForMs(request.when, [request.device ?? [], request.devices ?? []].flat());
-    return this.#started(
-      await this.#book.add({ ...request, when: this.#clarified(request.when), until, forMs }, by, revision),
-    );
+    return this.#started(await this.#book.add({ ...request, forMs }, by, revision));
   }
 
   async preview(request: AlertPreviewRequest, store: Pick<PreviewOptions, 'source' | 'isCancelled'>) {
     const { site, clock, devices, labels, entryOf: entry } = this.#options;
     await labels.load();
     const names = () => Array.from(devices.lastSeen(site), ([name]) => name).filter((name) => !isProbe(name));
-    const [when, until] = [this.#clarified(request.when), request.until && this.#clarified(request.until)];
     const [facts, toMs] = [this.engine.directory, Math.floor(clock.wallMs())];
-    return preview({ ...request, when, until }, { ...store, directory: { names, entry }, facts, toMs });
+    return preview(request, { ...store, directory: { names, entry }, facts, toMs });
   }
 
   async edit(name: string, change: RuleChange, by: string, revision?: string): Promise<AlertRule> {
     await this.contacts.check(...contactsOf(change));
-    const clarified = { ...change };
-    for (const key of ['when', 'until'] as const) {
-      const text = change[key];
-      if (text && text !== this.engine.mirror.rules.get(name)?.[key]) clarified[key] = this.#clarified(text);
-    }
+    const filled = { ...change };
     const known = this.engine.mirror.rules.get(name);
     if (change.forMs === null && known)
-      clarified.forMs = this.#silentForMs(change.when ?? known.when, change.devices ?? known.selector.devices) ?? null;
-    return this.#started(await this.#book.edit(name, clarified, by, revision));
+      filled.forMs = this.#silentForMs(change.when ?? known.when, change.devices ?? known.selector.devices) ?? null;
+    return this.#started(await this.#book.edit(name, filled, by, revision));
   }
 
   /** Throws DEVICE_UNKNOWN. */
@@ -527,14 +517,6 @@ export class AlertService {
     return /^\s*silent\s*$/i.test(when)
       ? silentForMs(limits.filter(isKnownLimit).map(({ limitMs }) => limitMs))
       : undefined;
-  }
-
-  #clarified(when: string): string {
-    return clarifiedWhen(when, (metric) =>
-      [...this.#options.devices.entries()].some(
-        (entry) => this.#hasReported(entry) && Object.hasOwn(entry.metrics, storedName(metric, entry.metrics)),
-      ),
-    );
   }
 
   async #loaded(): Promise<void> {

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { automationRequestSchema } from '../../../core/protocol/automations/automations.ts';
 import type { Declaration, NameChange, RestorePolicy } from '../../collections/index.ts';
-import { movedLocations, movedSelector, movedWhen, selectedRefs } from '../alerts/core/index.ts';
+import { movedLocations, movedSelector, movedWhen, SYNTAX, selectedRefs } from '../alerts/core/index.ts';
 import { conflictOf } from './checks.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { type Rule, switchName, type Target } from './core/rule.ts';
@@ -25,7 +25,7 @@ export const AUTOMATION_RULES: Declaration<Rule> = {
   prefix: 'lattice/automations/v1/rules/',
   head: HEAD_KEY,
   schema: z.custom<Rule>((rule) => Array.isArray((rule as Rule).onEnter)),
-  configurationOf: ({ id, resumeId, moved, formerNames, holdsStates, createdBy, target, ...declared }) => ({
+  configurationOf: ({ id, resumeId, moved, formerNames, holdsStates, syntax, createdBy, target, ...declared }) => ({
     ...declared,
     switch: target && switchName(target),
   }),
@@ -42,6 +42,7 @@ export const AUTOMATION_RULES: Declaration<Rule> = {
     createdBy: 'ada',
     isPaused: false,
     holdsStates: true,
+    syntax: SYNTAX,
     staleMs: 60_000,
     locations: [location],
     onEnter: [],

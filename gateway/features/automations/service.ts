@@ -11,7 +11,7 @@ import type { GatewayStatus } from '../../../core/protocol/index.ts';
 import { shortWaitWarning } from '../../../core/protocol/liveness/words.ts';
 import { factText, faultsText } from '../../../core/protocol/wording/automation-text.ts';
 import type { DeviceEntry } from '../../devices/registry/index.ts';
-import { clarifiedWhen, hysteresisWarnings, isHeldState, readsField, selectorOf } from '../alerts/core/index.ts';
+import { hysteresisWarnings, isHeldState, readsField, SYNTAX, selectorOf } from '../alerts/core/index.ts';
 import { deviceWarnings } from '../alerts/index.ts';
 import { actionText, checkTopic, parseAction, refuse, withoutPayloads, writtenAction } from './actions.ts';
 import { checkRule, checkSensors, checkTimer, conflictOf, timeFlags } from './checks.ts';
@@ -145,14 +145,12 @@ export class AutomationService {
       isPaused: request.isPaused ?? false,
       staleMs: request.staleMs ?? STALE_MS_DEFAULT,
       ...(request.staleMs === undefined && { hasDefaultStale: true }),
+      syntax: SYNTAX,
       holdsStates: old?.holdsStates ?? true,
       ...(old?.formerNames && { formerNames: old.formerNames }),
       createdBy: by,
     };
-    const isReported = (metric: string): boolean =>
-      directory.names().some((name) => metric in (directory.entry(name)?.metrics ?? {}));
-    for (const part of ['when', 'until'] as const)
-      rule[part] &&= clarifiedWhen(rule[part].replace(/\p{Cc}/gu, ' ').trim(), isReported);
+    for (const part of ['when', 'until'] as const) rule[part] &&= rule[part].replace(/\p{Cc}/gu, ' ').trim();
     if (rule.locations.length > 0 && rule.devices.length === 0) rule.devices = ['*'];
     if (rule.cron !== undefined && target === undefined) rule.durationMs ??= AGE_MS_MAX;
     for (const action of [...rule.onEnter, ...rule.onLeave].flatMap((each) => [each, routedAction(each, directory)]))

@@ -109,7 +109,7 @@ export function switchView(engine: Engine, target: Target): SwitchView {
 }
 
 export function ruleView(engine: Engine, rule: Rule, warnings: AutomationFault[]): Automation {
-  const { id, resumeId, moved, formerNames, holdsStates, target, onEnter, onLeave, ...settings } = rule;
+  const { id, resumeId, moved, formerNames, holdsStates, syntax, target, onEnter, onLeave, ...settings } = rule;
   const { inputs } = engine.table;
   const named = inputs.named(target);
   return {

@@ -19,8 +19,8 @@ export { BATTERY_LOW, type Gauge, gaugeOf, isFlaggedGood, isLithiumIon, mayBeBar
 export { comparable, type Level, levelOf } from './comparison.ts';
 export {
   type Condition,
-  clarifiedWhen,
   parseCondition,
+  SYNTAX,
 } from './condition.ts';
 export { alertsAfterEdit, type EditSources } from './edited.ts';
 export { hysteresisWarnings } from './hysteresis.ts';
@@ -68,7 +68,7 @@ export {
 } from './site-levels.ts';
 export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 export { bridgeOf, type Names, notificationOf, withFacts } from './summary.ts';
-export { defaultHysteresis, type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
+export { type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
 export { endAll, isClosed, restate, step, type Transition, transition } from './transitions.ts';
 export { checkThreshold, withUntil } from './until.ts';
 export {

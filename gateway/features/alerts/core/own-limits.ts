@@ -2,7 +2,7 @@ import { getOrCreate } from '../../../../core/base/structures/index.ts';
 import { type ExpressionNode, evaluate } from '../../../../core/protocol/expression/index.ts';
 import type { Attributes } from '../../../../core/protocol/index.ts';
 import { type Convert, numberIn, rounded, withAttributes } from '../../../../core/protocol/units/attributes.ts';
-import { type Role, rolesIn, storedAmount } from '../../../../core/protocol/units/limits.ts';
+import { hourly, type Role, rolesIn, storedAmount } from '../../../../core/protocol/units/limits.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import { limitUnitOf } from '../../../devices/registry/quantity.ts';
 import type { Condition } from './condition.ts';
@@ -50,7 +50,11 @@ export function converterFor(condition: Threshold, device: string, { entryOf }: 
       metric,
       entry && Object.hasOwn({ ...entry.metrics, ...entry.units }, metric) ? entry : undefined,
     );
-    return unit ? storedAmount(amount, unit, weight) : amount.symbol === '%' ? amount.value : undefined;
+    return unit
+      ? storedAmount(hourly(amount, { subject, weight }), unit, weight)
+      : amount.symbol === '%'
+        ? amount.value
+        : undefined;
   };
 }
 

@@ -7,7 +7,7 @@ import { FLAP_WINDOW_MS } from './flapping.ts';
 import { takesHysteresis } from './hysteresis.ts';
 import { readsAttributes } from './own-limits.ts';
 import { type Selector, selectorOf, selectorText } from './selector.ts';
-import { isBatteryLow, refuse, withAny } from './threshold.ts';
+import { isBatteryLow, refuse } from './threshold.ts';
 import { checkThreshold, withUntil } from './until.ts';
 
 /** A rule in the KV store. */
@@ -17,6 +17,7 @@ export interface RuleRecord
     'warnings' | 'siteContact' | 'isUnconfirmed' | 'timeZone' | 'device' | 'revision' | keyof Selector
   > {
   selector: Selector;
+  syntax?: number;
   /** A new id is assigned when the condition or device pattern changes. */
   id: string;
   /** The record has replaced one of the same name, whose alerts it continues or ends. */
@@ -134,9 +135,7 @@ export function hysteresisOf({ hysteresis, hasDefaultHysteresis }: Settings): nu
 
 /** The condition, with `@from` replaced by `@to`. */
 export function movedWhen(when: string, from: string, to: string): string {
-  const condition = parseCondition(when);
-  const isFormula = condition.kind === 'threshold' && !condition.isSimple;
-  return isFormula ? withAny(when, (formula) => renameDevice(formula, from, to)) : when;
+  return parseCondition(when).kind === 'threshold' ? renameDevice(when, from, to, 'condition') : when;
 }
 
 /** Whether it takes more than a device's name to tell if and how the rule watches it. */

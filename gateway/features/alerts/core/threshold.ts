@@ -6,19 +6,14 @@ import {
   type Reference,
 } from '../../../../core/protocol/expression/index.ts';
 import { attributeKeySchema, locationKey } from '../../../../core/protocol/index.ts';
-import { ATTRIBUTE } from '../../../../core/protocol/units/attributes.ts';
 import { isQuantity, quantityOf } from '../../../devices/registry/quantity.ts';
 import { BATTERY_LOW } from './battery.ts';
 import { comparable, isEquality, OPERATORS, type Operator } from './comparison.ts';
 
 /* A condition on metrics, as a tree of `and` and `or` over comparisons. Each `not` is moved into the comparisons below it. */
 
-/** With `isQuantity`, `metric` names a quantity, and stands for each of the device's fields that measures it. */
-export interface Input extends Reference {
-  isQuantity?: true;
-  /** Set for `@max`, which is no input: it stands for a number that `conditionFor` fills in. */
-  attribute?: string;
-}
+/** An `attribute` is no input: it stands for a number that `conditionFor` fills in. */
+export type Input = Reference;
 
 export interface Check {
   operator: Operator;
@@ -49,7 +44,7 @@ export interface Threshold {
   until?: Threshold;
   /** The input that each reference node in the expression stands for, by the node's index. */
   references: Input[];
-  /** True if the condition was parsed as a plain `METRIC OPERATOR LIMIT` rather than as a formula. */
+  /** The condition is a plain `METRIC OPERATOR LIMIT`, on the latest value of one of the device's own metrics. */
   isSimple: boolean;
   /** The condition is about one quantity only, so that each of its fields can have an alert of its own. */
   isPerField: boolean;
@@ -59,49 +54,17 @@ export interface Threshold {
 const HYSTERESIS = new Map(Object.entries({ temperature: 0.5, humidity: 2, pressure: 1, co2: 50 }));
 const NEGATED = { '>': '<=', '>=': '<', '<': '>=', '<=': '>', '==': '!=', '!=': '==' } as const;
 const MIRRORED = { '>': '<', '>=': '<=', '<': '>', '<=': '>=', '==': '==', '!=': '!=' } as const;
-/** A letter that replaces the spaces in `any temperature`, so that the formula parser reads one name at the same position. */
-const GLUE = '\u01c0';
-const ANY = /"[^"]*"|'[^']*'|`[^`]*`|(?<![\w.@-])(any|battery(?= +low\b)) +(?=\p{L})/giu;
-
-/** A letter that replaces the `@` of an attribute likewise. */
-const AT = '\u01c1';
 
 export const literal = (value: number | string): ExpressionNode => ({ type: 'literal', value });
-
-export function simpleThreshold(metric: string, operator: Operator, limit: number | string): Threshold {
-  const inputs = [{ metric }];
-  const hysteresis = defaultHysteresis(metric, operator);
-  const left = { type: 'reference', index: 0 } as const;
-  const test = { operator, left, right: literal(limit), inputs, limit, hysteresis, isForAll: false };
-  return { kind: 'threshold', test, checks: [test], inputs, references: inputs, isSimple: true, isPerField: false };
-}
-
-/** A plain `METRIC OPERATOR @ATTRIBUTE`. */
-export function ownThreshold(metric: string, operator: Operator, key: string): Threshold {
-  const references = [{ metric }, inputOf({ metric: AT + key })];
-  const [left, right] = [0, 1].map((index) => ({ type: 'reference', index })) as [ExpressionNode, ExpressionNode];
-  const test = checkOf({ type: 'binary', operator, left, right }, false, references);
-  const attributes = attributesIn(references);
-  return {
-    kind: 'threshold',
-    test,
-    checks: [test],
-    inputs: test.inputs,
-    references,
-    attributes,
-    isSimple: true,
-    isPerField: false,
-  };
-}
 
 function attributesIn(references: Input[]): string[] | undefined {
   const keys = new Set(references.flatMap(({ attribute }) => attribute ?? []));
   return keys.size > 0 ? [...keys] : undefined;
 }
 
-/** Parses a condition in the formula syntax. Throws ALERT_RULE_INVALID. */
+/** Throws ALERT_RULE_INVALID. */
 export function parseThreshold(text: string): Threshold {
-  const { root, references: named } = withAny(text, parseExpression);
+  const { root, references: named } = parsed(text);
   const references = named.map(inputOf);
   if (root.type === 'reference' && !references.some(isBatteryLow))
     refuse('Expected a comparison, as in `any temperature < 2`.');
@@ -122,6 +85,18 @@ export function parseThreshold(text: string): Threshold {
   const inputs = [...new Set(checks.flatMap((check) => check.inputs))];
   const isOwnQuantity = inputs.length === 1 && inputs[0]?.isQuantity === true && inputs[0].device === undefined;
   const isPerField = isOwnQuantity && !hasAnd && !checks.some((each) => each.isForAll);
+  const [first] = checks as [Check];
+  const isConstant = first.limit !== undefined || (first.isOwn === true && first.right.type === 'reference');
+  const isPlain = inputs.every(({ device, isQuantity, window }) => !device && !isQuantity && !window);
+  const isSimple =
+    test === first &&
+    isConstant &&
+    isPlain &&
+    root.type === 'binary' &&
+    root.left.type === 'reference' &&
+    root.left === first.left;
+  const phrase = isSimple ? undefined : inputs.find(({ metric }) => /^(?:silent|anomaly)$/i.test(metric));
+  if (phrase) refuse(`\`${phrase.metric}\` needs a rule of its own.`);
   return {
     kind: 'threshold',
     test,
@@ -129,40 +104,32 @@ export function parseThreshold(text: string): Threshold {
     inputs,
     references,
     attributes: attributesIn(references),
-    isSimple: false,
+    isSimple,
     isPerField,
   };
 }
 
-/** Applies a function of the formula module to a condition, which may contain `any`. Throws ALERT_RULE_INVALID. */
-export function withAny<T extends Expression | string>(text: string, apply: (formula: string) => T): T {
+function parsed(text: string): Expression {
   try {
-    const formula = text
-      .replace(ANY, (match, any?: string) => any?.padEnd(match.length, GLUE) ?? match)
-      .replace(ATTRIBUTE, (match, key?: string) => (key ? AT + key : match));
-    const result = apply(formula.replaceAll('−', '-'));
-    return (typeof result === 'string' ? written(result) : result) as T;
+    // A fault of the syntax is named before a unit that was not converted.
+    parseExpression(text, 'typed');
+    return parseExpression(text, 'condition');
   } catch (error) {
-    return refuse(written(messageOf(error)));
+    return refuse(messageOf(error));
   }
 }
 
-const written = (formula: string): string => formula.replaceAll(GLUE, ' ').replaceAll(AT, '@');
-
 function inputOf(reference: Reference): Input {
-  if (reference.metric.startsWith(AT)) {
-    const attribute = locationKey(reference.metric.slice(1));
-    if (reference.device !== undefined || !attributeKeySchema.safeParse(attribute).success)
-      refuse(`${written(reference.metric)} must name an attribute of the device itself, such as @max.`);
+  const { metric } = reference;
+  if (reference.attribute !== undefined) {
+    const attribute = locationKey(reference.attribute);
+    if (!attributeKeySchema.safeParse(attribute).success) refuse(`${metric} must name an attribute, such as @max.`);
     return { metric: `@${attribute}`, attribute };
   }
-  if (/^(?:silent|anomaly)$/i.test(reference.metric)) refuse(`\`${reference.metric}\` needs a rule of its own.`);
-  if (!reference.metric.includes(GLUE)) return reference;
-  const metric = (reference.metric.split(GLUE).at(-1) as string).toLowerCase();
-  if (/^battery/i.test(reference.metric)) return { ...reference, metric: BATTERY_LOW.metric, isQuantity: true };
+  if (!reference.isQuantity || isBatteryLow(reference)) return reference;
   if (metric === 'low') refuse('Write `battery low`, which covers every battery of a device.');
   if (!isQuantity(metric)) refuse(`${metric} is not a quantity, such as temperature, humidity, co2 or battery.`);
-  return { ...reference, metric, isQuantity: true };
+  return reference;
 }
 
 function checkOf(node: ExpressionNode, isNegated: boolean, references: Input[]): Check {
@@ -177,13 +144,15 @@ function checkOf(node: ExpressionNode, isNegated: boolean, references: Input[]):
     inputsIn(side).length > 0 && inputsIn(side).every(({ attribute }) => attribute);
   if (left.type === 'literal' || isOwn(left)) [left, right, operator] = [right, left, MIRRORED[operator]];
   else if (isEquality(operator) && right.type === 'reference' && references[right.index]?.device === undefined) {
-    // A word after `==` is text, as in the simple syntax.
-    const { metric, isQuantity } = references[right.index] as Input;
-    if (!isQuantity && !isOwn(right)) right = literal(metric);
+    // A word after `==` is text, as in `mode == eco`.
+    const { metric, isQuantity, window } = references[right.index] as Input;
+    if (!isQuantity && !window && !isOwn(right)) right = literal(metric);
   }
   if (right.type === 'literal' && typeof right.value === 'string') {
     if (!isEquality(operator) || left.type === 'literal')
-      refuse('Only == and != compare text. Write a metric name with spaces in backquotes: `air temp` > 5.');
+      refuse(
+        'Only == and != compare text. Write a limit as a number, and a name with spaces in backquotes: `air temp` > 5.',
+      );
     right = literal(comparable(right.value) ?? right.value.toLowerCase());
   }
   const inputs = inputsIn(left, right).filter(({ attribute }) => !attribute);
@@ -197,12 +166,14 @@ function checkOf(node: ExpressionNode, isNegated: boolean, references: Input[]):
     return isNegated ? { ...check, operator: '>=', hysteresis: 0 } : { ...check, operator: '<', hysteresis };
   }
   const limit = left.type === 'reference' && right.type === 'literal' ? right.value : undefined;
-  const hysteresis = left.type === 'reference' ? defaultHysteresis(first.metric, operator) : 0;
+  // The default suits the metric's own values, and could be more than its whole change.
+  const isLevel = !first.window || (/^m/.test(first.window.fn) && !first.window.test);
+  const hysteresis = left.type === 'reference' && isLevel ? defaultHysteresis(first.metric, operator) : 0;
   const isForAll = isNegated && inputs.some(({ isQuantity }) => isQuantity);
   return { operator, left, right, inputs, limit, hysteresis, isForAll, ...(isOwn(right) && { isOwn: true }) };
 }
 
-export function defaultHysteresis(metric: string, operator: Operator): number {
+function defaultHysteresis(metric: string, operator: Operator): number {
   return isEquality(operator) ? 0 : (HYSTERESIS.get(quantityOf(metric)?.name ?? '') ?? 0);
 }
 
@@ -216,10 +187,6 @@ function indexesIn(node: ExpressionNode): number[] {
 
 export function isBatteryLow({ metric, isQuantity }: Input): boolean {
   return isQuantity === true && metric === BATTERY_LOW.metric;
-}
-
-export function isSameInput(a: Input, b: Input): boolean {
-  return a.metric === b.metric && a.device === b.device && a.isQuantity === b.isQuantity;
 }
 
 export function refuse(problem: string | Part[]): never {

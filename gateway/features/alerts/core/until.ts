@@ -1,8 +1,9 @@
 import { phrase } from '../../../../core/base/errors/index.ts';
+import { isSameReference, windowId } from '../../../../core/protocol/expression/index.ts';
 import type { Level } from './comparison.ts';
 import { parseCondition } from './condition.ts';
 import { checkHysteresis } from './hysteresis.ts';
-import { type Input, isSameInput, refuse, type Test, type Threshold } from './threshold.ts';
+import { type Input, refuse, type Test, type Threshold } from './threshold.ts';
 import { verdictOf } from './verdict.ts';
 
 /** A condition that starts with `when`, and lasts until `text` holds. Throws ALERT_RULE_INVALID. */
@@ -10,7 +11,7 @@ export function withUntil(when: Threshold, text: string | undefined): Threshold 
   if (text === undefined) return when;
   const until = parseCondition(text);
   if (until.kind !== 'threshold') return refuse(phrase`--until compares metrics, as in temperature < 27.`);
-  const added = until.inputs.filter((input) => !when.inputs.some((each) => isSameInput(each, input)));
+  const added = until.inputs.filter((input) => !when.inputs.some((each) => isSameReference(each, input)));
   const isPerField = when.isPerField && added.length === 0 && !until.checks.some(({ isForAll }) => isForAll);
   const attributes = until.attributes
     ? [...new Set([...(when.attributes ?? []), ...until.attributes])]
@@ -23,8 +24,9 @@ export function checkThreshold(threshold: Threshold, hysteresis: number | undefi
   checkHysteresis(threshold, hysteresis);
   const { until, ...when } = threshold;
   if (until === undefined) return;
-  for (const { metric, device } of until.inputs) {
-    const isIt = (input: Input): boolean => input.metric === metric && input.device === device;
+  for (const { metric, device, window } of until.inputs) {
+    const isIt = (input: Input): boolean =>
+      input.metric === metric && input.device === device && windowId(input.window) === windowId(window);
     const limits = [...when.checks, ...until.checks].flatMap(({ inputs, right }) =>
       inputs.some(isIt) && right.type === 'literal' ? right.value : [],
     );

@@ -1,4 +1,4 @@
-import { evaluate } from '../../../../core/protocol/expression/index.ts';
+import { evaluate, isSameReference } from '../../../../core/protocol/expression/index.ts';
 import { isSameText, isUnit, type MetricValue, storedName } from '../../../../core/protocol/index.ts';
 import { isErrorValue, measuredBy } from '../../../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
@@ -6,7 +6,7 @@ import { isOptional, own, quantityOf } from '../../../devices/registry/quantity.
 import { gaugeOf, isFlaggedGood } from './battery.ts';
 import { comparable, type Level, levelOf } from './comparison.ts';
 import { fitsAll, takesHysteresis } from './hysteresis.ts';
-import { type Check, type Input, isBatteryLow, isSameInput, type Test, type Threshold } from './threshold.ts';
+import { type Check, type Input, isBatteryLow, type Test, type Threshold } from './threshold.ts';
 
 /** A field's latest value. If the rule reads a quantity, such as `any temperature`, the value is converted to the quantity's unit. */
 export interface Sample {
@@ -151,7 +151,7 @@ function joined(join: 'and' | 'or', parts: Verdict[]): Verdict {
   return {
     level,
     causes: parts.flatMap((part) => (part.level === level ? part.causes : [])),
-    unknown: unknown.filter((input, at) => unknown.findIndex((each) => isSameInput(each, input)) === at),
+    unknown: unknown.filter((input, at) => unknown.findIndex((each) => isSameReference(each, input)) === at),
     mayBreach: parts[join === 'and' ? 'every' : 'some']((part) => part.mayBreach),
   };
 }

@@ -150,8 +150,6 @@ export function deviceWarnings(
   if (lacking.length === 0 && !when.attributes && !when.checks.every(isKnown))
     warnings.push(`The latest values of ${names} are text or unavailable.`);
   for (const { limit, inputs: read } of when.checks) {
-    if (when.isSimple && /^@\p{L}/u.test(String(limit)))
-      warnings.push(`${limit} is compared as text. To read the attribute, put the comparison in parentheses.`);
     if (typeof limit === 'string' && entries.some(({ metrics }) => typeof metrics[read[0]!.metric] === 'boolean'))
       warnings.push(`${read[0]?.metric} is true or false, and never equals ${limit}.`);
   }

@@ -3,7 +3,6 @@ import type { AutomationInput } from '../../../../core/protocol/automations/auto
 import type { DeviceLimits } from '../../../devices/live-state/limits.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import {
-  defaultHysteresis,
   type Input,
   type Level,
   parseCondition,
@@ -54,10 +53,6 @@ export function thresholdOf(rule: Described): Threshold | undefined {
   const condition = parseCondition(rule.when);
   if (condition.kind !== 'threshold')
     throw new LatticeError('AUTOMATION_INVALID', "An automation's condition compares metrics, as in temperature > 30.");
-  // Applies the default hysteresis to a simple condition such as `air.temperature > 30`, so that the relay does not chatter. The parser
-  // omits it, since an alert rule has none for such a metric.
-  for (const check of condition.isSimple ? condition.checks : [])
-    check.hysteresis = defaultHysteresis(check.inputs[0]?.metric ?? '', check.operator);
   const threshold = withUntil(condition, rule.until);
   THRESHOLDS.set(rule, threshold);
   return threshold;

@@ -62,6 +62,7 @@ export interface Rule
   formerNames?: string[];
   /** Whether a state such as a door contact stays valid beyond `staleMs` while its device is online. An edit keeps this. */
   holdsStates: boolean;
+  syntax?: number;
   staleMs: number;
   /** A sensor's own silence limit replaces `staleMs`, once it is known. */
   hasDefaultStale?: true;

@@ -26,6 +26,11 @@ test.each([
   ['t * 2 > 41F', 't * 2 > refused'],
   ['t > 41 kg', 't > refused'],
   ['t > 41°', 't > refused'],
+  ['change(t, 1h) < -9 °F', 'change(t, 1h) < -5'],
+  ['mean(any temperature, 10 min) > 41F', 'mean(any temperature, 10 min) > 5'],
+  ['max(t, 5m) - min(t, 5m) > 9F', 'max(t, 5m) - min(t, 5m) > 5'],
+  ['rate(t, 10m) > 0.9 °F/min', 'rate(t, 10m) > 30'],
+  ['count(t > 86F, today) > 3', 'count(t > 30, today) > 3'],
   ['disk > 80%', 'disk > 80%'],
 ])('%s is stored as %s', (typed, expected) => expect(stored(typed)).toBe(expected));
 

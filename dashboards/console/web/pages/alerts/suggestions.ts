@@ -8,7 +8,7 @@ import { rowsFor, sentenceOf, wordingOf } from './wording.ts';
 
 export const SILENT = 'silent';
 
-export const subjectFor = (metric: string): string => (/[\s<>=!'`()@+*^]/.test(metric) ? `"${metric}"` : metric);
+export const subjectFor = (metric: string): string => (/^-|[\s<>=!'`()@+*^&|?]/.test(metric) ? `"${metric}"` : metric);
 
 /** The sensor to preselect: the only device, or else the only one that is not simulated, or else the only one that is not a plug or meter. */
 export function obviousSensor(rows: readonly DeviceRow[]): string | undefined {

@@ -13,7 +13,19 @@ describe('parseCondition', () => {
     ['disk >= 80%', { kind: 'disk', limit: 80 }],
     ['disk > 80', { kind: 'threshold', metric: 'disk' }],
     ['silent > 1', { kind: 'threshold', metric: 'silent' }],
-    ['probe-1/a+b > 1', { metric: 'probe-1/a+b' }],
+    ['probe-1/a > 1', { metric: 'probe-1/a' }],
+    ['mode == eco-2', { limit: 'eco-2' }],
+    ['(t > −5)', { metric: 't', limit: -5 }],
+    ['abs(t) > 5', { isSimple: false, inputs: [{ metric: 't' }] }],
+    ['t@outside > 5', { isSimple: false, inputs: [{ metric: 't', device: 'outside' }] }],
+    ['a+b > 5', { inputs: [{ metric: 'a' }, { metric: 'b' }] }],
+    ['door = on and t > 1', { checks: [{ operator: '==', limit: 1 }, { limit: 1 }] }],
+    ['change(weight,1h)<-2', { checks: [{ limit: -2, inputs: [{ window: { fn: 'change', span: 3_600_000 } }] }] }],
+    ['mean(any temperature, 10 min) > @max', { isPerField: true, attributes: ['max'], checks: [{ hysteresis: 0.5 }] }],
+    ['change(temperature, 1h) > 0.3', { checks: [{ hysteresis: 0 }] }],
+    ['count(pump, today) >= 20', { inputs: [{ metric: 'pump', window: { span: 'today' } }] }],
+    ['count(event == swarm, 1d) > 1', { inputs: [{ metric: 'event', window: { test: { limit: 'swarm' } } }] }],
+    ['max(t, 1h30m) > min(t, 1e3)', { inputs: [{ window: { span: 5_400_000 } }, { metric: 't' }] }],
     ['any > 1', { metric: 'any' }],
     ['mode == eco', { limit: 'eco' }],
     ['anomaly CO2', { kind: 'anomaly', metric: 'CO2' }],
@@ -31,21 +43,30 @@ describe('parseCondition', () => {
   });
 
   it.each([
-    ['t => 5', '  ^^', 'one of'],
-    ['t > 5C', '    ^^', 'a number'],
-    ['t == 1,5', '     ^^^', 'a number'],
-    ['t > "warm"', '    ^^^^^^', 'a number'],
-    ['t >', '    ^', 'a value'],
-    ['> 5', '^', 'metric name'],
+    ['t => 5', '   ^', 'Compare with'],
+    ['t > 5C', '     ^', 'takes no unit'],
+    ['t == 1,5', '      ^', 'decimals'],
+    ['t >', '   ^', 'a number'],
+    ['> 5', '^', 'a metric'],
     ['any temperature < 2 and', '                    ^', 'an operator'],
-    ['air temp > 5', '    ^^^^', 'Quote'],
-    ['t == "on', '     ^', 'not closed'],
-    ['silent 5m', '       ^^', '--for'],
-    ['disk < 10%', '     ^', 'in use'],
+    ['air temp > 5', '    ^', 'backquotes'],
+    ['t == "on', '        ^', 'Unclosed quote'],
+    ['change(t) > 1 °F', '^', 'a metric and a duration'],
+    ['mean(t, 10) > 1', '^', 'a metric and a duration'],
+    ['mean(t, 32d) > 1', '        ^', 'from 1s to 31d'],
+    ['mean(a + b, 1h) > 1', '^', 'one metric'],
+    ['max(mean(t, 1m), 1h) > 1', '^', 'one metric'],
   ])('points at the fault in %s', (text, caret, problem) => {
     expect(() => parseCondition(text)).toThrow(`\n  ${text}\n  ${caret}\n`);
     expect(() => parseCondition(text)).toThrow(problem);
   });
+
+  it.each([
+    ['t > "warm"', 'a number'],
+    ['silent 5m', '--for'],
+    ['disk < 10%', 'in use'],
+    ['change(t, 1h)', 'Expected a comparison'],
+  ])('refuses %s', (text, problem) => expect(() => parseCondition(text)).toThrow(problem));
 
   it('parses or refuses any text, and stores a form that means the same (seed alerts)', () => {
     const random = seededRandom('alerts');

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import {
-  clarifiedWhen,
   movedSelector,
   movedWhen,
   parseCondition,
@@ -89,11 +88,8 @@ it.each([
   expect(() => parseCondition(when)).toThrow(problem);
 });
 
-it('reads a name that looks like a formula as one, unless a device reports it', () => {
-  const clarified = ['abs(t) > 1', 't@x > 1', 'P(W) > 1', 'a-b > 1', 'a+b > 1'].map((when) =>
-    clarifiedWhen(when, (name) => name === 'a+b'),
-  );
-  expect(clarified).toEqual(['(abs(t) > 1)', '(t@x > 1)', 'P(W) > 1', 'a-b > 1', 'a+b > 1']);
+it('follows the rename of a device that the condition names', () => {
+  expect(movedWhen('change(t@a, 1h) > @max', 'a', 'b')).toBe('change(t@b, 1h) > @max');
   expect(movedWhen('any temperature > t@a + 1', 'a', 'b')).toBe('any temperature > t@b + 1');
 });
 
