@@ -32,7 +32,7 @@ import { SITES } from './sites.ts';
 import { SSO } from './sso.ts';
 import { TOKENS } from './tokens.ts';
 import { TOTALS } from './totals.ts';
-import { ARTIFACTS, ROLLOUTS } from './updates.ts';
+import { ARTIFACTS, DEPLOYMENTS, ROLLOUTS } from './updates.ts';
 import { USERS } from './users.ts';
 import { USES } from './uses.ts';
 
@@ -64,6 +64,7 @@ const AREAS = [
   CLIENTS,
   ARTIFACTS,
   ROLLOUTS,
+  DEPLOYMENTS,
   BACKUPS,
   RECOVERY,
   NODES,

@@ -107,6 +107,8 @@ const response = z
     pending: z
       .array(z.object({ device: z.string(), state: z.string() }))
       .describe('What the first few devices that have neither updated nor failed are doing.'),
+    absent: z.int().exactOptional().describe('The devices that get the program in a later rollout, once they connect.'),
+    replacedBy: z.string().exactOptional().describe('A later rollout, because of which this halted one cannot resume.'),
   })
   .meta({ id: 'Rollout' });
 export type RolloutView = z.output<typeof response>;
@@ -115,9 +117,51 @@ export const isApp = (artifact: string): boolean => artifact.startsWith(APP_PREF
 /** An artifact's name without the prefix of programs. */
 export const plainName = (artifact: string): string => (isApp(artifact) ? artifact.slice(APP_PREFIX.length) : artifact);
 
+/** The program of a profile. It is named by its content, so that the same declaration serves every site. */
+export const programSchema = z
+  .strictObject({
+    name,
+    root: artifacts.hashSchema.describe('The `root` of the uploaded release.'),
+    file: z.string().max(500).optional().describe('Its module, relative to the site file.'),
+    include: z.array(z.string().max(500)).max(100).optional(),
+  })
+  .meta({ id: 'Program' });
+export type Program = z.output<typeof programSchema>;
+
+export const wavesSchema = z.array(wave).max(20);
+export const ROLLOUT_DEFAULTS = {
+  waves: [{ count: 1 }, { share: 0.1 }, { share: 0.5 }],
+  failingMax: 0.05,
+  patienceMs: 900_000,
+};
+
+const deploymentSchema = z
+  .object({
+    id: z.string(),
+    program: z.string(),
+    version: z.int(),
+    selector: z.string().describe('Its devices, or its profile, in words.'),
+    isHalted: z.boolean(),
+    devices: z.int().describe('The devices for which no other deployment takes precedence.'),
+    running: z.int().describe('Those of them that have reported the program as installed.'),
+    by: z.string(),
+  })
+  .meta({ id: 'Deployment' });
+export type DeploymentView = z.output<typeof deploymentSchema>;
+
+export const DEPLOYMENTS = {
+  list: operation('GET /deployments', 'List the standing deployments of programs.', {
+    response: z.array(deploymentSchema),
+  }),
+  remove: operation('DELETE /deployments/:id', 'End a standing deployment.', {
+    audit: 'deployment.remove',
+    isSelfAudited: true,
+  }),
+};
+
 export const ROLLOUTS = {
   list: operation('GET /rollouts', 'List OTA rollouts.', { console: true, response: z.array(response) }),
-  start: operation('POST /rollouts', 'Start a staged rollout.', {
+  start: operation('POST /rollouts', 'Start a staged rollout. That of a program becomes a standing deployment.', {
     audit: 'rollout.start',
     response,
     body: z.strictObject({
@@ -126,7 +170,7 @@ export const ROLLOUTS = {
       devices: z.array(pattern).min(1).max(1_000).exactOptional().describe("Default with `where`: this site's."),
       where: whereSchema.min(1).exactOptional(),
       first: z.array(device).max(1_000).default([]),
-      waves: z.array(wave).max(20),
+      waves: wavesSchema,
       failingMax: z.number().min(0).max(1),
       patienceMs: z.int().min(1_000).max(604_800_000),
     }),

@@ -14,6 +14,7 @@ import { INSTALL_TOKENS } from './pi/tokens.ts';
 import { PRICE_LIST } from './prices/prices.ts';
 import { MAIL_LIST } from './reports/mails.ts';
 import { SIGN_ON } from './sso/collection.ts';
+import { DEPLOYMENT_RECORDS } from './updates/collection.ts';
 import { SESSIONS } from './users/console-sessions.ts';
 import { INVITATIONS } from './users/invitations.ts';
 import { RECOVERY_CODES } from './users/recovery-codes.ts';
@@ -42,4 +43,5 @@ export const COLLECTIONS: readonly Declaration[] = [
   PI_REQUESTS,
   RECOVERY_CODES,
   MEMBERS,
+  DEPLOYMENT_RECORDS,
 ];

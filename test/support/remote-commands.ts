@@ -85,6 +85,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['deploy --remove --device $PUMP', /no device with the shim/, 2],
   ['device logs $PUMP', /Unknown method "logs"/, 2],
   ['rollout status', /shim-2/],
+  ['deployment list', /no deployments/],
+  ['deployment remove fan-1', /no deployment fan-1/, [1, 2]],
   ['alert add quiet --when silent --for 1d', /Added the rule quiet/],
   ['alert edit quiet --for 2d', /Changed the rule quiet: silent for 2d/],
   ['alert test quiet', /MQTT +delivered/],

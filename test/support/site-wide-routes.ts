@@ -37,6 +37,7 @@ export const SITE_WIDE = {
     'GET /artifacts/releases/:name/:version',
     'GET /artifacts/chunks/:chunk',
     'GET /rollouts',
+    'GET /deployments',
     'GET /backups',
     'GET /v1/coordination/status',
     'GET /v1/coordination/range',

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { loadOrCreateSigningKey } from '../../../core/auth/index.ts';
 import { io } from '../../../core/base/command/io.ts';
 import { printResult, table } from '../../../core/base/command/output.ts';
-import { EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
+import { codeOf, EXIT, LatticeError, messageOf } from '../../../core/base/errors/index.ts';
 import { callGateways } from '../../../core/clients/gateway-client/index.ts';
 import {
   ARTIFACT_BYTES_MAX,
@@ -26,6 +26,8 @@ interface Options {
 }
 
 const UPLOADS_MAX = 4;
+/** In each round, one of the commands that publish at once succeeds. */
+const PUBLISH_ATTEMPTS_MAX = 100;
 
 type PutOptions = Options & { artifact: string; file: string; label?: string; key?: string };
 type Published = Pick<Manifest, 'name' | 'version' | 'root' | 'sizeBytes'> & {
@@ -57,15 +59,23 @@ export async function publishArtifact(options: PutOptions): Promise<Published> {
   const contents = await openContents(file);
   try {
     const { chunks, sizeBytes } = await hashesOf(contents, file);
-    const version = named.version ?? (await callSite(options, ARTIFACTS.nextVersion, { params: { name } })).version;
-    const manifest = { name, version, sizeBytes, ...(label === undefined ? {} : { label }) };
-    const release =
-      key === undefined ? await siteKeysOf(data).signRelease({ manifest, chunks }) : signRelease(manifest, chunks, key);
-    const uploaded = await upload(endpoints, contents, chunks);
-    const { root } = checkedManifest(release);
-    const details = { name, version, root, publicKey: release.publicKey };
-    await callSite(options, ARTIFACTS.publish, { body: release });
-    return { ...details, sizeBytes, chunks: chunks.length, ...uploaded };
+    let uploaded: Awaited<ReturnType<typeof upload>> | undefined;
+    for (let attempt = 1; ; attempt++) {
+      const version = named.version ?? (await callSite(options, ARTIFACTS.nextVersion, { params: { name } })).version;
+      const manifest = { name, version, sizeBytes, ...(label === undefined ? {} : { label }) };
+      const release = key
+        ? signRelease(manifest, chunks, key)
+        : await siteKeysOf(data).signRelease({ manifest, chunks });
+      uploaded ??= await upload(endpoints, contents, chunks);
+      try {
+        await callSite(options, ARTIFACTS.publish, { body: release });
+        const { root } = checkedManifest(release);
+        return { name, version, root, publicKey: release.publicKey, sizeBytes, chunks: chunks.length, ...uploaded };
+      } catch (error) {
+        // Another command has taken the version meanwhile.
+        if (codeOf(error) !== 'ARTIFACT_OUTDATED' || named.version || attempt === PUBLISH_ATTEMPTS_MAX) throw error;
+      }
+    }
   } finally {
     await contents.close();
   }

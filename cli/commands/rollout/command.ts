@@ -43,7 +43,8 @@ function addDeployCommand(program: Command): void {
   waveOptions(deploy)
     .details(`
 Sends the file, its local imports and the npm packages that it imports, as they are installed here. A Pi runs one
-program, and rolls back one that is unhealthy. Ctrl-C leaves the rollout running. Recorded in the audit log.
+program, and rolls back one that is unhealthy. The deployment stands: a Pi that matches later gets the program too.
+Ctrl-C leaves the rollout running. Recorded in the audit log.
 
 Exit code 1 if the rollout halted or a device failed.
 
@@ -55,8 +56,23 @@ Examples:
     .run(async (options, file) => (await import('./deploy.ts')).deploy({ ...options, file }));
 }
 
+function addDeploymentCommands(program: Command): void {
+  const examples = '\nExamples:\n  $ lattice deployment list\n  $ lattice deployment remove greenhouse-4';
+  const group = program.command('deployment').description('manage standing deployments').details(examples);
+  meshOptions(group.command('list'))
+    .description('list the programs that matching Pis get')
+    .details(examples)
+    .run(async (options) => (await load()).listDeployments(options));
+  meshOptions(group.command('remove'))
+    .description('stop sending a program to Pis that match later')
+    .argument('<id>', 'from `lattice deployment list`')
+    .details(`\nTo stop the program itself, use \`lattice deploy --remove\`. Recorded in the audit log.\n${examples}`)
+    .run(async (options, id) => (await load()).removeDeployment(options, id));
+}
+
 export function addRolloutCommands(program: Command): void {
   addDeployCommand(program);
+  addDeploymentCommands(program);
   const rollout = program
     .command('rollout')
     .description('manage staged OTA rollouts')

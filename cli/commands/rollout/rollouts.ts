@@ -3,7 +3,7 @@ import { io } from '../../../core/base/command/io.ts';
 import { printResult, table } from '../../../core/base/command/output.ts';
 import { escapeField } from '../../../core/base/command/terminal.ts';
 import { EXIT, LatticeError } from '../../../core/base/errors/index.ts';
-import { plainName, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
+import { DEPLOYMENTS, plainName, ROLLOUTS, type RolloutView } from '../../../core/operations/updates.ts';
 import { loadEndpoints } from '../../../core/site/local-mesh/index.ts';
 import { callSite } from '../../clients/gateway-api.ts';
 import { selectedAmong } from '../../clients/selection.ts';
@@ -71,6 +71,22 @@ export async function changeRollout(options: Options & { id: string; change: 'ha
   return EXIT.ok;
 }
 
+export async function listDeployments(options: Options): Promise<number> {
+  const all = await callSite(options, DEPLOYMENTS.list);
+  const rows = all.map(({ id, program, version, selector, running, devices, isHalted, by }) => [
+    ...[id, `${program}@${version}`, selector],
+    ...[`${running} of ${devices}`, isHalted ? 'HALTED' : 'standing', by],
+  ]);
+  const text = table(['ID', 'PROGRAM', 'FOR', 'INSTALLED', 'STATE', 'BY'], rows);
+  return printResult(options.json, all, all.length === 0 ? 'There are no deployments.' : text);
+}
+
+export async function removeDeployment(options: Options, id: string): Promise<number> {
+  await callSite(options, DEPLOYMENTS.remove, { params: { id } });
+  const text = `Removed ${id}. Its Pis keep the program, unless another deployment or a profile has one for them.`;
+  return printResult(options.json, { removed: id }, text);
+}
+
 function print(json: boolean, view: RolloutView): void {
   printResult(json, view, textOf);
 }
@@ -83,15 +99,31 @@ const PHASES: Record<RolloutView['phase'], string> = {
   done: 'done',
 };
 
-export function textOf({ id, name, version, phase, reason, wave, waves, failures, pending }: RolloutView): string {
+const devicesText = (count: number): string => `${count} ${count === 1 ? 'device' : 'devices'}`;
+
+export function textOf({
+  id,
+  name,
+  version,
+  phase,
+  reason,
+  wave,
+  waves,
+  failures,
+  pending,
+  absent = 0,
+}: RolloutView): string {
   const rows = waves.map((one, at) => [
     `${at + 1}${at + 1 === wave && phase !== 'done' ? ' *' : ''}`,
     ...[one.devices, one.updated, one.failed, one.away, one.waiting].map(String),
   ]);
   const failed = phase === 'done' ? waves.reduce((sum, one) => sum + one.failed, 0) : 0;
-  const but = failed === 0 ? '' : `, but it has FAILED on ${failed} ${failed === 1 ? 'device' : 'devices'}`;
+  const but = failed === 0 ? '' : `, but it has FAILED on ${devicesText(failed)}`;
+  const isEmpty = waves.every(({ devices }) => devices === 0);
+  const awaits = `waits for ${devicesText(absent)} to connect`;
+  const state = phase !== 'done' || absent === 0 ? PHASES[phase] : isEmpty ? awaits : `is done so far, and ${awaits}`;
   return [
-    `${id}: ${plainName(name)}@${version} ${PHASES[phase]}${but}${reason === undefined ? '.' : `. ${escapeField(reason)}`}`,
+    `${id}: ${plainName(name)}@${version} ${state}${but}${reason === undefined ? '.' : `. ${escapeField(reason)}`}`,
     table(['WAVE', 'DEVICES', 'UPDATED', 'FAILED', 'OFFLINE', 'WAITING'], rows),
     ...failures.map(({ device, reason: why }) => `${device}: ${escapeField(why)}`),
     ...pending.map(({ device, state }) => `${device}: ${escapeField(state)}`),

@@ -86,8 +86,8 @@ export class Artifacts {
     await this.#reconciler.stop();
   }
 
-  list(): Promise<Artifact[]> {
-    return this.#catalogue.list();
+  list(options?: { isFresh?: boolean }): Promise<Artifact[]> {
+    return this.#catalogue.list(options);
   }
 
   /** Without `version`, the newest. */

@@ -1,2 +1,4 @@
+export { isOver } from './core/index.ts';
 export { canUpdate, type Evidence, mayRunApps, outcomeIn } from './outcomes.ts';
-export { type RolloutRequest, Rollouts, type RolloutsOptions } from './rollouts.ts';
+export { isOvertaken, type Rollout } from './records.ts';
+export { DEVICES_MAX, type RolloutRequest, Rollouts, type RolloutsOptions } from './rollouts.ts';

@@ -80,6 +80,21 @@ function replaces(next: Omit<Plan, 'id'>, { plan, progress }: Rollout): boolean 
   return isLater && !isOver(progress) && commonDevices(plan, next) === plan.devices.length;
 }
 
+/** The first later rollout that has a newer release for one of this rollout's devices. Resuming this one would undo it. */
+export function successorOf({ plan }: Rollout, all: readonly Rollout[]): Plan | undefined {
+  const later = all.slice(all.findIndex((one) => one.plan.id === plan.id) + 1).map((one) => one.plan);
+  return later.find((next) => {
+    const target = { name: next.name, devices: [...next.devices, ...(next.absent ?? [])] };
+    return next.version > plan.version && competes(target, plan) && commonDevices(target, plan) > 0;
+  });
+}
+
+/** Whether later rollouts of programs have gone to all of this rollout's devices. */
+export function isOvertaken({ plan }: Rollout, all: readonly Rollout[]): boolean {
+  const later = all.filter((one) => isApp(one.plan.name) && one.plan.version > plan.version);
+  return new Set(later.flatMap((one) => one.plan.devices)).isSupersetOf(new Set(plan.devices));
+}
+
 function checkNotBusy(all: readonly Rollout[], next: Target): void {
   const busy = all.find(({ plan, progress }) => !isOver(progress) && competes(plan, next));
   if (busy === undefined) return;
@@ -90,8 +105,9 @@ function checkNotBusy(all: readonly Rollout[], next: Target): void {
   );
 }
 
-/** Halts the rollouts that it replaces. Rejects with ROLLOUT_BUSY during any other that competes with it. */
-export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promise<Plan> {
+/** Halts the rollouts that it replaces, and commits `beside` with it. Rejects with ROLLOUT_BUSY during any other that competes with it. */
+export async function createRollout(group: Group, plan: Omit<Plan, 'id'>, beside: Operation[] = []): Promise<Plan> {
+  const first: Progress = plan.devices.length === 0 ? { ...FIRST_PROGRESS, phase: 'done' } : FIRST_PROGRESS;
   for (;;) {
     const last = await lastStart(group);
     const all = await readRollouts(group);
@@ -104,7 +120,14 @@ export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promi
     const ids = new Set(all.map((one) => one.plan.id));
     let id = label;
     for (let next = 2; ids.has(id); next++) id = `${label}-${next}`;
-    const old = all.filter(({ progress }) => isOver(progress)).slice(0, Math.max(0, all.length - KEPT_MAX));
+    // A halted deployment keeps its rollout, which reports the halt and can resume it.
+    const isHolding = (one: Rollout) =>
+      one.progress.phase === 'halted' && one.plan.deployment && !successorOf(one, all);
+    const over = all.filter(({ progress }) => isOver(progress));
+    const old = [...over.filter((one) => !isHolding(one)), ...over.filter(isHolding)].slice(
+      0,
+      Math.max(0, all.length - KEPT_MAX),
+    );
     const { succeeded } = await group.transaction({
       compare: [
         unchanged(LAST_KEY, last),
@@ -122,7 +145,8 @@ export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promi
         }),
         { op: 'put', key: LAST_KEY, value: id },
         { op: 'put', key: planKey(id), value: JSON.stringify({ ...plan, id }) },
-        { op: 'put', key: progressKey(id), value: JSON.stringify(FIRST_PROGRESS) },
+        { op: 'put', key: progressKey(id), value: JSON.stringify(first) },
+        ...beside,
         ...old.map((one): Operation => ({ op: 'delete', range: { prefix: `${PREFIX}${one.plan.id}/` } })),
       ],
       failure: [],
@@ -131,10 +155,16 @@ export async function createRollout(group: Group, plan: Omit<Plan, 'id'>): Promi
   }
 }
 
-/** `saveProgress` for restarting a halted rollout. Rejects with ROLLOUT_BUSY during one that competes with it. */
+/** `saveProgress` for restarting a halted rollout. Rejects with ROLLOUT_BUSY during one that competes with it, or ROLLOUT_UNKNOWN. */
 export async function saveRestart(group: Group, rollout: Rollout, progress: Progress): Promise<boolean> {
   const last = await lastStart(group);
-  checkNotBusy(await readRollouts(group), rollout.plan);
+  const all = await readRollouts(group);
+  checkNotBusy(all, rollout.plan);
+  const next = successorOf(rollout, all);
+  if (next !== undefined) {
+    const why = `${rollout.plan.id} cannot be resumed, because ${next.id} has since gone to its devices.`;
+    throw new LatticeError('ROLLOUT_UNKNOWN', why, { remedy: 'Start a new rollout.' });
+  }
   return saveProgress(group, rollout, progress, {
     guard: [unchanged(LAST_KEY, last)],
     beside: [{ op: 'put', key: LAST_KEY, value: rollout.plan.id }],

@@ -4,6 +4,7 @@ import { matchesPattern } from '../../../core/history/index.ts';
 import { isApp, plainName, type RolloutView } from '../../../core/operations/updates.ts';
 import type { Finding } from '../../../core/protocol/status/finding.ts';
 import { findingOf } from '../../../core/protocol/wording/problem-text.ts';
+import type { Operation } from '../../cluster/coordination/index.ts';
 import type { SiteChange } from '../../cluster/transactions/index.ts';
 import { type Artifacts, gatewayAddresses, planPublish } from '../artifacts/index.ts';
 import type { Sites } from '../multi-site/index.ts';
@@ -13,13 +14,23 @@ import {
   halted,
   isOver,
   type Outcome,
+  type Plan,
   type Progress,
   planWaves,
   resumed,
   shuffled,
   waveOf,
 } from './core/index.ts';
-import { competes, createRollout, type Rollout, readRollouts, saveProgress, saveRestart } from './records.ts';
+import {
+  competes,
+  createRollout,
+  isOvertaken,
+  type Rollout,
+  readRollouts,
+  saveProgress,
+  saveRestart,
+  successorOf,
+} from './records.ts';
 import { RolloutRunner, type RolloutRunnerOptions } from './runner.ts';
 
 export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'addresses'> {
@@ -36,6 +47,10 @@ export interface RolloutsOptions extends Omit<RolloutRunnerOptions, 'sites' | 'a
   canUpdate: (ownName: string, artifact: string) => boolean;
   /** Limits the devices that a pattern selects for a program. */
   mayRunApps?: (ownName: string) => boolean;
+  /** Whether a device that was absent at a rollout's start may still need its release. */
+  isAwaited?: (ownName: string, plan: Plan) => boolean;
+  /** Whether a deployment still exists. */
+  stands?: (deployment: string) => boolean;
 }
 
 export interface RolloutRequest {
@@ -54,7 +69,10 @@ export interface RolloutRequest {
   patienceMs: number;
 }
 
-const DEVICES_MAX = 5_000;
+/** What makes a rollout part of a standing deployment. `writes` commit with its start. */
+type Standing = Pick<Plan, 'deployment' | 'isProven' | 'absent'> & { writes?: Operation[] };
+
+export const DEVICES_MAX = 5_000;
 const LISTED_MAX = 20;
 /** The retry interval while a multi-site change locks the rollout's progress record, which can last some seconds. */
 const HELD_RETRY_MS = 100;
@@ -87,10 +105,13 @@ export class Rollouts {
   }
 
   async #noteHalted(all: readonly Rollout[]): Promise<void> {
-    const stopped = all.filter(
-      ({ plan, progress }, at) =>
-        progress.phase === 'halted' && !all.slice(at + 1).some((later) => competes(later.plan, plan)),
-    );
+    const stopped = all.filter((rollout, at) => {
+      const { plan, progress } = rollout;
+      if (progress.phase !== 'halted') return false;
+      // A halted deployment also withholds its program from new devices, so a fix for only some devices does not end the problem.
+      if (plan.deployment !== undefined) return this.#options.stands?.(plan.deployment) && !isOvertaken(rollout, all);
+      return !all.slice(at + 1).some((later) => competes(later.plan, plan));
+    });
     const kept = await Promise.all(stopped.map(({ plan }) => this.#options.artifacts.get(plan.name, plan.version)));
     this.#halted = stopped.filter((_, at) => kept[at] !== undefined);
   }
@@ -105,14 +126,14 @@ export class Rollouts {
 
   /** Oldest first. */
   async list(): Promise<RolloutView[]> {
-    return (await readRollouts(this.#options.group)).map((rollout) => this.#view(rollout));
+    return (await readRollouts(this.#options.group)).map((rollout, _, all) => this.#view(rollout, all));
   }
 
   /**
    * Publishes the release to the affected sites in one transaction, and starts the rollout. Rejects with ARTIFACT_UNKNOWN,
    * ROLLOUT_BUSY, COORDINATION_REJECTED if no or too many devices match, or a transaction error.
    */
-  async begin(request: RolloutRequest, by: string): Promise<RolloutView> {
+  async begin(request: RolloutRequest, by: string, { writes, ...standing }: Standing = {}): Promise<RolloutView> {
     const { group, artifacts, clock, ownName, site } = this.#options;
     const { where, devices: patterns = where && [`${site}/*`] } = request;
     if (patterns === undefined) throw new LatticeError('REQUEST_INVALID', 'Give devices, where, or both.');
@@ -122,27 +143,39 @@ export class Rollouts {
     const { name, version } = artifact.manifest;
     const first = [...new Set(request.first.map(ownName))];
     const chosen = where ? await this.#chosenWhere(patterns, where, name) : this.#chosen(patterns, name);
-    const devices = shuffled([...chosen], {
+    const absent = new Set(standing.absent);
+    if (where && chosen.size + absent.size === 0) {
+      const why = `No device matches ${[...patterns, ...where].join(' ')} and accepts ${plainName(name)}.`;
+      throw new LatticeError('COORDINATION_REJECTED', why);
+    }
+    const devices = shuffled([...chosen.difference(absent)], {
       first,
       isOffline: this.#options.isOffline,
       seed: `${name}@${version}`,
     });
-    if (devices.length === 0 || devices.length > DEVICES_MAX) {
+    if (devices.length + absent.size === 0 || devices.length > DEVICES_MAX) {
       const why = `${devices.length} devices match and accept ${plainName(name)}; a rollout requires 1 to ${DEVICES_MAX}.`;
       throw new LatticeError('COORDINATION_REJECTED', why);
     }
     await this.#publishElsewhere(artifact.release, devices);
-    const plan = await createRollout(group, {
-      name,
-      version,
-      devices,
-      by,
-      startedAtMs: Math.round(clock.wallMs()),
-      waves: planWaves(devices.length, [...(first.length === 0 ? [] : [{ count: first.length }]), ...request.waves]),
-      failingMax: request.failingMax,
-      patienceMs: request.patienceMs,
-      isForAll: patterns.every(isWholeSite),
-    });
+    const waves = [...(first.length === 0 ? [] : [{ count: first.length }]), ...request.waves];
+    const plan = await createRollout(
+      group,
+      {
+        ...standing,
+        ...(standing.absent && { absent: standing.absent.slice(0, DEVICES_MAX) }),
+        name,
+        version,
+        devices,
+        by,
+        startedAtMs: Math.round(clock.wallMs()),
+        waves: devices.length === 0 ? [0] : planWaves(devices.length, waves),
+        failingMax: request.failingMax,
+        patienceMs: request.patienceMs,
+        isForAll: patterns.every(isWholeSite),
+      },
+      writes,
+    );
     return this.#viewOf(plan.id);
   }
 
@@ -182,16 +215,13 @@ export class Rollouts {
     return chosen;
   }
 
-  async #chosenWhere(patterns: readonly string[], where: string[], artifact: string): Promise<string[]> {
+  async #chosenWhere(patterns: readonly string[], where: string[], artifact: string): Promise<Set<string>> {
     const { site, matching, ownName } = this.#options;
     const other = patterns.find((pattern) => !pattern.startsWith(`${site}/`));
     if (other !== undefined)
       throw new LatticeError('COORDINATION_REJECTED', `A selector knows only the devices of ${site}, not ${other}.`);
     const [named, names] = [this.#chosen(patterns, artifact), await matching(where)];
-    const chosen = names.map((name) => ownName(`${site}/${name}`)).filter((own) => named.has(own));
-    if (chosen.length > 0) return chosen;
-    const why = `No device matches ${[...patterns, ...where].join(' ')} and accepts ${plainName(artifact)}.`;
-    throw new LatticeError('COORDINATION_REJECTED', why);
+    return new Set(names.map((name) => ownName(`${site}/${name}`))).intersection(named);
   }
 
   /** Publishes the release's record to the devices' sites. Their gateways fetch the artifact's chunks themselves. */
@@ -234,8 +264,10 @@ export class Rollouts {
     throw new LatticeError('ROLLOUT_UNKNOWN', `There is no rollout ${id}.`);
   }
 
-  #view({ plan, progress }: Rollout): RolloutView {
-    const { outcomeOf, isOffline, nameOf, clock } = this.#options;
+  #view(rollout: Rollout, all: readonly Rollout[] = []): RolloutView {
+    const [{ plan, progress }, { outcomeOf, isOffline, isAwaited, nameOf, clock }] = [rollout, this.#options];
+    const absent = plan.absent?.filter((device) => isAwaited?.(device, plan)) ?? [];
+    const successor = progress.phase === 'halted' ? successorOf(rollout, all) : undefined;
     const outcomeAt = (place: number): Outcome => outcomeOf(plan.devices[place] as string, plan, progress);
     const told = deviceStatuses(plan, progress, outcomeAt, clock.wallMs());
     const { id, name, version, failingMax, by, startedAtMs } = plan;
@@ -270,7 +302,12 @@ export class Rollouts {
         return countsOf(to - from, told.slice(from, to));
       }),
       failures: failures.slice(0, LISTED_MAX),
-      pending,
+      pending: [
+        ...pending,
+        ...absent.slice(0, LISTED_MAX).map((device) => ({ device: nameOf(device), state: 'not connected' })),
+      ],
+      ...(absent.length > 0 && { absent: absent.length }),
+      ...(successor && { replacedBy: successor.id }),
     };
   }
 }

@@ -32,6 +32,8 @@ export interface RolloutRunnerOptions {
   isOffline: (device: string) => boolean;
   /** Called on the leader with all rollouts at each poll, and with an empty list when it steps down. */
   onRead?: (all: readonly Rollout[]) => Promise<void>;
+  /** Called on the leader after each poll. It resolves with true to be called again even if the KV store does not change. */
+  reconcile?: (all: readonly Rollout[]) => Promise<boolean>;
   /** A clock whose wallMs() returns mesh time. */
   clock: Clock;
   log: Logger;
@@ -80,7 +82,7 @@ export class RolloutRunner {
 
   /** Runs until the leadership ends. Never rejects. */
   async #serve(fence: FencingToken, signal: AbortSignal): Promise<void> {
-    const { group, clock, log, onRead, pollMs = POLL_MS } = this.#options;
+    const { group, clock, log, onRead, reconcile, pollMs = POLL_MS } = this.#options;
     let known: Rollout[] = [];
     let isIdle = false;
     let idleRevision = -1;
@@ -93,9 +95,9 @@ export class RolloutRunner {
         await onRead?.(known);
         const underWay = known.filter(({ progress }) => !isOver(progress));
         isIdle = underWay.length === 0;
-        if (known.length === 0) idleRevision = revision ?? -1;
         if (!isIdle) await claimFence(group, fence, { signal });
         for (const rollout of underWay) await this.#advance(rollout, fence, signal);
+        if (!(await reconcile?.(known)) && known.length === 0) idleRevision = revision ?? -1;
       } catch (error) {
         if (!signal.aborted) log.warn({ code: codeOf(error), reason: messageOf(error) }, 'rollout blocked');
       }
@@ -130,7 +132,17 @@ export class RolloutRunner {
         );
       }
       case 'watching':
-        return watched(plan, progress, outcomeAt, nowMs);
+        // A new Pi is often tried at a desk, and unplugged before its trial has ended.
+        return watched(
+          plan,
+          progress,
+          (place) => {
+            const outcome = outcomeAt(place);
+            const isGone = plan.isProven && outcome.is === 'waiting' && isOffline(plan.devices[place] as string);
+            return isGone ? { is: 'skipped' } : outcome;
+          },
+          nowMs,
+        );
       case 'halting': {
         const places = placesFrom(0, to).filter((place) => outcomeAt(place).is === 'waiting');
         await this.#hold(rollout, places);

@@ -11,11 +11,15 @@ import { router } from '../../api/index.ts';
 import { type Artifact, Artifacts, keepAddressesAnnounced, reachableUrls } from '../../devices/artifacts/index.ts';
 import { canUpdate, type Evidence, mayRunApps, outcomeIn, Rollouts } from '../../devices/rollouts/index.ts';
 import { defineFeature, type Needs, type Running } from '../../wiring/index.ts';
+import { DEPLOYMENT_RECORDS } from './collection.ts';
+import { Deployments } from './deployments.ts';
 import { programTargets } from './program-targets.ts';
 import { artifactRoutes, rolloutRoutes } from './routes.ts';
 
-const NEEDS = ['cluster', 'deps', 'devices', 'fleet', 'state'] as const;
+const NEEDS = ['cluster', 'collections', 'deps', 'devices', 'fleet', 'state'] as const;
 const KEPT_MAX = 10;
+/** A recent release is kept beyond that, since its deployment may be about to start. */
+const RECENT = { ms: 600_000, max: 60 };
 
 type Given = Needs<(typeof NEEDS)[number]>;
 
@@ -28,6 +32,7 @@ async function start({
   clock,
   log,
   cluster,
+  collections,
   fleet: { shadows },
   state,
   devices,
@@ -68,7 +73,7 @@ async function start({
       nowMs: clock.wallMs(),
     };
   };
-  const rollouts = new Rollouts({
+  const rollouts: Rollouts = new Rollouts({
     group,
     sites,
     artifacts,
@@ -85,9 +90,28 @@ async function start({
     matching: (where) => devices.matching(where),
     nameOf,
     ownName: renamed(devices.ownName),
+    isAwaited: (device, { version }) => deployments.isAwaited(device, version),
+    stands: (deployment) => deployments.stands(deployment),
+    reconcile: (all) => deployments.reconcile(all),
+  });
+  const deployments = new Deployments({
+    config,
+    clock,
+    devices,
+    artifacts,
+    rollouts,
+    evidenceOf,
+    records: collections.of(DEPLOYMENT_RECORDS),
+    profiles: async () => [],
+    reportedVersion: () => reportedVersion(),
   });
   const desired = () => [...shadows.records.keys(site)].map((key) => shadows.records.agreed(key)?.settings ?? {});
-  const makeRoom = (): Promise<void> => prunePrograms(artifacts, rollouts, desired);
+  const makeRoom = async (): Promise<void> => {
+    const roots = await deployments.roots();
+    const isKept = ({ manifest, atMs }: Artifact, rank: number): boolean =>
+      roots.delete(manifest.name + manifest.root) || (rank < RECENT.max && clock.wallMs() - atMs < RECENT.ms);
+    return prunePrograms(artifacts, rollouts, desired, isKept);
+  };
   const wantedBy = (device: string) =>
     [FIRMWARE_TRACK, APP_TRACK].flatMap(({ wanted }) => {
       const release = parseWanted(shadows.get(site, device)?.state.desired?.[wanted] ?? null);
@@ -114,7 +138,7 @@ async function start({
   return {
     routes(app) {
       void app.register(artifactRoutes(artifacts, rollouts, config, makeRoom, wantedBy, reportedVersion));
-      rolloutRoutes(router(app), rollouts);
+      rolloutRoutes(router(app), rollouts, deployments);
       router(app)(ROLLOUTS.programTargets, ({ body }) => programTargets(devices, body));
       app.addHook('onListen', async () => announce(app.server.address() as AddressInfo));
     },
@@ -141,14 +165,16 @@ async function* chunksOf(artifacts: Artifacts, releases: readonly Artifact[]): A
   }
 }
 
-/** Removes all but the newest releases of programs, except those that a device's desired state or a rollout in progress names. */
+/** Removes all but the newest releases of programs, except those that a device's desired state or a rollout in progress names. `isKept` is asked newest first. */
 export async function prunePrograms(
   artifacts: Pick<Artifacts, 'list' | 'remove'>,
   rollouts: Pick<Rollouts, 'isNeeded'>,
   desired: () => ShadowState[],
+  isKept: (artifact: Artifact, rank: number) => boolean = () => false,
 ): Promise<void> {
-  const programs = (await artifacts.list()).map(({ manifest }) => manifest).filter(({ name }) => isApp(name));
-  const old = programs.sort((one, other) => other.version - one.version).slice(KEPT_MAX);
+  const programs = (await artifacts.list()).filter(({ manifest }) => isApp(manifest.name));
+  programs.sort((one, other) => other.manifest.version - one.manifest.version);
+  const old = programs.filter((one, rank) => !isKept(one, rank) && rank >= KEPT_MAX).map(({ manifest }) => manifest);
   if (old.length === 0) return;
   const wanted = desired().map((settings) => parseWanted(settings[APP_TRACK.wanted] ?? null));
   for (const { name, version } of old) {

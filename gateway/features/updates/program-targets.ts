@@ -10,7 +10,7 @@ type Targets = typeof ROLLOUTS.programTargets;
 
 /** The platforms that a program must be built for. Throws USAGE if a pattern, or the selector, finds no device that runs programs. */
 export async function programTargets(
-  directory: Pick<DeviceDirectory, 'roster' | 'entryIn' | 'matching'>,
+  directory: Pick<DeviceDirectory, 'roster' | 'entryIn' | 'matching' | 'hasLogin'>,
   { devices: patterns, where }: Output<Targets, 'body'>,
 ): Promise<Output<Targets, 'response'>> {
   const selected = where && new Set(await directory.matching(where));
@@ -27,7 +27,14 @@ export async function programTargets(
       one && selected?.has(one.device) !== false ? (directory.entryIn(one.site, one.device) ?? []) : [],
     );
     const pis = matching.filter(({ meta }) => mayRunApps(meta));
-    if (pis.length === 0 && !selected) {
+    // A device that has never connected may turn out to be a Pi.
+    const isAwaited = names.some((one) => {
+      if (!one || selected?.has(one.device) === false) return false;
+      const { meta, lastSeenMs } = directory.entryIn(one.site, one.device) ?? {};
+      return !meta && lastSeenMs === undefined && directory.hasLogin(one.device);
+    });
+    hasAny ||= isAwaited;
+    if (pis.length === 0 && !selected && !isAwaited) {
       const why = matching[0] ? 'no device with the shim, which runs programs' : 'no device that has connected';
       throw new LatticeError('USAGE', `${pattern} matches ${why}. See \`lattice device list\`.`);
     }

@@ -2,11 +2,13 @@ import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { parseBasicAuth, type SiteKeyRing } from '../../../core/auth/index.ts';
 import { LatticeError } from '../../../core/base/errors/index.ts';
 import { CHUNK_BYTES, checkedManifest } from '../../../core/device/artifacts/index.ts';
-import { ARTIFACTS, isApp, ROLLOUTS } from '../../../core/operations/updates.ts';
+import { ARTIFACTS, DEPLOYMENTS, isApp, ROLLOUTS } from '../../../core/operations/updates.ts';
 import { releaseFor } from '../../admin/index.ts';
+import { actorOf } from '../../api/index.ts';
 import { type Route, requireOperator, router } from '../../api/router.ts';
 import type { Artifact, Artifacts } from '../../devices/artifacts/index.ts';
 import type { Rollouts } from '../../devices/rollouts/index.ts';
+import type { Deployments } from './deployments.ts';
 
 /**
  * The artifact routes, as a plugin so that only they accept a binary body. `keys` re-sign releases after a key rotation.
@@ -86,9 +88,11 @@ export function artifactRoutes(
   };
 }
 
-export function rolloutRoutes(route: Route, rollouts: Rollouts): void {
+export function rolloutRoutes(route: Route, rollouts: Rollouts, deployments: Deployments): void {
+  route(DEPLOYMENTS.list, () => deployments.list());
+  route(DEPLOYMENTS.remove, ({ params: { id } }, request) => deployments.remove(id, actorOf(request)));
   route(ROLLOUTS.list, () => rollouts.list());
-  route(ROLLOUTS.start, ({ body, user }) => rollouts.begin(body, user));
+  route(ROLLOUTS.start, ({ body, user }) => (isApp(body.name) ? deployments : rollouts).begin(body, user));
   route(ROLLOUTS.halt, ({ params, user }) => rollouts.halt(params.id, user));
   route(ROLLOUTS.resume, ({ params }) => rollouts.resume(params.id));
 }

@@ -205,6 +205,8 @@ PUT /artifacts/chunks/:chunk operator
 POST /artifacts/releases operator artifact.put
 POST /artifacts/releases/:name/:version/check operator
 POST /artifacts/releases/:name/:version/remove operator artifact.remove
+GET /deployments reader
+DELETE /deployments/:id operator deployment.remove
 GET /rollouts reader console
 POST /rollouts operator rollout.start
 POST /rollouts/:id/halt operator console rollout.halt

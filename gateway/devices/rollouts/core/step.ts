@@ -77,7 +77,8 @@ export function watched(
     const share = `${failures.length} of ${targeted} ${targeted === 1 ? 'device' : 'devices'} failed`;
     return { ...ended, phase: 'halting', reason: `${share}. ${plan.devices[first.place]}: ${first.reason}` };
   }
-  if (targeted === 0 && isLast) return { ...ended, phase: 'halting', reason: 'No targeted device accepts updates.' };
+  if (targeted === 0 && isLast && !plan.isProven)
+    return { ...ended, phase: 'halting', reason: 'No targeted device accepts updates.' };
   if (all.some(({ is }) => is === 'waiting')) return progress;
   if (targeted > 0 && !all.some(({ is }) => is === 'updated')) {
     // No device has tested the release yet, so do not expand the rollout.

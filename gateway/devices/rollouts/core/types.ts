@@ -6,16 +6,22 @@ export const planSchema = z.object({
   id: z.string(),
   name: artifactNameSchema,
   version: artifactVersionSchema,
-  /** `site/device`, in rollout order. */
-  devices: z.array(z.string()).min(1),
+  /** `site/device`, in rollout order. Empty if all of a deployment's devices are absent. */
+  devices: z.array(z.string()),
   /** Cumulative device counts per wave. */
-  waves: z.array(z.int().min(1)).min(1),
+  waves: z.array(z.int().min(0)).min(1),
   /** The share of notified devices that may fail before the rollout halts. */
   failingMax: z.number().min(0).max(1),
   /** Timeout after which a device counts as failed. */
   patienceMs: z.number().min(1),
   /** Set if the rollout targets only whole sites (`site/*`). A device that turns out not to accept the artifact is then skipped. */
   isForAll: z.boolean().optional(),
+  /** The id of the standing deployment that this rollout serves. */
+  deployment: z.string().optional(),
+  /** Set if an earlier rollout of the deployment has completed. A device that goes offline is then skipped, and does not count as failed. */
+  isProven: z.boolean().optional(),
+  /** The deployment's devices that could not be reached at the start, and so are left to a later rollout. */
+  absent: z.array(z.string()).optional(),
   by: z.string(),
   startedAtMs: z.number(),
 });

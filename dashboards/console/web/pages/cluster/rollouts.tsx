@@ -21,7 +21,7 @@ export function Rollouts() {
   const isOperator = useIsOperator();
   const [asked, setAsked] = useState<{ rollout: Rollout; action: 'Halt' | 'Resume' }>();
   const actionButton = (rollout: Rollout) => {
-    const action = PHASES[rollout.phase][2];
+    const action = rollout.replacedBy ? undefined : PHASES[rollout.phase][2];
     return (
       action && (
         <button

@@ -1,0 +1,257 @@
+/*
+ * A deployment is a standing order: this program, for the devices that match now or later. `lattice deploy` and a profile's program both
+ * make one. Only rollouts reach devices. The leader starts a further one whenever a connected Pi lacks its deployment's program, so that
+ * latecomers get a canary and a halt too.
+ */
+import { allSiteKeys } from '../../../core/auth/index.ts';
+import { codeOf, LatticeError } from '../../../core/base/errors/index.ts';
+import { signRelease, siteArtifactKey } from '../../../core/device/artifacts/index.ts';
+import { APP_PREFIX, APP_TRACK, parseWanted, updateReportSchema } from '../../../core/device/updates/index.ts';
+import {
+  DEPLOYMENTS,
+  type DeploymentView,
+  type Program,
+  plainName,
+  ROLLOUT_DEFAULTS,
+  type RolloutView,
+} from '../../../core/operations/updates.ts';
+import { type DeviceFacts, matchesPattern } from '../../../core/protocol/index.ts';
+import type { Collection } from '../../collections/index.ts';
+import type { Artifact, Artifacts } from '../../devices/artifacts/index.ts';
+import {
+  DEVICES_MAX,
+  type Evidence,
+  isOver,
+  isOvertaken,
+  mayRunApps,
+  type Rollout,
+  type RolloutRequest,
+  type Rollouts,
+} from '../../devices/rollouts/index.ts';
+import type { Needs } from '../../wiring/index.ts';
+import { DEPLOYMENT_RECORDS, type Deployment, deploymentsOf, supersedes } from './collection.ts';
+
+interface ProfileProgram {
+  name: string;
+  program: Program;
+  by: string;
+  selects(device: string, facts: DeviceFacts): boolean;
+}
+
+interface Options extends Pick<Needs<'devices'>, 'config' | 'clock' | 'devices'> {
+  records: Collection<Deployment>;
+  artifacts: Artifacts;
+  rollouts: Pick<Rollouts, 'begin'>;
+  /** The profiles that have a program, the one that takes precedence first. */
+  profiles(): Promise<ProfileProgram[]>;
+  evidenceOf(key: string): Evidence;
+  /** The highest version of a program that a device reports. */
+  reportedVersion(): number;
+}
+
+/** A device that may run programs. `key` is its site and own name. */
+type Pi = Evidence & { device: string; key: string; deployments: Deployment[] };
+
+/** The time between two looks at the fleet. It grows with the fleet, which keeps their share of the CPU small. */
+const LOOK_MS = { min: 2_000, perDevice: 1 };
+
+const reportOf = ({ state }: Evidence) => updateReportSchema.safeParse(state[APP_TRACK.report]).data;
+const wantedVersion = ({ desired }: Evidence): number => {
+  const wanted = parseWanted(desired?.settings[APP_TRACK.wanted] ?? null);
+  return typeof wanted === 'object' ? wanted.version : 0;
+};
+/** The version that a device runs, or is about to; 0 for none. After a failed update, the device reports it under `app`. */
+function heldVersion(pi: Evidence): number {
+  const report = reportOf(pi);
+  if (report?.state !== 'returned' && report?.state !== 'refused') return report?.version ?? 0;
+  return Number(/@(\d+)/.exec(String(pi.state[APP_TRACK.wanted]))?.[1] ?? 0);
+}
+const isOnline = ({ availability, meta }: Evidence): boolean => availability === 'online' && mayRunApps(meta);
+/** The releases with this content, the newest first. */
+const releasesOf = (all: Artifact[], { name, root }: Pick<Deployment, 'name' | 'root'>): Artifact[] =>
+  all.filter(({ manifest }) => manifest.name === name && manifest.root === root).reverse();
+const isAmong = (releases: Artifact[], version: number | undefined): boolean =>
+  releases.some(({ manifest }) => manifest.version === version);
+
+export class Deployments {
+  readonly #options: Options;
+  #ids: Set<string> | undefined;
+  #nextLookMs = 0;
+  #fleetSize = 0;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** On the leader, as of its last look. */
+  stands(id: string): boolean {
+    return this.#ids?.has(id) ?? true;
+  }
+
+  isAwaited(key: string, version: number): boolean {
+    const [pi, { devices }] = [this.#options.evidenceOf(key), this.#options];
+    if (pi.meta === undefined && pi.lastSeenMs === undefined)
+      return devices.hasLogin(devices.nameOf(key.slice(key.indexOf('/') + 1)));
+    return mayRunApps(pi.meta) && !isOnline(pi) && wantedVersion(pi) < version;
+  }
+
+  /** The name and root of each release that a deployment or a profile needs. */
+  async roots(): Promise<Set<string>> {
+    const ofProfiles = (await this.#options.profiles()).map(({ program }) => APP_PREFIX + program.name + program.root);
+    return new Set([...ofProfiles, ...(await this.#all()).map(({ name, root }) => name + root)]);
+  }
+
+  async list(): Promise<DeploymentView[]> {
+    const [all, releases] = [await this.#all(), await this.#options.artifacts.list()];
+    const byWinner = Map.groupBy(await this.#pis(all), ({ deployments }) => deployments[0]);
+    return all.map((one) => {
+      const [{ id, version, profile, selector, isHalted, by }, pis = []] = [one, byWinner.get(one)];
+      const own = releasesOf(releases, one);
+      const running = pis.map(reportOf).filter((it) => it?.state === 'done' && isAmong(own, it.version)).length;
+      const words = profile ? `profile ${profile}` : [...selector.devices, ...(selector.where ?? [])].join(' ');
+      return { id, program: plainName(one.name), version, selector: words, isHalted, devices: pis.length, running, by };
+    });
+  }
+
+  async remove(id: string, actor: object): Promise<void> {
+    const act = { act: DEPLOYMENTS.remove.audit, details: { name: id, ...actor } };
+    await this.#options.records.change(id, act, (_, { modRevision }) => {
+      if (modRevision > 0) return undefined;
+      const remedy = 'See `lattice deployment list`.';
+      throw new LatticeError('ROLLOUT_UNKNOWN', `There is no deployment ${id}.`, { remedy });
+    });
+  }
+
+  /** Starts a program's rollout, and in the same transaction makes it stand for this site's devices. Rejects as `Rollouts.begin` does. */
+  async begin(request: RolloutRequest, by: string): Promise<RolloutView> {
+    const { config, artifacts, rollouts } = this.#options;
+    const { where, devices = where ? [`${config.site}/*`] : [], waves, failingMax, patienceMs } = request;
+    const own = (keys: string[]): string[] =>
+      keys
+        .map((key) => key.split('/'))
+        .flatMap(([site = '', name = '']) => (matchesPattern(site, config.site) ? name : []));
+    const artifact = await artifacts.get(request.name, request.version);
+    if (artifact === undefined || own(devices).length === 0) return rollouts.begin(request, by);
+    const selector = { devices: own(devices), exclude: [], locations: [], ...(where && { where }) };
+    const given = { selector, first: own(request.first), pace: { waves, failingMax, patienceMs }, by };
+    const record = recordOf(artifact, await this.#all(), given);
+    const pis = await this.#pis([record]);
+    // Without a device to try the release on, a rollout could only wait, and halt in the end.
+    const absent = pis.some(isOnline) || request.first.length > 0 ? pis.filter(({ meta }) => !meta) : pis;
+    const writes = [{ op: 'put', key: DEPLOYMENT_RECORDS.prefix + record.id, value: JSON.stringify(record) } as const];
+    const standing = { deployment: record.id, absent: absent.map(({ key }) => key), writes };
+    return rollouts.begin({ ...request, version: record.version }, by, standing);
+  }
+
+  /** Call it on the leader. Resolves with whether there is anything to keep watching. */
+  async reconcile(rollouts: readonly Rollout[]): Promise<boolean> {
+    const { clock, artifacts } = this.#options;
+    if (clock.monotonicMs() < this.#nextLookMs) return true;
+    const local = await this.#options.records.read({ consistency: 'serializable' });
+    const profiles = await this.#options.profiles();
+    this.#ids = new Set(local.records.keys());
+    if (local.records.size + profiles.length === 0) return false;
+    this.#nextLookMs = clock.monotonicMs() + Math.max(LOOK_MS.min, this.#fleetSize * LOOK_MS.perDevice);
+    // The records are read first, so that the releases include all of theirs.
+    const [stored, releases] = [await this.#all(), await artifacts.list({ isFresh: true })];
+    const all = await this.#settle(stored, rollouts, profiles, releases);
+    const due = Map.groupBy(await this.#pis(all), (pi) => {
+      if (!isOnline(pi) || !pi.meta?.runsApps) return undefined;
+      const [winner] = pi.deployments;
+      // During a halt, a Pi that has no program gets the last one that worked.
+      const fallback = heldVersion(pi) === 0 ? pi.deployments.find((one) => one.isProven && !one.isHalted) : undefined;
+      const target = winner?.isHalted ? fallback : winner;
+      return target && !isAmong(releasesOf(releases, target), wantedVersion(pi)) ? target : undefined;
+    });
+    for (const [one, pis] of due) {
+      if (one === undefined || rollouts.some((it) => it.plan.deployment === one.id && !isOver(it.progress))) continue;
+      await this.#follow(one, pis.slice(0, DEVICES_MAX), releasesOf(releases, one)[0] as Artifact).catch((error) => {
+        if (codeOf(error) !== 'ROLLOUT_BUSY') throw error;
+      });
+    }
+    return true;
+  }
+
+  /** Brings the records up to date with the profiles, the releases and the rollouts. Resolves with those that remain, the latest first. */
+  async #settle(stored: Deployment[], rollouts: readonly Rollout[], profiles: ProfileProgram[], releases: Artifact[]) {
+    const { records } = this.#options;
+    const all = stored.map((one) => ({ ...one, ...stateOf(one, rollouts) }));
+    for (const { name: profile, program, by } of profiles) {
+      const [artifact] = releasesOf(releases, { name: APP_PREFIX + program.name, root: program.root });
+      const latest = all.find((one) => one.profile === profile);
+      if (artifact === undefined || (latest && releasesOf([artifact], latest).length > 0)) continue;
+      const selector = { devices: [], exclude: [], locations: [] };
+      const record = recordOf(artifact, all, { profile, selector, first: [], pace: ROLLOUT_DEFAULTS, by });
+      all.unshift(await records.change(record.id, undefined, () => record));
+    }
+    const isKept = (one: Deployment): boolean =>
+      releasesOf(releases, one).length > 0 &&
+      (one.profile === undefined || profiles.some(({ name }) => name === one.profile)) &&
+      !all.some((later) => supersedes(later, one));
+    for (const one of all) {
+      const [{ id, isProven, isHalted }, before = one] = [one, stored.find(({ id }) => id === one.id)];
+      if (isKept(one) && before.isProven === isProven && before.isHalted === isHalted) continue;
+      await records.change(id, undefined, (known) =>
+        known && isKept(one) ? { ...known, isProven, isHalted } : undefined,
+      );
+    }
+    return all.filter(isKept);
+  }
+
+  async #follow({ id, name, pace, by, isProven }: Deployment, pis: Pi[], newest: Artifact): Promise<void> {
+    const { config, artifacts, rollouts, reportedVersion } = this.#options;
+    let { version } = newest.manifest;
+    const isOfSite = allSiteKeys(config).some((key) => siteArtifactKey(key).publicKey === newest.release.publicKey);
+    // Devices refuse to go back, so a Pi that comes from a later program needs the same content under a new version.
+    if (isOfSite && pis.some((pi) => heldVersion(pi) > version)) {
+      version = 1 + Math.max(await artifacts.newestVersion(name), reportedVersion());
+      const key = siteArtifactKey(config.siteKey);
+      await artifacts.publish(signRelease({ ...newest.manifest, version }, newest.release.chunks, key));
+    }
+    const devices = pis.map(({ device }) => `${config.site}/${device}`);
+    await rollouts.begin({ name, version, devices, first: [], ...pace }, by, { deployment: id, isProven });
+  }
+
+  /** The latest first. */
+  async #all(): Promise<Deployment[]> {
+    const { records } = await this.#options.records.read();
+    return [...records.values()].sort((one, other) => other.order - one.order || other.version - one.version);
+  }
+
+  /** The devices that one of the deployments applies to, and that run programs or have yet to say so. */
+  async #pis(all: Deployment[]): Promise<Pi[]> {
+    const { config, devices, evidenceOf } = this.#options;
+    const profiles = await this.#options.profiles();
+    await devices.labels.catchUp();
+    const names = await devices.matching(undefined);
+    this.#fleetSize = names.length;
+    return names.flatMap((device) => {
+      const facts = devices.factsOf(device);
+      const deployments = deploymentsOf(all, device, facts, profiles.find((one) => one.selects(device, facts))?.name);
+      if (deployments.length === 0) return [];
+      const key = `${config.site}/${devices.ownName(device)}`;
+      const pi = { ...evidenceOf(key), device, key, deployments };
+      return (pi.meta ? mayRunApps(pi.meta) : pi.lastSeenMs === undefined) ? pi : [];
+    });
+  }
+}
+
+function recordOf(
+  { manifest: { name, version, root } }: Artifact,
+  others: Deployment[],
+  given: Pick<Deployment, 'profile' | 'selector' | 'first' | 'pace' | 'by'>,
+): Deployment {
+  const [order, label] = [1 + (others[0]?.order ?? 0), `${plainName(name)}-${version}`];
+  const id = others.some((one) => one.id === label) ? `${label}-${order}` : label;
+  return { id, order, name, version, root, ...given, isProven: false, isHalted: false };
+}
+
+function stateOf(one: Deployment, all: readonly Rollout[]): Partial<Deployment> {
+  const own = all.filter(({ plan }) => plan.deployment === one.id);
+  const isProven =
+    one.isProven || own.some(({ plan, progress }) => progress.phase === 'done' && plan.devices.length > 0);
+  const last = own.at(-1);
+  if (last === undefined) return {};
+  // A program that works elsewhere goes on to new devices once those that it has failed on were given another.
+  return { isProven, isHalted: last.progress.phase === 'halted' && !(isProven && isOvertaken(last, all)) };
+}

@@ -1,0 +1,137 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { callSite } from '../../../../cli/clients/gateway-api.ts';
+import { ROLLOUTS } from '../../../../core/operations/updates.ts';
+import { eventually } from '../../../support/eventually.ts';
+import { TestSite } from '../../../support/in-process/index.ts';
+import { lattice } from '../../../support/mesh.ts';
+import { standInPi } from './stand-in-pi.ts';
+
+let site: TestSite;
+beforeAll(async () => {
+  site = await TestSite.start();
+});
+afterAll(() => site.destroy());
+
+const run = (line: string) => lattice(...line.split(' '), '--data', site.node.dataDir);
+const availability = (device: string, expected: string) =>
+  eventually(async () =>
+    expect(await site.node.json(`device show ${device}`)).toMatchObject({ availability: expected }),
+  );
+
+async function connect(device: string, login = {}) {
+  const pi = standInPi(site.node, device, login);
+  onTestFinished(() => pi.stop());
+  await availability(device, 'online');
+  return pi;
+}
+
+function deploy(program: string, selector: string) {
+  const file = join(site.node.dataDir, `${program}.ts`);
+  writeFileSync(file, `export default { model: '${program}', metrics: {}, start: () => ({ read() {} }) };`);
+  return run(`deploy ${file} ${selector} --no-wait`);
+}
+
+const rollouts = async (program: string) => (await callSite({ data: site.node.dataDir }, ROLLOUTS.list)).filter((one) => one.program === program);
+/** The program's last rollout, once it is the given one and has reached the phase. */
+const ended = (program: string, phase: string, count = 1) =>
+  eventually(async () => {
+    const all = await rollouts(program);
+    expect(all.map((one) => one.phase).slice(count - 1)).toEqual([phase]);
+    return all.at(-1);
+  });
+const runs = (pi: { program: string | undefined }, program: string) =>
+  eventually(() => expect(pi.program).toBe(program));
+
+it('reaches a Pi that had not connected, one that is added, and one that comes to match', async () => {
+  const first = await connect('a-1');
+  const { password } = await site.node.json('device add a-2');
+  for (const device of ['a-1', 'a-2']) await site.node.cli(`device set ${device} --location Nursery`);
+  expect(await deploy('mist', '--where location=Nursery')).toMatchObject({ code: 0 });
+  const { id } = await ended('mist', 'done');
+  expect(first.program).toBe('mist');
+  expect((await run(`rollout status ${id}`)).stdout).toMatch(/waits for 1 device to connect.*a-2: not connected/s);
+
+  const [second, other] = [await connect('a-2', { password }), await connect('a-3')];
+  await runs(second, 'mist');
+  await ended('mist', 'done', 2);
+  expect(other.tried).toEqual([]);
+  await site.node.cli('location rename Nursery Glasshouse');
+  await site.node.cli('device set a-3 --location Glasshouse');
+  await runs(other, 'mist');
+  await eventually(async () => expect((await run('deployment list')).stdout).toMatch(/Glasshouse +3 of 3 +standing/));
+
+  await site.node.cli(`deployment remove ${id}`);
+  const late = await connect('a-4');
+  await site.node.cli('device set a-4 --location Glasshouse');
+  await site.clock.advance(6_000);
+  expect(late.tried).toEqual([]);
+});
+
+it('waits for Pis that are all offline, and tries a canary first when they return', async () => {
+  for (const device of ['b-1', 'b-2', 'b-3']) {
+    await (await connect(device)).stop();
+    await availability(device, 'offline');
+  }
+  expect((await deploy('broken-late', '--device b-*')).stdout).toContain('waits for 3 devices to connect');
+  await site.clock.advance(3_600_000, { stepMs: 600_000 });
+  const pis = await Promise.all(['b-1', 'b-2', 'b-3'].map((device) => connect(device)));
+  await ended('broken-late', 'halted', 2);
+  await site.clock.advance(6_000);
+  expect(pis.flatMap(({ tried }) => tried)).toEqual(['broken-late']);
+});
+
+it('gives a new Pi the last working program during a halt, and resumes no rollout that a fix has replaced', async () => {
+  const first = await connect('c-1');
+  await deploy('good', '--device c-*');
+  await ended('good', 'done');
+  await deploy('broken', '--device c-*');
+  const { id } = await ended('broken', 'halted');
+  const added = await connect('c-2');
+  await ended('good', 'done', 2);
+  expect(added.tried).toEqual(['good']);
+  expect((await run('status')).stdout).toContain(`${id} is halted`);
+
+  await deploy('fixed', '--device c-*');
+  const fixed = await ended('fixed', 'done');
+  expect(await run(`rollout resume ${id}`)).toMatchObject({ stderr: expect.stringContaining(`because ${fixed.id}`) });
+  expect(await rollouts('broken')).toMatchObject([{ phase: 'halted', replacedBy: fixed.id }]);
+  expect([first.program, added.program]).toEqual(['fixed', 'fixed']);
+  await eventually(async () => {
+    const all = await site.node.json('deployment list');
+    expect(all.filter(({ selector }) => selector === 'c-*')).toMatchObject([{ program: 'fixed', running: 2 }]);
+  });
+});
+
+it('takes deploys that run at once, and moves a Pi to an earlier program', async () => {
+  const names = ['one', 'two', 'three'];
+  const pis = await Promise.all(names.map((name) => connect(`d-${name}`)));
+  for (const name of names) await site.node.cli(`device set d-${name} --attribute kind_of=${name}`);
+  const results = await Promise.all(names.map((name) => deploy(name, `--where kind_of=${name}`)));
+  expect(results.map(({ code }) => code)).toEqual([0, 0, 0]);
+  const done = [];
+  for (const name of names) done.push(await ended(name, 'done'));
+  const [earliest, , latest] = done.sort((one, other) => one.version - other.version).map(({ program }) => program);
+  await site.node.cli(`device set d-${latest} --attribute kind_of=${earliest}`);
+  await runs(pis[names.indexOf(latest)], earliest);
+  await ended(earliest, 'done', 2);
+  await site.clock.advance(6_000);
+  expect(await rollouts(earliest)).toHaveLength(2);
+});
+
+it('is not halted by a new Pi that is unplugged during its trial, and follows a rename', async () => {
+  const first = await connect('e-1');
+  await deploy('older', '--where name=e-* --where name=shed');
+  await ended('older', 'done');
+  await deploy('pump', '--device e-*');
+  await ended('pump', 'done');
+  const tried = standInPi(site.node, 'e-2');
+  tried.isStuck = true;
+  await eventually(() => expect(tried.tried).toEqual(['pump'])).finally(tried.stop);
+  await ended('pump', 'done', 2);
+  await site.node.cli('device rename e-1 shed');
+  await runs(await connect('e-3'), 'pump');
+  await site.clock.advance(6_000);
+  expect(first.tried).toEqual(['older', 'pump']);
+});
