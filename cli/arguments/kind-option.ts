@@ -8,6 +8,6 @@ export const KINDS_HELP = `Kinds:
   amount       what was used in one interval, as in a utility's half-hourly file; amounts are added up
   measurement  a value without consumption, such as a battery's stored energy`;
 
-export function kindOption(description: string): Option {
-  return new Option('--kind <kind>', description).choices(NUMBER_KINDS);
+export function kindOption(description: string, kinds: readonly string[] = NUMBER_KINDS): Option {
+  return new Option('--kind <kind>', description).choices(kinds);
 }

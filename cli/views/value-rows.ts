@@ -12,9 +12,11 @@ export function valueRows({
   units = {},
   roles = {},
 }: Pick<Device, 'metrics' | 'units' | 'roles'>): string[][] {
-  return Object.entries(metrics).map(([name, value]) => {
+  const events = Object.keys(roles).filter((name) => roles[name] === 'event' && !Object.hasOwn(metrics, name));
+  const rows = Object.entries(metrics).map(([name, value]) => {
     const unit = Object.hasOwn(units, name) ? units[name] : typeof value === 'number' && metricOf(name)?.symbol;
     const text = unit ? `${JSON.stringify(shortened(value))} ${unit}` : JSON.stringify(value);
     return [name, value === null ? 'unavailable' : text, (Object.hasOwn(roles, name) && roles[name]) || ''];
   });
+  return [...rows, ...events.map((name) => [name, '–', 'event'])];
 }

@@ -50,6 +50,7 @@ export const RECORDS = {
       atMs: timeMs,
       metric: label,
       isMissing: flag,
+      isEvent: flag,
       ack: z.object({ by: label, comment: label }).optional(),
     }),
   }),

@@ -86,7 +86,7 @@ export const ITEMS = {
     units: byMetric(text).optional(),
     labels: byMetric(text).optional(),
     states: byMetric(text).optional(),
-    roles: byMetric(z.enum(['diagnostic', 'counter', 'state', ...protocol.NUMBER_KINDS])).optional(),
+    roles: byMetric(z.enum(['diagnostic', 'counter', 'state', 'event', ...protocol.NUMBER_KINDS])).optional(),
     kinds: byMetric(z.enum(protocol.NUMBER_KINDS)).optional(),
     /** The metrics whose kind, such as `total` or `measurement`, was guessed rather than stated by the user or the device. */
     guessed: z.array(text).optional(),

@@ -17,6 +17,7 @@ const metricViewSchema = recordSchema(
       .string()
       .optional()
       .describe('`Δ°C` for a difference of temperatures, `?°C` if it may be one, and `?` for an unknown unit.'),
+    isEvent: z.boolean().optional().describe("`value` is then the last occurrence's, and no present value."),
     isUnitAssumed: z
       .boolean()
       .optional()

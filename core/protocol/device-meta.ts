@@ -26,7 +26,7 @@ export type PollState = z.infer<typeof pollStateSchema>;
 export const DECLARED_METRICS_MAX = 64;
 const declaredMetricSchema = z.object({
   unit: z.string().max(32).optional(),
-  kind: z.enum(['measurement', 'counter', 'daily', 'net', 'amount', 'state']).optional(),
+  kind: z.enum(['measurement', 'counter', 'daily', 'net', 'amount', 'state', 'event']).optional(),
   label: z.string().max(64).optional(),
 });
 

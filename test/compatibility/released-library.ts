@@ -9,6 +9,8 @@ type Assignable<From extends To, To> = From;
 /** Assignability alone allows an optional key to be removed. */
 type KeepsKeys<Old, New extends Record<keyof Old, unknown>> = New;
 type Settings = { intervalMs: number };
+/** A metric of each released kind. The compiler cannot compare the types of readings for metrics that it does not know. */
+type Metrics = { plain: { unit: 'L' } } & { [Kind in Released.MetricKind]: { kind: Kind } };
 
 /** The library accepts everything that a program passed. */
 export type Inputs = [
@@ -34,7 +36,8 @@ export type Inputs = [
 
 /** The library provides everything that a program used. */
 export type Results = [
-  Assignable<typeof Current, typeof Released>,
+  Assignable<typeof Current, Omit<typeof Released, 'defineDevice'>>,
+  Assignable<typeof Current.defineDevice<Metrics, Settings>, typeof Released.defineDevice<Metrics, Settings>>,
   Assignable<Current.LatticeError, Released.LatticeError>,
   Assignable<Current.Events, Released.Events>,
   Assignable<Current.Connection, Released.Connection>,

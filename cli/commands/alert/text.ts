@@ -123,10 +123,10 @@ export function silenceText(rule: AlertRule): string {
 
 export function historyText(events: AlertEvent[]): string {
   if (events.length === 0) return 'No alerts have fired.';
-  const rows = events.map(({ atMs, rule, state, isSilenced, summary, ack, escalatedTo }) => [
+  const rows = events.map(({ atMs, rule, state, isSilenced, summary, ack, escalatedTo, isEvent }) => [
     ...[time(atMs), rule],
     ...[
-      `${ack ? 'acknowledged' : escalatedTo ? `escalated to ${escalatedTo.join(', ')}` : state}${isSilenced ? ' (silenced)' : ''}`,
+      `${ack ? 'acknowledged' : escalatedTo ? `escalated to ${escalatedTo.join(', ')}` : isEvent ? 'occurred' : state}${isSilenced ? ' (silenced)' : ''}`,
       summary,
     ],
   ]);

@@ -1,4 +1,5 @@
 import { InvalidArgumentError, Option } from 'commander';
+import { METRIC_KINDS } from '../../../core/protocol/devices/number-kinds.ts';
 import { amount, meshOptions } from '../../arguments/common-options.ts';
 import { positiveDurationOf } from '../../arguments/duration.ts';
 import { KINDS_HELP, kindOption } from '../../arguments/kind-option.ts';
@@ -34,7 +35,7 @@ export function addMetricCommands(program: Command): void {
     .option('--all', 'with --sent-in: also for every other device of its model or input rule, now and later')
     .option('--label <text>', 'name to show in the console and Home Assistant')
     .option('--states <on/off>', 'words to show for true (1) and false (0), such as open/closed')
-    .addOption(kindOption('what the numbers mean, for consumption').conflicts('counter'))
+    .addOption(kindOption('what the values mean', METRIC_KINDS).conflicts('counter'))
     .addOption(new Option('--counter', 'like --kind total, or daily for a name such as energy_today'))
     .addOption(new Option('--no-counter', 'like --kind measurement'))
     .option('--optional', 'do not alert when it is missing, as for a probe that was removed')
@@ -45,6 +46,7 @@ unit, as in --max 41F. Options that you do not name are kept.
 The change applies to readings that arrive after it, and their raw values are stored as METRIC~raw.
 
 ${KINDS_HELP}
+  event        something that happens, such as a button press; each occurrence notifies, and it has no present value
 A kind applies to the stored readings too, including imported ones.
 
 Examples:
@@ -52,6 +54,7 @@ Examples:
   $ lattice metric set cellar temperature --min -50 --max 80
   $ lattice metric set node current --sent-in mA
   $ lattice metric set grid energy --kind net
+  $ lattice metric set doorbell button --kind event
   $ lattice metric set tank level --scale 0.1 --unit cm --label 'Water level'`)
     .run(async (options, device, name) => (await load()).setMetric(device, name, options));
   meshOptions(metric.command('clear <device> <metric>'))

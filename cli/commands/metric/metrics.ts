@@ -109,14 +109,15 @@ function rowOf(view: MetricView): string[] {
     device,
     metric,
     valueText(view),
-    String((view.unit ? shortened(raw) : raw) ?? '-'),
+    view.isEvent ? '-' : String((view.unit ? shortened(raw) : raw) ?? '-'),
     String(outOfRange),
     settings === '' || sinceMs === undefined ? '-' : `${new Date(sinceMs).toISOString().slice(0, 19)}Z`,
     (settings || '-') + (problem === undefined ? '' : `; not computed: ${problem}`),
   ];
 }
 
-function valueText({ value, unit = '', imported }: MetricView): string {
+function valueText({ value, unit = '', imported, isEvent }: MetricView): string {
+  if (isEvent) return 'event';
   if (imported) return 'imported';
   return value === null ? 'unavailable' : `${unit ? shortened(value) : value} ${unit}`.trimEnd();
 }

@@ -12,7 +12,7 @@ const metricName = z
 
 const metricSchema = z.strictObject({
   unit: z.string().min(1).max(32).optional(),
-  kind: z.enum(['measurement', 'counter', 'daily', 'net', 'amount', 'state', 'text']).optional(),
+  kind: z.enum(['measurement', 'counter', 'daily', 'net', 'amount', 'state', 'text', 'event']).optional(),
   label: z.string().min(1).max(64).optional(),
   decimals: z.int().min(0).max(12).optional(),
 });
@@ -22,7 +22,7 @@ const metricsSchema = z.record(metricName, metricSchema).superRefine((metrics, c
   if (Object.keys(metrics).length > DECLARED_METRICS_MAX) refuse(`must be at most ${DECLARED_METRICS_MAX}`);
   for (const [name, { unit, kind }] of Object.entries(metrics)) {
     const known = metricOf(name);
-    if (isNumericMetric(name) && (kind === 'state' || kind === 'text'))
+    if (isNumericMetric(name) && (kind === 'state' || kind === 'text' || kind === 'event'))
       refuse('is always a number; choose another name', name);
     else if (known !== undefined && unit !== undefined && converterOf(name, unit) === undefined)
       refuse(

@@ -2,7 +2,7 @@ import { converterOf, type DeviceMeta, metricOf, READING_LIMITS, type Values } f
 import type { MetricDefinition, MetricDefinitions } from './types.d.ts';
 
 interface Rule {
-  type: 'number' | 'boolean' | 'string';
+  type: 'number' | 'boolean' | 'string' | 'event';
   convert: ((value: number) => number | undefined) | undefined;
   /** 10 to the power of the decimals. */
   scale: number | undefined;
@@ -31,6 +31,17 @@ export class DeclaredMetrics {
     return this.#rules.get(name)?.type;
   }
 
+  /** The reading of one event. Throws a plain Error if it contradicts the definition. */
+  eventOf(name: string, value: unknown): Values {
+    if (this.typeOf(name) !== 'event')
+      throw new Error(`emit() needs a metric with kind: 'event', which "${name}" is not`);
+    const isText = typeof value === 'string' && value !== '' && value.length <= READING_LIMITS.textLengthMax;
+    if (isText || typeof value === 'boolean' || Number.isFinite(value)) return this.check({ [name]: value });
+    throw new Error(
+      `emit() needs a number, a boolean or a text of 1 to ${READING_LIMITS.textLengthMax} characters for ${name}`,
+    );
+  }
+
   /** Returns what `read` returned, in the standard units and rounded. Throws a plain Error if it contradicts the definition. */
   check(given: unknown): Record<string, Values[string]> {
     if (typeof given !== 'object' || given === null || Array.isArray(given))
@@ -41,7 +52,8 @@ export class DeclaredMetrics {
       const rule = this.#rules.get(name);
       if (rule === undefined) throw new Error(`read() returned "${name}", which is not in metrics`);
       if (value === undefined) continue;
-      if (value !== null && typeof value !== rule.type) {
+      const isEvent = rule.type === 'event' && ['number', 'boolean', 'string'].includes(typeof value);
+      if (value !== null && typeof value !== rule.type && !isEvent) {
         const forText = Number.isNaN(Number(value)) ? " Give it kind: 'text'" : ' Return a number, and set decimals';
         const advice = { boolean: " Give it kind: 'state'", string: forText }[typeof value as string];
         throw new Error(
@@ -58,7 +70,7 @@ export class DeclaredMetrics {
 
 function ruleOf(name: string, { unit, kind, decimals }: MetricDefinition): Rule {
   return {
-    type: kind === 'state' ? 'boolean' : kind === 'text' ? 'string' : 'number',
+    type: kind === 'state' ? 'boolean' : kind === 'text' ? 'string' : kind === 'event' ? kind : 'number',
     convert: unit === undefined ? undefined : converterOf(name, unit),
     scale: decimals === undefined ? undefined : 10 ** decimals,
   };

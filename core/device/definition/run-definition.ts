@@ -70,6 +70,7 @@ export async function runDefinition(
     random: seed === undefined ? systemRandom() : seededRandom(seed).fork(name),
     settings: settings(),
     report: () => sampler.request(),
+    emit: (values) => void record(values).catch(warn),
     onFailure: warn,
   });
   let isStopping = false;

@@ -23,11 +23,14 @@ export interface DeviceHost {
   file?: string | undefined;
   /** Asks for a reading outside the schedule. It may be called before the device has started. */
   report(): void;
+  /** Sends an event's reading. Without it, each event joins a reading that is taken for it. */
+  emit?(values: Values): void;
   /** Receives the exceptions that have no caller, such as a timer's. */
   onFailure(error: LatticeError): void;
 }
 
 const declaredMetrics = new WeakMap<DeviceDefinition, DeclaredMetrics>();
+const UNSENT_EVENTS_MAX = 1_000;
 const paramsSchema = z.record(z.string(), z.unknown());
 
 /** One device of a definition. Every call into the user's code passes through here, and fails with DEVICE_CODE_FAILED. */
@@ -38,6 +41,7 @@ export class RunningDevice {
   #behavior: DeviceBehavior = { read: () => undefined };
   readonly #switches = new Map<string, Switch>();
   #timers: Set<Timer> | undefined;
+  #unsentEvents: Values[] | undefined;
   #steppedMs: number;
   #isReading = false;
   #isStopped = false;
@@ -201,9 +205,21 @@ export class RunningDevice {
     } catch (error) {
       throw failureOf(error, this.#host.name, this.#host.file);
     }
+    Object.assign(values, this.#unsentEvents?.shift());
+    if (this.#unsentEvents?.length) this.#after(1, () => this.#host.report());
     if (given === undefined || this.#switches.size === 0) return values;
     for (const [name, { isOn }] of this.#switches) if (this.#metrics.typeOf(name) === undefined) values[name] = isOn;
     return values;
+  }
+
+  #emit(values: Values): void {
+    if (!this.#isStopped) this.#host.emit?.(values);
+    if (this.#isStopped || this.#host.emit) return;
+    this.#unsentEvents ??= [];
+    if (this.#unsentEvents.length >= UNSENT_EVENTS_MAX)
+      throw new Error(`emit() has ${UNSENT_EVENTS_MAX} events waiting`);
+    this.#unsentEvents.push(values);
+    if (!this.#isReading) this.#host.report();
   }
 
   #step(): void {
@@ -252,6 +268,7 @@ export class RunningDevice {
       settings: this.#settings,
       // The reading under way has the present values, and asking for another from within it would never end.
       report: () => void (this.#isReading || host.report()),
+      emit: (metric, value = true) => this.#emit(this.#metrics.eventOf(metric, value)),
     };
   }
 }

@@ -6,8 +6,9 @@
 /**
  * `measurement` is a number such as a temperature. A `counter` only rises, apart from resets; a `daily` one restarts each day, and a
  * `net` one may fall. An `amount` is what was consumed since the previous reading. A `state` is a boolean, and a `text` a string.
+ * An `event` happens, such as a button press, and has no present value: send it with `emit`.
  */
-export type MetricKind = 'measurement' | 'counter' | 'daily' | 'net' | 'amount' | 'state' | 'text';
+export type MetricKind = 'measurement' | 'counter' | 'daily' | 'net' | 'amount' | 'state' | 'text' | 'event';
 
 export interface MetricDefinition {
   /** The unit that `read` returns, such as `L` or `°F`. A known metric, such as `temperature`, is converted to its standard unit. */
@@ -25,8 +26,14 @@ type ValueOf<Kind> = Kind extends 'state' ? boolean : Kind extends 'text' ? stri
 
 /** One value per metric. `null` or NaN means that the sensor is unavailable, and `undefined` leaves the metric out of this reading. */
 export type MetricValues<M extends MetricDefinitions> = {
-  [Name in keyof M]: ('kind' extends keyof M[Name] ? ValueOf<M[Name]['kind']> : number) | null | undefined;
-};
+  [Name in Exclude<keyof M, EventName<M>>]:
+    | ('kind' extends keyof M[Name] ? ValueOf<M[Name]['kind']> : number)
+    | null
+    | undefined;
+} & { [Name in EventName<M>]?: EventValue | null | undefined };
+
+type EventName<M> = { [Name in keyof M]: M[Name] extends { kind: 'event' } ? Name : never }[keyof M];
+type EventValue = string | number | boolean;
 
 /** A definition's settings. Every device has `intervalMs`, the time between its readings. */
 export type DeviceSettings<S extends object> = Readonly<S & { intervalMs: number }>;
@@ -49,7 +56,7 @@ export interface DeviceRandom {
   normal(mean: number, standardDeviation: number): number;
 }
 
-export interface DeviceContext<S extends object = object> {
+export interface DeviceContext<S extends object = object, Events = string> {
   readonly name: string;
   /** If true, the device must not touch hardware. */
   readonly isSimulated: boolean;
@@ -57,8 +64,10 @@ export interface DeviceContext<S extends object = object> {
   readonly random: DeviceRandom;
   /** This object always has the present values. */
   readonly settings: DeviceSettings<S>;
-  /** Takes a reading once the calling function returns, for an event that cannot wait for the interval. */
+  /** Takes a reading once the calling function returns, for a change that cannot wait for the interval. */
   report(): void;
+  /** Sends one occurrence of a metric whose kind is `event`, at once. The value defaults to `true`. */
+  emit(metric: Events, value?: EventValue): void;
 }
 
 /** Returns JSON or throws. The arguments are the caller's JSON, which is not checked against their declared type. */
@@ -102,7 +111,7 @@ export interface DeviceBehavior<M extends MetricDefinitions = MetricDefinitions,
   /** Called for each setting that an update changes, with all of the update's new values. Throw to refuse that setting. */
   onSettings?(settings: DeviceSettings<S>, changed: string): unknown;
   /** Makes `lattice sim` use these messages instead of Lattice's own. `connect` always uses Lattice's own. */
-  imitate?: Imitation<{ [Name in keyof M]: Exclude<MetricValues<M>[Name], undefined> }>;
+  imitate?: Imitation<{ [Name in keyof MetricValues<M>]: Exclude<MetricValues<M>[Name], undefined> }>;
   /** Releases the hardware. */
   stop?(): unknown;
 }
@@ -114,5 +123,7 @@ export interface DeviceDefinition<M extends MetricDefinitions = MetricDefinition
   /** What operators can change with `lattice shadow set`, with the defaults. `intervalMs` defaults to 10,000. */
   settings?: S;
   /** Called once per device. Keep the device's state in here, since a simulated fleet shares the module's variables. */
-  start(context: DeviceContext<S>): NoInfer<DeviceBehavior<M, S>> | Promise<NoInfer<DeviceBehavior<M, S>>>;
+  start(
+    context: DeviceContext<S, string extends keyof M ? string : EventName<NoInfer<M>>>,
+  ): NoInfer<DeviceBehavior<M, S>> | Promise<NoInfer<DeviceBehavior<M, S>>>;
 }

@@ -4,7 +4,7 @@ import { metricOf } from '../../protocol/metrics.ts';
 
 /** `kind` is set if the file's values show it. */
 export type MetricUnit = { site: string; device: string; metric: string; unit: string; kind?: NumberKind };
-type Setting = { unit?: string | undefined; kind?: NumberKind | undefined; counter?: boolean | undefined };
+type Setting = { unit?: string | undefined; kind?: NumberKind | 'event' | undefined; counter?: boolean | undefined };
 type Listed = { device: string; metric: string; value?: unknown; unit?: string | undefined; settings: Setting };
 export type UnitChange = Omit<MetricUnit, 'unit'> & { unit?: string };
 

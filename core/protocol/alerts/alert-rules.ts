@@ -361,6 +361,7 @@ export const alertEventSchema = z.object({
   atMs: z.number(),
   value: z.number().optional(),
   ...aboutMetric,
+  isEvent: z.boolean().optional().describe('An event has occurred. No `resolved` follows.'),
   /** How many devices the event is about. */
   count: z.number(),
   /** One line of plain text. */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { deviceLabelSchema } from './device-labels.ts';
-import { NUMBER_KINDS } from './number-kinds.ts';
+import { METRIC_KINDS } from './number-kinds.ts';
 
 const text = deviceLabelSchema.shape.label.unwrap().min(1, 'must not be empty');
 
@@ -21,8 +21,8 @@ export const metricSettingSchema = z
       .describe('The words for true (1) and false (0). Default: from the device or the name.'),
     counter: z.boolean().describe('Whether the metric is a running total. Default: from its device or name.'),
     kind: z
-      .enum(NUMBER_KINDS)
-      .describe('What the numbers mean. It replaces `counter`. Default: from the device or the name.'),
+      .enum(METRIC_KINDS)
+      .describe('What the values mean. It replaces `counter`. Default: from the device or the name.'),
     optional: z.boolean().describe('Alert rules do not report the metric as missing.'),
     verbatim: z.boolean().describe('Error values, and values that a field flags as invalid, are stored as readings.'),
     formula: z.string(),

@@ -9,6 +9,9 @@ import { rolesOf } from './field-kinds.ts';
 export const NUMBER_KINDS = ['total', 'daily', 'net', 'amount', 'measurement'] as const;
 export type NumberKind = (typeof NUMBER_KINDS)[number];
 
+/** The kinds that a user can set. */
+export const METRIC_KINDS = [...NUMBER_KINDS, 'event'] as const;
+
 export const isNumberKind = (text: unknown): text is NumberKind => NUMBER_KINDS.includes(text as NumberKind);
 
 /** Whether a fall of this kind of number is a reset, which is what Prometheus and Home Assistant mean by a counter. */
@@ -20,10 +23,10 @@ export const counterKindOf = (name: string): NumberKind => (/today|daily/i.test(
 /** The kind that the user has set, or else the one that the device declares. */
 export function statedKindOf(
   name: string,
-  { kind, counter }: { kind?: NumberKind | undefined; counter?: boolean | undefined } = {},
+  { kind, counter }: { kind?: NumberKind | 'event' | undefined; counter?: boolean | undefined } = {},
   declared?: FieldRole,
 ): NumberKind | undefined {
-  if (kind !== undefined) return kind;
+  if (kind !== undefined) return kind === 'event' ? 'measurement' : kind;
   if (counter !== undefined) return counter ? counterKindOf(name) : 'measurement';
   // Home Assistant's state class `total` is decoded as `net`, but devices also use that class for daily counters, such as today's solar
   // yield. So a `net` metric counts as `daily` if its name contains "today" or "daily", and not "net".

@@ -18,9 +18,18 @@ export interface FieldIssue {
 
 /**
  * The roles that a device may declare for a field. A counter only rises, apart from resets. `daily`, `net`, `amount` and `measurement` are
- * explained in number-kinds.ts, and a `DeviceSnapshot` lists them under `kinds` instead of `roles`.
+ * explained in number-kinds.ts, and a `DeviceSnapshot` lists them under `kinds` instead of `roles`. An `event` happens, and has no present value.
  */
-export const FIELD_ROLES = ['diagnostic', 'counter', 'state', 'daily', 'net', 'amount', 'measurement'] as const;
+export const FIELD_ROLES = [
+  'diagnostic',
+  'counter',
+  'state',
+  'event',
+  'daily',
+  'net',
+  'amount',
+  'measurement',
+] as const;
 export type FieldRole = (typeof FIELD_ROLES)[number];
 
 /** The raw values of one instant. */

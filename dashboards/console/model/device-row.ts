@@ -48,6 +48,10 @@ export function rowOf(device: GatewayDevice, nowMs: number): DeviceRow {
     readings: 0,
     // An overdue value is shown as unavailable, since it would look as recent as the device's last reading.
     values: {
+      // An event has no value, but is listed for the charts and the forms.
+      ...Object.fromEntries(
+        Object.entries(roles ?? {}).flatMap(([name, role]) => (role === 'event' ? [[name, '']] : [])),
+      ),
       ...metrics,
       ...Object.fromEntries(overdue.flatMap((name) => (older.includes(name) ? [[name, null]] : []))),
     },

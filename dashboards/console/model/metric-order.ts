@@ -4,7 +4,7 @@ import type { FieldRole, NumberKind } from '../../../core/protocol/index.ts';
 
 /* Decides which of a device's metrics matter most. The server and the page both import this file. */
 
-export type MetricKind = 'gauge' | 'counter' | 'state' | 'text';
+export type MetricKind = 'gauge' | 'counter' | 'state' | 'text' | 'event';
 
 /** A DeviceRow, or a gateway's `metrics` and `roles`. A metric without a role gets one from its name. */
 export interface Metrics {
@@ -55,7 +55,15 @@ export function orderMetrics(row: Metrics): OrderedMetric[] {
     const isOutput = (typeof value === 'boolean' || value === null) && OUTPUT.test(metric);
     const isState = isOutput || typeof value === 'boolean' || role === 'state';
     const kind: MetricKind =
-      typeof value === 'string' ? 'text' : isState ? 'state' : role === 'counter' ? 'counter' : 'gauge';
+      role === 'event'
+        ? role
+        : typeof value === 'string'
+          ? 'text'
+          : isState
+            ? 'state'
+            : role === 'counter'
+              ? 'counter'
+              : 'gauge';
     // A text named `state` is a cover's or a lock's.
     const isFirst = isOutput || (kind === 'text' && metric === 'state');
     const isDiagnostic = role === 'diagnostic' || (metric === 'voltage' && Object.hasOwn(values, 'battery'));
@@ -73,7 +81,12 @@ export function orderMetrics(row: Metrics): OrderedMetric[] {
   return ranked.map(({ metric, kind, rank }, index) => ({
     metric,
     kind,
-    group: index < mainCount && rank < mainRankEnd ? 'main' : rank >= DIAGNOSTIC_RANK ? 'diagnostic' : 'other',
+    group:
+      index < mainCount && kind !== 'event' && rank < mainRankEnd
+        ? 'main'
+        : rank >= DIAGNOSTIC_RANK
+          ? 'diagnostic'
+          : 'other',
     isDiagnostic: rank >= DIAGNOSTIC_RANK,
   }));
 }
@@ -106,6 +119,7 @@ function rankOf(metric: string, kind: MetricKind): number {
     rank = DETAIL.test(words) ? DETAIL_RANK : RANKS.findIndex((pattern) => pattern?.test(words) ?? true);
     namedRanks.set(metric, rank);
   }
+  if (kind === 'event') return DIAGNOSTIC_RANK - 1;
   return kind === 'text' && RANKS[rank] === undefined ? DETAIL_RANK : rank;
 }
 
@@ -118,7 +132,8 @@ export function chartRolesOf(
   roles: Readonly<Record<string, string>> = {},
 ): Record<string, 'counter' | 'gauge'> {
   const stated = Object.entries(kinds).filter(
-    ([metric, kind]) => kind && !(kind === 'measurement' && roles[metric] === 'diagnostic'),
+    ([metric, kind]) =>
+      kind && roles[metric] !== 'event' && !(kind === 'measurement' && roles[metric] === 'diagnostic'),
   );
   return Object.fromEntries(stated.map(([metric, kind]) => [metric, kind === 'measurement' ? 'gauge' : 'counter']));
 }

@@ -24,6 +24,7 @@ import {
   type RecalledArrival,
   withInferred,
 } from '../registry/index.ts';
+import { isEvent } from '../registry/quantity.ts';
 import { issuesOf, outOfRangeOf } from './field-notes.ts';
 import { type Freshness, freshnessOf, type SavedDevice, savedArrivals } from './freshness.ts';
 import type { LastValues } from './last-values.ts';
@@ -370,6 +371,12 @@ function notesOf(
     notes.kinds = { ...notes.kinds, [metric]: kind };
     if (isRising(kind)) all[metric] = 'counter';
     else if (all[metric] === 'counter') delete all[metric];
+  }
+  const stated = { input: notes.input, settings: notes.settings, roles };
+  const action = Object.hasOwn(metrics, 'action') ? { action: true } : undefined;
+  for (const metric in { ...action, ...roles, ...notes.settings }) {
+    if (isEvent(stated, metric)) all[metric] = 'event';
+    else if (all[metric] === 'event') delete all[metric];
   }
   return Object.keys(all).length === 0 ? notes : { ...notes, roles: all };
 }

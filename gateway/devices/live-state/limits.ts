@@ -8,7 +8,16 @@ import {
   UNKNOWN_PACE,
 } from '../../../core/protocol/liveness/index.ts';
 import type { Arrival, DeviceEntry } from '../registry/index.ts';
-import { isClimate, isSampled, maySleep, own, valueKindOf } from '../registry/quantity.ts';
+import {
+  fieldsOf,
+  hasOnlyEvents,
+  isClimate,
+  isEvent,
+  isSampled,
+  maySleep,
+  own,
+  valueKindOf,
+} from '../registry/quantity.ts';
 import { isLate } from './freshness.ts';
 
 export interface MetricLimit {
@@ -63,7 +72,8 @@ export class DeviceLimits {
     if (this.#whole !== undefined) return this.#whole;
     const all = Object.keys(this.#entry.metrics);
     const main = all.filter((metric) => own(this.#entry.roles, metric) !== 'diagnostic');
-    this.#whole = this.device(main.length > 0 ? main : all);
+    const events = hasOnlyEvents(this.#entry) && fieldsOf(this.#entry).filter((metric) => isEvent(this.#entry, metric));
+    this.#whole = this.device(events || (main.length > 0 ? main : all));
     return this.#whole;
   }
 
@@ -82,6 +92,8 @@ export class DeviceLimits {
     const declaredMs = meta?.reportIntervalMs;
     const usual = { intervalMs: declaredMs ?? (intervalMs || undefined) };
     if (this.#setMs !== undefined) return { ...usual, limitMs: this.#setMs, source: 'set' };
+    if (fields.length > 0 && fields.every((field) => isEvent(this.#entry, field)))
+      return { limitMs: null, source: 'learned' };
     // A sensor that usually reports far more often than it declares stays under the ceiling, as far as one declared interval allows.
     const isFaster = intervalMs > 0 && limitMs <= SILENCE_MS.continuous;
     if (declaredMs !== undefined)
@@ -108,7 +120,7 @@ export class DeviceLimits {
   /** Whether it is a fault if the metric stops while its device reports. Otherwise, its value may just not have changed. */
   isExpected(metric: string): boolean {
     const [entry, { pace }] = [this.#entry, this.#learned(metric)];
-    if (typeof own(entry.metrics, metric) === 'string') return false;
+    if (typeof own(entry.metrics, metric) === 'string' || isEvent(entry, metric)) return false;
     if (isClimate(metric, entry) || (pace.isPeriodic && pace.repeats)) return true;
     return valueKindOf(metric, entry) === 'continuous' && (pace.isPeriodic || isSampled(metric, entry));
   }
@@ -146,6 +158,7 @@ export class DeviceLimits {
     return this.#learnedLimits.getOrInsertComputed(metric, () => {
       const { lastSeenMs = 0 } = this.#entry;
       const { pace = UNKNOWN_PACE, seenMs = lastSeenMs } = this.#arrivals.get(metric) ?? {};
+      if (isEvent(this.#entry, metric)) return { pace: UNKNOWN_PACE, limitMs: Infinity, seenMs, isLate: false };
       const limitMs = learnedLimitMs(pace, valueKindOf(metric, this.#entry));
       return { pace, limitMs, seenMs, isLate: isLate(lastSeenMs - seenMs, pace) };
     });

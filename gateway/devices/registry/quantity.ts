@@ -190,14 +190,47 @@ function fitsName(quantity: MetricName, field: string, stated: string | undefine
   return !VOLTAGE.test(words) && !BATTERY.test(words);
 }
 
-/** Whether a metric's absence is expected: it is marked optional, or the device no longer has it (its formula was deleted, say). */
+/** Whether a metric's absence is expected: it is an event, it is marked optional, or the device no longer has it (its formula was deleted, say). */
 export function isOptional(entry: Pick<DeviceSnapshot, 'metrics' | 'settings'> | undefined, metric: string): boolean {
-  return (
-    entry !== undefined && (own(entry.settings, metric)?.optional === true || !Object.hasOwn(entry.metrics, metric))
-  );
+  if (entry === undefined) return false;
+  return own(entry.settings, metric)?.optional || !Object.hasOwn(entry.metrics, metric) || isEvent(entry, metric);
 }
 
-export const isEvent = (field: string): boolean => EVENT.test(wordsOf(field));
+type EventNotes = Pick<FieldNotes, 'roles' | 'settings' | 'input'> & Pick<Partial<DeviceSnapshot>, 'meta'>;
+
+/** Whether a field is an event, even one that has yet to occur. The user's setting comes first, then the device's declaration. */
+export function isEvent(notes: EventNotes | undefined, field: string): boolean {
+  const kind = own(notes?.settings, field)?.kind ?? own(notes?.meta?.metrics, field)?.kind;
+  if (kind !== undefined) return kind === 'event';
+  return own(notes?.roles, field) === 'event' || (field === 'action' && notes?.input === 'zigbee2mqtt');
+}
+
+/** The fields that a device has reported, and its events that have yet to occur. */
+export function fieldsOf(entry: EventNotes & Pick<DeviceSnapshot, 'metrics'>): string[] {
+  const isAwaited = (field: string): boolean => !Object.hasOwn(entry.metrics, field) && isEvent(entry, field);
+  const named = { action: true, ...entry.roles, ...entry.meta?.metrics };
+  return [...Object.keys(entry.metrics), ...Object.keys(named).filter(isAwaited)];
+}
+
+/** A device's present values. */
+export function withoutEvents({ metrics, roles = {} }: DeviceSnapshot): DeviceSnapshot['metrics'] {
+  if (!Object.values(roles).includes('event')) return metrics;
+  return Object.fromEntries(Object.entries(metrics).filter(([field]) => own(roles, field) !== 'event'));
+}
+
+/** Whether a device reports nothing but events and diagnostics, as a button does. */
+export function hasOnlyEvents(entry: DeviceSnapshot): boolean {
+  const declared = Object.keys({ ...entry.metrics, ...entry.roles });
+  const main = declared.filter((field) => own(entry.roles, field) !== 'diagnostic');
+  const isBatteryVoltage = (field: string): boolean => field === 'voltage' && Object.hasOwn(entry.metrics, 'battery');
+  const others = main.filter((field) => !isEvent(entry, field));
+  return others.length < main.length && others.every(isBatteryVoltage);
+}
+
+/** Some firmware clears an event by sending an empty text. */
+export const isOccurrence = (value: MetricValue | null): value is MetricValue => value !== null && value !== '';
+
+export const soundsLikeEvent = (field: string): boolean => EVENT.test(wordsOf(field));
 
 /**
  * Whether a field is a state, such as a door contact or a mode. A device may report a state only when it changes, so the last value stays
@@ -206,7 +239,7 @@ export const isEvent = (field: string): boolean => EVENT.test(wordsOf(field));
 export function isHeldState(field: string, value: MetricValue | null, notes: FieldNotes = {}): boolean {
   // A computed field never counts as a state, since it goes stale with the measurements that its formula reads.
   if (value === null || own(notes.settings, field)?.formula !== undefined) return false;
-  if (isEvent(field)) return false;
+  if (soundsLikeEvent(field)) return false;
   if (typeof value === 'boolean') return true;
   if (quantityOf(field, notes) !== undefined || own(notes.units, field) !== undefined) return false;
   if (typeof value === 'string' || own(notes.roles, field) === 'state') return true;

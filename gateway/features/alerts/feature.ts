@@ -78,11 +78,13 @@ export const alerts = defineFeature({
       provides: { alerts: service },
       routes: (app) => alertRoutes(app, service, site.devices.inPath, site),
       observe(batch, from, to) {
+        engine.watcher.noteEvents(batch, from, to);
         engine.excursions.note(batch, from, to);
         if (engine.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, from, to, anomalies);
         else anomalies.noteBatch(batch, from, to);
       },
       observeUnstored(batch, index) {
+        engine.watcher.noteEvents(batch, index, index + 1);
         if (engine.watcher.hasAnomalyRules) engine.watcher.noteAnomalies(batch, index, index + 1, anomalies);
       },
       status() {

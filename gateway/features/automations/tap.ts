@@ -1,8 +1,10 @@
+import { Cache } from '../../../core/base/structures/cache.ts';
 import { getOrCreate } from '../../../core/base/structures/index.ts';
 import { type Clock, DAY_MS, type Span } from '../../../core/base/time/index.ts';
 import { isProbe, shardOf } from '../../../core/protocol/index.ts';
 import { SILENCE_MS } from '../../../core/protocol/liveness/index.ts';
 import type { DeviceEntry, LiveDevice } from '../../devices/registry/index.ts';
+import { fieldsOf, isEvent, isOccurrence } from '../../devices/registry/quantity.ts';
 import type { IsDeleted } from '../../edits/index.ts';
 import {
   CACHED_DEVICES_MAX,
@@ -13,7 +15,7 @@ import {
   type Subscription,
   type Values,
 } from '../../latest/index.ts';
-import { FLAGS, liveValue, rawValue, type Shape } from '../../series/index.ts';
+import { FLAGS, liveValue, NONE, type ReadingBatch, rawValue, type Shape } from '../../series/index.ts';
 import { own, ProbeHealth, type ProbeOptions, readsField } from '../alerts/core/index.ts';
 import { type Directory, inputsFrom, thresholdOf } from './core/condition.ts';
 import { INPUT_DEVICES_MAX } from './core/inputs.ts';
@@ -25,6 +27,8 @@ import type { Engine } from './engine.ts';
 export const AGE_MS_MAX = 30_000;
 const POLICY: Policy = { lateMs: 3_000, holdMs: 1_000, gainMs: 200, caughtUpMs: 3_000, lagMsMax: AGE_MS_MAX };
 const BATCH_MS = 1;
+/** A retry of an event is recognized among this many, and for this long. */
+const [OCCURRENCES_MAX, RETRY_MS_MAX] = [4_096, 600_000];
 /** The cache of devices is cleared at this age, since locations change. */
 const CACHE_MS_MAX = 10_000;
 /** The age of a value whose receive time is not known: more than any rule accepts. */
@@ -32,15 +36,24 @@ const UNKNOWN_AGE_MS = 31 * DAY_MS;
 
 type Live = Pick<LiveDevice, 'shard' | 'lateMs' | 'lastSeenMs' | 'get' | 'forEachArrival'>;
 /** `raw` is the value before calibration. */
-type Received = Pick<Sample, 'value' | 'atMs'> & { raw: number | undefined };
+type Received = Pick<Sample, 'value' | 'atMs' | 'occurrence'> & { raw: number | undefined };
 
 interface Watched {
   isUsed: (metric: string) => boolean;
   outputs: string[];
+  /** The device's events, as of `atMs`. */
+  events?: { names: string[]; atMs: number };
 }
 
 /** A boolean or text may be an event, such as a button press. */
 const mayBeEvent = (value: unknown): boolean => typeof value !== 'number';
+
+/** The same for a reading and its retries, which the feed passes on too. */
+function identityOf(batch: ReadingBatch, index: number): string {
+  const [seq, tsMs] = [batch.seq[index], batch.tsMs[index]];
+  if (seq !== NONE) return `${batch.strings[batch.boot[index] as number]} ${seq}`;
+  return batch.has(index, FLAGS.receiveTimed) ? `${tsMs} ${batch.tieBreak[index]}` : `${tsMs}`;
+}
 
 export interface TapOptions extends Pick<ProbeOptions, 'probes'> {
   site: string;
@@ -65,6 +78,8 @@ export class Tap {
   readonly #shards = new Map<string, number>();
   /** By `DEVICE/METRIC`. They outlive `#watched`, since they remember the last trusted value. */
   readonly #probes = new Map<string, { probe: ProbeHealth; describedMs: number }>();
+  /** When each recent occurrence arrived. */
+  readonly #occurredMs = new Cache<string, number>(OCCURRENCES_MAX);
   #clearedMs = 0;
   #hadLabels: boolean | undefined;
   #isInUse = false;
@@ -128,7 +143,7 @@ export class Tap {
         const isNamed = share.rule.devices.includes(device) || used.some((input) => input.device === device);
         if (used.length === 0 || (share.left <= 0 && !isNamed)) return [];
         entry ??= directory.entry(device);
-        const read = Object.keys(entry?.metrics ?? {}).filter((field) =>
+        const read = (entry ? fieldsOf(entry) : []).filter((field) =>
           used.some((input) => readsField(input, field, entry ?? {})),
         );
         if (read.length > 0) share.left--;
@@ -141,13 +156,14 @@ export class Tap {
         if (known === undefined) inputs.note({ device, metric, value, atMs: engine.nowMs() - UNKNOWN_AGE_MS });
         // A stored null means that the sensor has failed, so clears a sample left from an earlier rule. A recent sample is kept, since it
         // may be newer than the stored null.
-        else if (value === null && engine.nowMs() - known.atMs > AGE_MS_MAX) inputs.note({ ...known, value });
+        else if (value === null && !known.occurrence && engine.nowMs() - known.atMs > AGE_MS_MAX)
+          inputs.note({ ...known, value });
       }
       const live = liveOf(device);
       const hasReportedElsewhere = (entry.lastSeenMs ?? 0) > Math.ceil(live?.lastSeenMs ?? 0);
       live?.forEachArrival((metric, seenMs) => {
         const ageMs = clock.wallMs() - seenMs;
-        if (mayBeEvent(live.get(metric))) return;
+        if (mayBeEvent(live.get(metric)) || isEvent(entry, metric)) return;
         // The device's shard has moved, and its new owner has received another value.
         if (hasReportedElsewhere && live.get(metric) !== metrics[metric]) return;
         if (fields.includes(metric) && metrics[metric] !== null && seenMs > live.lateMs && ageMs > -POLICY.lateMs)
@@ -173,7 +189,8 @@ export class Tap {
       const [stored, seenMs, ageMs] = [own(entry?.metrics, metric), entry?.lastSeenMs ?? 0, engine.nowMs() - atMs];
       const isLater = seenMs >= fromMs && seenMs > clock.wallMs() - ageMs + COPY_MARGIN_MS;
       // A recent sample may be ahead of the live state.
-      if (typeof stored !== 'number' || stored === value || !isLater || ageMs < AGE_MS_MAX) return [];
+      if (typeof stored !== 'number' || isEvent(entry, metric) || stored === value || !isLater || ageMs < AGE_MS_MAX)
+        return [];
       const latest = seenMs > toMs ? null : this.#trusted(device, metric, stored, entry?.raw?.[metric]);
       // The margin makes the new sample replace the peers' copies of the old one.
       return { device, metric, value: latest, atMs: atMs + 2 * COPY_MARGIN_MS };
@@ -238,8 +255,12 @@ export class Tap {
             engine.table.inputs.get(device, metric)
           )?.value);
     const add = (metric: string, value: Sample['value']): void => {
-      if ((isAll || watched?.isUsed(metric)) && isNews(metric, value))
-        values[metric] = { value, raw: rawValue(batch, index, metric), atMs };
+      if (!(isAll || watched?.isUsed(metric)) || !isNews(metric, value)) return;
+      const occurrence = this.#isEvent(device, metric, value)
+        ? `${device} ${metric} ${value} ${identityOf(batch, index)}`
+        : undefined;
+      if (occurrence === undefined || (isOccurrence(value) && !batch.has(index, FLAGS.unheard)))
+        values[metric] = { value, raw: rawValue(batch, index, metric), atMs, occurrence };
     };
     for (let field = 0; field < metricCount; field++)
       add(series[field]?.name as string, liveValue(batch, index, field));
@@ -247,15 +268,33 @@ export class Tap {
     return values;
   }
 
+  /** Looking up a device is slow, so its numbers rely on a recent lookup. */
+  #isEvent(device: string, metric: string, value: Sample['value']): boolean {
+    const [{ engine, directory }, watched] = [this.#options, this.#watch(device)];
+    if (watched === null || mayBeEvent(value)) return isEvent(directory.entry(device), metric);
+    if (!watched.events || engine.nowMs() - watched.events.atMs > CACHE_MS_MAX) {
+      const entry = directory.entry(device);
+      const names = entry ? fieldsOf(entry).filter((field) => isEvent(entry, field)) : [];
+      watched.events = { names, atMs: engine.nowMs() };
+    }
+    return watched.events.names.includes(metric);
+  }
+
   #pass(device: string, { metrics }: Values<Received>, hasWaited: boolean): void {
     const { engine } = this.#options;
     const watched = this.#watch(device);
     for (const metric in metrics) {
-      const { value, raw, atMs } = metrics[metric] as Received;
+      const { value, raw, atMs, occurrence } = metrics[metric] as Received;
       // An event counts only if it is recent, when the rule probably existed already.
-      const isPast = hasWaited && mayBeEvent(value) && engine.nowMs() - atMs > AGE_MS_MAX + POLICY.holdMs;
-      if (watched?.isUsed(metric) && !isPast)
+      const isPast =
+        hasWaited && (occurrence || mayBeEvent(value)) && engine.nowMs() - atMs > AGE_MS_MAX + POLICY.holdMs;
+      if (!watched?.isUsed(metric) || isPast) continue;
+      if (occurrence === undefined)
         this.#samplesOf(device).set(metric, { device, metric, value: this.#trusted(device, metric, value, raw), atMs });
+      else if (atMs - (this.#occurredMs.get(occurrence) ?? -Infinity) > RETRY_MS_MAX) {
+        this.#occurredMs.set(occurrence, atMs);
+        this.#samplesOf(device).set(metric, { device, metric, value, atMs, occurrence });
+      }
     }
   }
 

@@ -6,6 +6,7 @@ import type { Device, DevicePage, DeviceQuery } from '../../../core/operations/d
 import { displayNameOf, type ListedDevice } from '../../../core/protocol/devices/listing.ts';
 import { deviceKey, isProbe, meshTopic, SIMULATOR, withoutSecrets } from '../../../core/protocol/index.ts';
 import { certificateExpiryMs } from '../../../core/site/accounts/index.ts';
+import { withoutEvents } from '../../devices/registry/quantity.ts';
 import type { Member, Needs } from '../../wiring/index.ts';
 import { ImportedDevices } from './imported.ts';
 import type { ImportedDevice } from './imported-query.ts';
@@ -151,6 +152,7 @@ export class DeviceView {
         const older = metrics.filter((metric) => limits.isLate(metric));
         const overdue = older.filter((metric) => limits.isOverdue(metric));
         Object.assign(view, entry, older.length > 0 && { older }, overdue.length > 0 && { overdue });
+        view.metrics = withoutEvents(entry);
         view.silence = limits.whole;
         view.tsMs = readings.live.registry.timestampOf(entry);
       }

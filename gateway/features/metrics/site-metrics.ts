@@ -187,6 +187,7 @@ export class SiteMetrics {
       device: entry.device,
       metric,
       value,
+      ...(own(entry.roles) === 'event' && { isEvent: true }),
       raw: value === null || isRescaled(settings) ? (raw ?? value) : value,
       unit:
         (isNumeric &&
@@ -225,9 +226,11 @@ function checkChange({ metric, value, settings }: MetricView, change: MetricChan
   const isSet = (option: keyof MetricSetting): boolean => (change[option] ?? undefined) !== undefined;
   const isCorrection = (['scale', 'offset', 'min', 'max'] as const).some(isSet);
   if (Object.keys(change).length === 0) refuse('Name at least one option to set or clear.');
-  if (typeof (value ?? 0) !== 'number' && (isCorrection || isSet('unit') || isSet('counter') || isSet('kind')))
+  // `measurement` makes any metric an ordinary one again.
+  const isMeter = isSet('kind') && change.kind !== 'event' && change.kind !== 'measurement';
+  if (typeof (value ?? 0) !== 'number' && (isCorrection || isSet('unit') || isSet('counter') || isMeter))
     refuse(
-      `${metric} is ${typeof value === 'string' ? 'a text' : 'on or off'}, not a number; it can only get a label.`,
+      `${metric} is ${typeof value === 'string' ? 'a text' : 'on or off'}, not a number; it can only get a label, or become an event.`,
     );
   if (typeof value === 'string' && isSet('states')) refuse(`${metric} is a text, which is shown as it is.`);
   if (isSet('kind') && isSet('counter')) refuse('Set either the kind or counter, not both.');

@@ -81,6 +81,7 @@ export async function readingsPage({ devices, nowMs, maxAgeMs, sees }: PageSourc
  * it is both a gauge and a counter. So the `_total` series that a scraper has stored continues once the device declares a kind.
  */
 function kindsOf({ metrics, roles, kinds, settings }: DeviceEntry, metric: string): Parameters<typeof familyOf>[1][] {
+  if (ownValue(roles, metric) === 'event') return [];
   if (typeof metrics[metric] !== 'number') return [typeof metrics[metric] === 'string' ? 'text' : 'boolean'];
   if (ownValue(roles, metric) === 'counter') return ['counter'];
   const isDeclared = ownValue(kinds, metric) !== undefined && !statedKindOf(metric, ownValue(settings, metric));

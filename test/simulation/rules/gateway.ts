@@ -195,9 +195,10 @@ export function startGateway(host: Host, scenario: Scenario) {
         receivedMs,
         FLAGS.fed | (isLive ? FLAGS.live : FLAGS.inherited),
       );
-      registry.noteInput(SITE, device, own.kind === 'plug' ? 'tasmota' : undefined, own.shard);
+      registry.noteInput(SITE, device, { plug: 'tasmota', button: 'zigbee2mqtt' }[own.kind], own.shard);
       registry.noteMeta(SITE, device, { reportIntervalMs: own.intervalMs ?? HOUR_MS });
       registry.noteBatch(batch, 0, 1);
+      alerts.engine.watcher.noteEvents(batch, 0, 1);
       alerts.engine.excursions.note(batch, 0, 1);
     },
 
@@ -255,6 +256,13 @@ export function startGateway(host: Host, scenario: Scenario) {
       const add = (rule: object) => alerts.add(alertRuleRequestSchema.parse({ ...to, ...rule }), 'ada');
       await add({ ...RULES.warm, when, forMs, devices: [...periodic, 'cellar-*'] });
       if (silentMs) await add({ ...RULES.silent, when: 'silent', forMs: silentMs, devices: periodic });
+      await add({
+        name: 'bell',
+        when: 'action == single',
+        devices: ['button'],
+        contacts: ['nobody'],
+        destinations: [],
+      });
       for (const { name, sensor } of plugs) {
         const request = { name, when, devices: [sensor.name], switch: name, staleMs: DAY_MS };
         await automations.add(automationRequestSchema.parse(request), 'ada');

@@ -57,6 +57,8 @@ class Run {
   readonly #inboxes = new Map<string, Inbox>();
   readonly #history: { atMs: number; text: string; device?: Device | undefined }[] = [];
   readonly #errors: Failure[] = [];
+  /** By the time of each press of the button, the ids of its notifications. */
+  readonly #presses = new Map<number, Set<string>>();
 
   constructor(seed: number, durationMs: number) {
     [this.#seed, this.#random] = [seed, seededRandom(seed)];
@@ -97,6 +99,11 @@ class Run {
     await this.#pass(20_000, STEP_MS.calm);
 
     for (const event of scenario.events) cluster.clock.setTimer(event.atMs, () => this.#apply(event));
+    const presses = this.#random.fork('presses');
+    for (const { atMs } of scenario.events.filter((event) => 'forMs' in event).slice(0, 8)) {
+      const firstMs = atMs + presses.below(8_000);
+      for (const ms of [firstMs, firstMs + 300]) cluster.clock.setTimer(ms, () => this.#press());
+    }
     await this.#pass(
       Math.max(...scenario.events.map((event) => event.atMs + ('forMs' in event ? event.forMs : 0))) + 5_000,
       STEP_MS.faults,
@@ -109,6 +116,9 @@ class Run {
       const alerts = cluster.nodes.map(({ name, boot }) => [name, boot!.gateway.alerts()] as [string, never[]]);
       failures = [
         ...this.#errors,
+        ...[...this.#presses].flatMap(([atMs, { size }]) =>
+          size === 1 ? [] : { text: `event: the press at ${timeOf(atMs)} has ${size} notifications` },
+        ),
         ...check({ scenario, models: this.#sensors, alerts, switches: this.#switches, inboxes }),
       ];
       passes = failures.length === 0 && minute >= SETTLE_MINUTES.min ? passes + 1 : 0;
@@ -177,8 +187,20 @@ class Run {
     this.#publish({ device, metrics: { relay: isOn, power: 0 }, takenMs: this.#nowMs });
   }
 
+  /** The button shares the shard at which the first fault is aimed. */
+  #press(): void {
+    if (this.#presses.has(this.#nowMs)) return;
+    this.#presses.set(this.#nowMs, new Set());
+    const { shard } = this.#scenario.events.find((event) => 'forMs' in event)!.device;
+    const device = { name: 'button', kind: 'button', shard, intervalMs: undefined };
+    this.#publish({ device, metrics: { action: 'single' }, takenMs: this.#nowMs });
+  }
+
   #onPublish(payload: string): void {
-    this.#inboxes.get('/mqtt')!.readJson(payload, this.#nowMs);
+    const { id, rule, isEvent, atMs } = JSON.parse(payload);
+    if (rule === 'bell' && isEvent) this.#presses.get(atMs)!.add(id);
+    else if (rule === 'bell') this.#errors.push({ text: `event: the rule sends ${payload}` });
+    else this.#inboxes.get('/mqtt')!.readJson(payload, this.#nowMs);
   }
 
   #onIngest({ device, metrics, takenMs }: Reading, node: Node): void {

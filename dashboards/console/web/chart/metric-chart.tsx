@@ -4,6 +4,7 @@ import { Menu } from '../components/menu.tsx';
 import { metricLabel, withUnit } from '../format.ts';
 import { Bands, type BandsProps } from './bands.tsx';
 import { Bars } from './bars.tsx';
+import { Marks } from './marks.tsx';
 import { Timeline } from './timeline.tsx';
 
 interface MetricChartProps extends Omit<BandsProps, 'devices' | 'label' | 'latest'> {
@@ -29,11 +30,12 @@ export function MetricChart({ kind: ownKind, value, atMs, limits, ...given }: Me
     <section class="chart" data-metric={metric}>
       <header>
         <h3>{label}</h3>
-        {value !== undefined && <b>{withUnit(metric, value, unit, states)}</b>}
+        {value !== undefined && kind !== 'event' && <b>{withUnit(metric, value, unit, states)}</b>}
       </header>
       {kind === 'gauge' && <Bands {...props} devices={[{ id: device, label }]} latest={latest} />}
       {kind === 'counter' && <Bars {...props} />}
       {(kind === 'state' || kind === 'text') && <Timeline {...props} isText={kind === 'text'} />}
+      {kind === 'event' && <Marks {...props} />}
       {kind !== 'gauge' && actions && (
         <div class="actions chart-actions">
           {limits}

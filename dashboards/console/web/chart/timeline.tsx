@@ -6,7 +6,7 @@ import { COLORS } from './options.ts';
 import { stateColor, stateSpans } from './states.ts';
 import { Problems } from './warnings.tsx';
 
-const LANE_PX = 24;
+export const LANE_PX = 24;
 
 /** A lane for each state, and one for the times without readings. */
 export function Timeline(props: PlotProps & { device: string; isText: boolean; states?: string | undefined }) {

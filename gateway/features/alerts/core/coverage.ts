@@ -1,6 +1,6 @@
 import { isSameText } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isOptional, quantityOf } from '../../../devices/registry/quantity.ts';
+import { fieldsOf, isOptional, quantityOf } from '../../../devices/registry/quantity.ts';
 import type { Rule } from './rule.ts';
 import { keyOf } from './subject.ts';
 import { readsField } from './verdict.ts';
@@ -30,7 +30,7 @@ export function fieldsRead(
   isSelected: boolean,
   isMonitored: (field: string) => boolean,
 ): string[] {
-  return Object.keys(entry.metrics).filter((field) => {
+  return (condition.kind === 'threshold' ? fieldsOf(entry) : Object.keys(entry.metrics)).filter((field) => {
     if (condition.kind === 'anomaly')
       return isSelected && isSameText(field, condition.metric ?? field) && isMonitored(field);
     if (condition.kind !== 'threshold') return isSelected;

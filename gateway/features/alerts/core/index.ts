@@ -1,5 +1,6 @@
 export { isErrorValue, measuredBy } from '../../../devices/registry/error-values.ts';
 export {
+  isEvent,
   isHeldState,
   isInVolts,
   isOptional,
@@ -69,11 +70,12 @@ export {
 export { keyOf, NO_DEVICE, subjectOf } from './subject.ts';
 export { bridgeOf, type Names, notificationOf, withFacts } from './summary.ts';
 export { type Input, isBatteryLow, parseThreshold, refuse, type Threshold } from './threshold.ts';
-export { endAll, isClosed, restate, step, type Transition, transition } from './transitions.ts';
+export { endAll, isClosed, occurred, restate, step, type Transition, transition } from './transitions.ts';
 export { checkThreshold, withUntil } from './until.ts';
 export {
   alertVerdictOf,
   doubtedSamplesIn,
+  idle,
   type Latest,
   readsField,
   type Sample,

@@ -83,6 +83,8 @@ export interface Observation {
   episode?: string;
   /** With `noData`: the time of the last reading. */
   sinceMs?: number;
+  /** Identifies the reading in which an event occurred. Such a breach is notified, but opens no alert. */
+  occurrence?: string;
 }
 
 export interface Alert {

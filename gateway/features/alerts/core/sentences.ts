@@ -78,9 +78,9 @@ const FLAPS: Record<NonNullable<Facts['flap']>, string> = {
 };
 
 export const SENTENCES: Record<Kind, (context: Context) => string> = {
-  values: ({ who, state, values = [], quotes, isLast, words }) => {
+  values: ({ who, state, values = [], quotes, isLast, isEvent, words }) => {
     const isQuoted = quotes === 'needed' || (quotes === 'implied' && !words.isPlain);
-    const text = valuesText(values, words, state === 'firing' ? 'is' : 'is back at');
+    const text = valuesText(values, words, isEvent ? 'was' : state === 'firing' ? 'is' : 'is back at');
     return `${who}: ${text}${isQuoted ? ` (${words.condition('holds')})` : ''}${isLast ? ' (its last reading)' : ''}`;
   },
   condition: ({ who, text, quotes, words, pick }) =>

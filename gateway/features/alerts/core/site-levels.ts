@@ -4,7 +4,7 @@ import { heartbeatCallsSchema } from '../../../../core/protocol/alerts/heartbeat
 import { faultsSchema } from '../../../../core/protocol/automations/automation-facts.ts';
 import type { GatewayStatus } from '../../../../core/protocol/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isOptional } from '../../../devices/registry/quantity.ts';
+import { hasOnlyEvents, isOptional } from '../../../devices/registry/quantity.ts';
 import type { SiteFault } from '../../notifications/facts.ts';
 import { type Level, levelOf } from './comparison.ts';
 import { refersTo } from './coverage.ts';
@@ -186,6 +186,9 @@ function silentLevels(rule: Rule, alerts: Alerts, site: SiteView, nowMs: number,
     if (alert?.phase === 'firing' && alert.end === undefined) {
       if (seenMs > alert.sinceMs && nowMs - seenMs < limitMs) recovered.push({ device, level: 'clear', atMs: seenMs });
     } else if (silentMs >= limitMs - gatherMs && !site.isUntracked?.(rule, device) && covers(rule, site, device)) {
+      const entry = rule.selector.devices.includes(device) ? undefined : site.directory.entryOf(device);
+      // A button that nobody presses is not silent, unless the rule names it.
+      if (entry && hasOnlyEvents(entry)) continue;
       // Times the breach just after the previous alert's last observation, or the state machine would discard it as old.
       if (silentMs >= limitMs)
         due.push({ device, level: 'breach', atMs: Math.max(seenMs, (alert?.lastMs ?? 0) + 0.001) });

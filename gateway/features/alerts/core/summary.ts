@@ -63,6 +63,7 @@ export function notificationOf(
     ...(hasField && { metric }),
     ...(unit && { unit }),
     ...(isMissing && { isMissing }),
+    ...(transition.occurrence && { isEvent: true }),
     ...(isUnwatched(condition, transition) && { isUnwatched: true }),
     ...(transition.hasAckExpired && { hasAckExpired: true }),
     ...(flapping?.isOver === false && { isFlapping: true }),

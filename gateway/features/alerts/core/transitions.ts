@@ -46,6 +46,8 @@ export interface Transition {
   only?: 'people' | 'programs';
   /** Set if this reports that the alert began to flap at `sinceMs` or, with `isOver`, that it has breached steadily since `sinceMs`. */
   flapping?: { isOver: boolean; sinceMs: number };
+  /** See `Observation`. */
+  occurrence?: string | undefined;
 }
 
 /** Limits on the events of one step, so that it fits in one KV transaction. The other changes wait for the next step. */
@@ -87,6 +89,13 @@ export function step(
     ),
   ];
   return { alerts, transitions, untracked };
+}
+
+/** An event's only transition. Nobody can acknowledge it, so it reaches the escalation contacts at once. */
+export function occurred(rule: Rule, { device, atMs, value, detail, cause, occurrence }: Observation): Transition {
+  const [isMuted, escalatedMs] = [isSilenced(rule, device, atMs), Number.POSITIVE_INFINITY];
+  const alert: Alert = { phase: 'firing', sinceMs: atMs, lastMs: atMs, value, detail, cause, isMuted, escalatedMs };
+  return { ...transition('firing', atMs, [[device, alert]]), occurrence };
 }
 
 /** Whether an alert has ended, and only its event is still due. */

@@ -2,7 +2,7 @@ import { evaluate, isSameReference } from '../../../../core/protocol/expression/
 import { isSameText, isUnit, type MetricValue, storedName } from '../../../../core/protocol/index.ts';
 import { isErrorValue, measuredBy } from '../../../devices/registry/error-values.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isOptional, own, quantityOf } from '../../../devices/registry/quantity.ts';
+import { isEvent, isOptional, own, quantityOf } from '../../../devices/registry/quantity.ts';
 import { gaugeOf, isFlaggedGood } from './battery.ts';
 import { comparable, type Level, levelOf } from './comparison.ts';
 import { fitsAll, takesHysteresis } from './hysteresis.ts';
@@ -18,7 +18,11 @@ export interface Sample {
   isDoubtful?: boolean;
   /** For `battery low`: the value that the device sent, such as a voltage, before conversion to the 0-100 charge in `value`. */
   reported?: MetricValue;
+  /** An event that is not occurring. It has no value, and every comparison of it is false. */
+  isIdle?: boolean;
 }
+
+export const idle = (metric: string): Sample => ({ metric, value: '', isIdle: true });
 
 /**
  * Looks up the latest values of a condition's input: at most one for a named metric, or one per matching field for `any temperature` and
@@ -114,6 +118,8 @@ function walk(
   alarming: Level = 'breach',
 ): Verdict {
   const compare = (check: Check, samples: Sample[]): Verdict => {
+    if (samples.some(({ isIdle }) => isIdle))
+      return { level: judge({ ...check, operator: '==' }, 0, 1, false), causes: [], unknown: [], mayBreach: false };
     const inputOf = (index: number): number | string | undefined => {
       // An attribute that was not filled in has no sample, and so is unknown.
       const sample = samples[check.inputs.indexOf(references[index] as Input)];
@@ -172,6 +178,7 @@ export function samplesIn(
 ): Sample[] {
   if (!input.isQuantity) {
     const metric = storedName(input.metric, entry?.metrics);
+    if (isEvent(entry, metric)) return [idle(metric)];
     const value = own(entry?.metrics, metric) ?? undefined;
     return value === undefined ? [] : [{ metric, value }];
   }
@@ -180,7 +187,7 @@ export function samplesIn(
       const value = gaugeOf(metric, entry)?.charge(raw);
       return value === undefined ? [] : [{ metric, value, reported: raw }];
     }
-    if (typeof raw !== 'number') return [];
+    if (typeof raw !== 'number' || isEvent(entry, metric)) return [];
     const quantity = quantityOf(metric, entry);
     const value = quantity?.name === input.metric ? quantity.convert(raw) : undefined;
     if (value !== undefined && input.metric === 'battery' && isFlaggedGood(metric, raw, entry))

@@ -13,6 +13,7 @@ import { type ListOptions, listOf, type Reader } from './device-list.ts';
 export const LISTED_MAX = 20;
 /** Up to this many changes keep their own sentences, with their values. */
 const SENTENCES_MAX = 5;
+const EVENT_LINES_MAX = 10;
 /** A notification queued for longer than this also states the event's time, since a phone shows only when a message arrived. */
 const DELAYED_MS = 300_000;
 
@@ -28,7 +29,8 @@ export function messageFor(all: [Part, ...Part[]], reader: Reader, options: Mess
   const { mirror, directory, clock, timeZone } = options;
   const isSingle = ({ notification: { device, devices } }: Part): boolean => devices.includes(device);
   // Of several changes of one alert, the last says all.
-  const alertOf = (part: Part) => (isSingle(part) ? `${part.notification.rule} ${keyOf(part.notification)}` : part);
+  const alertOf = (part: Part) =>
+    isSingle(part) && !part.notification.isEvent ? `${part.notification.rule} ${keyOf(part.notification)}` : part;
   const parts = [...new Map(all.map((part) => [alertOf(part), part])).values()] as typeof all;
   const [{ notification: first, event, kind }] = parts;
   const isPlain = parts.length === 1 && (kind === undefined || isSingle(parts[0]));
@@ -47,12 +49,13 @@ export function messageFor(all: [Part, ...Part[]], reader: Reader, options: Mess
     const time = (ms: number): string => new Date(ms).toLocaleString('en-GB', format);
     const hasSentences = rules.length === 1 && parts.length <= SENTENCES_MAX && parts.every(isSingle);
     const list =
-      isPlain || hasSentences || sent.facts.kind === 'visible part'
+      isPlain || hasSentences || sent.isEvent || sent.facts.kind === 'visible part'
         ? undefined
         : listOf(sent, rules, devices, reader, options);
     const facts = !isPlain && options.isSplit() ? { ...sent.facts, remaining: 0 } : sent.facts;
     const { text, when } = plainWords({ ...sent, facts }, directory, units, list?.inline);
-    const lines = hasSentences ? parts.map((part) => plainWords(part.notification, directory, units).text) : [text];
+    const sentences = () => parts.map((part) => plainWords(part.notification, directory, units).text);
+    const lines = sent.isEvent ? counted(sentences()) : hasSentences ? sentences() : [text];
     if (hasSentences && !isPlain && facts.remaining)
       lines.push(`${facts.remaining} more still ${sent.isMissing ? 'without data' : 'firing'}.`);
     const mayBePartial = sent.state === 'resolved' && !sent.isPast && (sent.isMissing || sent.metric !== undefined);
@@ -69,7 +72,7 @@ export function messageFor(all: [Part, ...Part[]], reader: Reader, options: Mess
     // Staff get no details of the other alert, since it may be about a metric that they may not see.
     if (open && reader.isStaff) lines.push('The alert is still firing.');
     else if (open) lines.push(`Still firing: ${activeText(open, mirror, directory, units, nowMs)}`);
-    if (Math.abs(nowMs - event.queuedMs) > DELAYED_MS)
+    if (Math.abs(nowMs - (sent.isEvent ? first.atMs : event.queuedMs)) > DELAYED_MS)
       lines.push(
         `Delayed since ${time(first.atMs)}${sent.currentValue === undefined ? '' : '; the value is the latest'}.`,
       );
@@ -86,6 +89,14 @@ export function messageFor(all: [Part, ...Part[]], reader: Reader, options: Mess
     // A formatting error, such as an unknown time zone, must not block the notification, which is then sent with its stored text.
     return sent;
   }
+}
+
+/** Joins equal sentences, as in "Door: Action was single (3 times)". */
+function counted(sentences: string[]): string[] {
+  const alike = [...Map.groupBy(sentences, (text) => text)];
+  const more = alike.splice(EVENT_LINES_MAX).flatMap(([, each]) => each).length;
+  const lines = alike.map(([text, { length }]) => (length > 1 ? `${text} (${length} times)` : text));
+  return more > 0 ? [...lines, `And ${more} more.`] : lines;
 }
 
 /** One notification in place of several, or of one about several devices. It has the rule of the first. */
@@ -109,6 +120,7 @@ function merged(
     ...about,
     id: parts.length === 1 ? id : eventId(id, ids),
     hasAckExpired: all[0]?.hasAckExpired,
+    isEvent: all[0]?.isEvent,
     isFlapping,
     severity,
     device: 'site',

@@ -49,7 +49,8 @@ export class AlertSource implements Source {
     return alerts.some(({ phase, sinceMs }) => phase === 'firing' && Math.floor(sinceMs) === sent.sinceMs);
   }
 
-  isUnanswered({ rule, count, devices, sinceMs }: AlertNotification): boolean {
+  isUnanswered({ rule, count, devices, sinceMs, isEvent }: AlertNotification): boolean {
+    if (isEvent) return true;
     return activeAlerts(this.#options.mirror, this.#options.clock.wallMs())
       .filter((each) => each.rule === rule && each.state === 'firing' && !each.ack && !each.isSilenced)
       .some((each) => count > devices.length || devices.includes(each.device) || each.sinceMs === sinceMs);
@@ -118,7 +119,7 @@ export class AlertSource implements Source {
     const listed = [...stored.devices, ...unnamed];
     return {
       event,
-      notification: rule && isLate ? refreshed(stored, rule, mirror, directory) : stored,
+      notification: rule && isLate && !stored.isEvent ? refreshed(stored, rule, mirror, directory) : stored,
       devices: isAboutSites(stored.when)
         ? listed
         : listed.map((name) => moveFrom(name, queuedMs, names, nowMs)?.to ?? name),
@@ -196,31 +197,48 @@ export class AlertSource implements Source {
     };
     if (devices.length === 0 || devices.length < sent.count || !isChange(event.notification))
       return { event, notification, devices };
-    const { when, state, isMissing, isUnwatched, reminder, escalatedTo, hasAckExpired } = sent;
+    const { when, state, isEvent, isMissing, isUnwatched, reminder, escalatedTo, hasAckExpired } = sent;
     const closing = event.notification.facts.kind === 'closed' && [event.notification.facts.text, event.secret];
     return {
       event,
       notification,
       devices,
-      kind: JSON.stringify([when, state, isMissing, isUnwatched, !reminder, !escalatedTo, hasAckExpired, closing]),
+      kind: JSON.stringify([
+        when,
+        state,
+        isEvent,
+        isMissing,
+        isUnwatched,
+        !reminder,
+        !escalatedTo,
+        hasAckExpired,
+        closing,
+      ]),
       get isOutdated() {
         const open = reminder && !escalatedTo ? [...reader.alerts(sent.rule).values()].flat() : undefined;
         const own = new Set(devices);
         return open?.every(({ device, ack }) => ack || !own.has(device)) === true;
       },
       get locations() {
-        const own = Map.groupBy(devices, (device) => placeOf(device, directory));
-        const entries = [...own].map(([location, names]) => {
-          const [firing = [], inPart] = [reader.alerts(sent.rule).get(location), new Set(names)];
-          return [
-            location,
-            { isFiring: firing.length > 0, hasOthers: firing.some(({ device }) => !inPart.has(device)) },
-          ] as const;
-        });
-        return new Map(entries);
+        return locationsOf(devices, reader.alerts(sent.rule), directory, isEvent);
       },
     };
   }
+}
+
+/** A part's `locations`. `firing` has the rule's alerts by `placeOf`. An event has no all-clear, so its group always collects. */
+export function locationsOf(
+  devices: string[],
+  firing: ReadonlyMap<string, { device: string }[]>,
+  directory: Parameters<typeof placeOf>[1],
+  isEvent = false,
+): NonNullable<Part['locations']> {
+  const entries = [...Map.groupBy(devices, (device) => placeOf(device, directory))].map(([location, names]) => {
+    const [open = [], inPart] = [firing.get(location), new Set(names)];
+    const hasOthers = isEvent || open.some(({ device }) => !inPart.has(device));
+    return [location, { isFiring: isEvent || open.length > 0, hasOthers }] as const;
+  });
+  return new Map(entries);
 }
 
 /** Whether a notification is about the present state of devices, rather than about the past, the site, a node or a whole rule. */

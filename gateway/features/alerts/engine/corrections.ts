@@ -156,12 +156,13 @@ function transitionsOf(due: Due[], nowMs: number): Transition[] {
 
 /** Whether an event tells recipients the present state of alerts. Breaches beyond a rule's limit have no alert. */
 export function isReport({
-  notification: { state, devices, ack, escalatedTo, isPast, facts },
+  notification: { state, devices, ack, escalatedTo, isPast, isEvent, facts },
   isSilenced,
 }: EventRecord): boolean {
   return (
     devices.length > 0 &&
     state !== 'test' &&
+    !isEvent &&
     !isSilenced &&
     !ack &&
     !escalatedTo &&

@@ -128,6 +128,7 @@ export class Engine {
       isAlone: () => role.isAlone,
       onUnsaved: () => fallback.noteUnsaved(),
     });
+    loops.onStop(options.descriptions?.onChange((device) => this.watcher.redescribe(device)) ?? (() => {}));
     this.excursions = new Excursions({ ...parts, announce: (event) => announcer.add(event), onBusy: wake, nowMs });
     this.heartbeat = new Heartbeat({
       ...parts,

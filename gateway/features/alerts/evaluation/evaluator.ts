@@ -13,6 +13,7 @@ import {
   NAMES_BYTES_MAX,
   type NewEvent,
   type Notifications,
+  put,
   targetsOf,
 } from '../../notifications/index.ts';
 import {
@@ -24,6 +25,7 @@ import {
   isAboutDevices,
   notificationOf,
   type Observation,
+  occurred,
   parseCondition,
   type Rule,
   type RuleRecord,
@@ -40,7 +42,7 @@ import { archivedOf } from '../past/archive.ts';
 import { type Directory, placeOf } from '../state/directory.ts';
 import type { Mirror, RuleState } from '../state/mirror.ts';
 import { MOVE_MS, movedAlerts, movedObservations, moveFrom, past } from '../state/moves.ts';
-import { stateWrites } from '../state/records.ts';
+import { type InboxEntry, stateWrites } from '../state/records.ts';
 
 /**
  * The most observation batches consumed in one commit, to stay within the KV store's limit of 128 operations. The commit also writes the
@@ -48,8 +50,13 @@ import { stateWrites } from '../state/records.ts';
  * 4 flapping notices and 25 recoveries, and 2 more if long names split a batch.
  */
 const INBOX_MAX = 14;
+/** The most occurrences in one commit. Each takes a write, and may take another for its inbox entry. */
+const OCCURRENCES_MAX = 60;
 /** A recipient that a rule gains or loses gets separate messages for at most this many alerts. */
 const SINGLES_MAX = 3;
+
+const hasOccurrence = ([, { observations }]: [string, InboxEntry]): boolean =>
+  observations.some(({ occurrence }) => occurrence);
 
 type Readdress = (event: NewEvent, escalatedMs: number) => NewEvent;
 
@@ -97,6 +104,8 @@ export class Evaluator {
     }
     let refusal: unknown;
     for (const name of names) {
+      if (mirror.inbox.get(name)?.entries().some(hasOccurrence))
+        await committer.commit((head) => this.#notifyOccurrences(name, head), signal);
       await committer
         .commit((head) => this.#step(name, head, site, isSettled), signal)
         .catch((error: unknown) => {
@@ -110,6 +119,25 @@ export class Evaluator {
     if (refusal !== undefined) throw refusal;
   }
 
+  /** Moves a rule's oldest occurrences from its inbox to the outbox, which drops those that it already has. */
+  #notifyOccurrences(name: string, head: Head): Operation[] {
+    const { mirror } = this.#options;
+    const [rule, writes, taken] = [mirror.rules.get(name), [] as Operation[], new Set<string>()];
+    let room = OCCURRENCES_MAX;
+    for (const [key, { ruleId, observations }] of [...(mirror.inbox.get(name) ?? [])].filter(hasOccurrence)) {
+      if (room <= 0) break;
+      const left = observations.filter((each) => {
+        if (each.occurrence === undefined || room-- <= 0) return true;
+        const isNew = taken.size < taken.add(`${each.device} ${each.occurrence}`).size;
+        if (isNew && rule && (rule.id === ruleId || rule.isEdit))
+          writes.push(...this.record(rule, occurred(rule, each), head));
+        return false;
+      });
+      writes.push(left.length > 0 ? put(key, { ruleId, observations: left }) : { op: 'delete', range: { key } });
+    }
+    return writes;
+  }
+
   #step(name: string, head: Head, site: SiteView | undefined, isSettled: boolean): Operation[] {
     const { mirror, names, directory, isMine } = this.#options;
     const rule = mirror.rules.get(name);
@@ -117,6 +145,7 @@ export class Evaluator {
     if (state !== undefined && state.ruleId !== rule?.id) return this.#retire(name, state, head);
     const waiting = [...(mirror.inbox.get(name) ?? [])];
     const entries = waiting.slice(0, INBOX_MAX);
+    if (entries.some(hasOccurrence)) entries.length = entries.findIndex(hasOccurrence);
     const consumed = entries.map(([key]): Operation => ({ op: 'delete', range: { key } }));
     if (rule === undefined) return consumed;
     const nowMs = this.#options.nowMs();
@@ -199,7 +228,7 @@ export class Evaluator {
     const rule = mirror.rules.get(name);
     if (rule === undefined || !(rule.notifiesScopes || hasNoRecipient(rule))) return [];
     const sent = [...mirror.events.values()].flatMap(({ fallback, notification: each }) =>
-      fallback === contact && each.rule === name && each.state === 'firing' ? each : [],
+      fallback === contact && each.rule === name && each.state === 'firing' && !each.isEvent ? each : [],
     );
     const isNews = ([key, { firedAtMs = 0 }]: [string, Alert]): boolean =>
       !sent.some(({ atMs, devices }) => atMs >= Math.floor(firedAtMs) && devices.includes(subjectOf(key).device));

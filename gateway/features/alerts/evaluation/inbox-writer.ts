@@ -70,7 +70,8 @@ export class InboxWriter {
     }
     const queued = { rule, observation };
     this.#queue.push(queued);
-    this.inFlight.getOrInsertComputed(observation.device, () => new Map()).set(rule.name, queued);
+    if (observation.occurrence === undefined)
+      this.inFlight.getOrInsertComputed(observation.device, () => new Map()).set(rule.name, queued);
     if (this.#queue.length === 1) this.#options.onQueued();
     return true;
   }

@@ -17,7 +17,9 @@ import {
   type Gauge,
   gaugeOf,
   type Input,
+  idle,
   isBatteryLow,
+  isEvent,
   isFlaggedGood,
   keyOf,
   mayBeBars,
@@ -52,6 +54,8 @@ export interface WatchedOptions extends ProbeOptions {
   recheckMs: () => number;
   /** Called when a device that `battery low` covers sends a new set of fields. */
   onNewFields: (device: string) => void;
+  /** Called when a rule is found to read an event. */
+  onEvent: () => void;
 }
 
 const PLANS = new Column<Shape, Plan>(Shape);
@@ -63,6 +67,7 @@ export class Field {
   /** The timestamp of the newest reading that had the field. */
   takenMs = 0;
   isFlaggedGood = false;
+  isEvent = false;
   /** The metric was `null` or out of range after that value. */
   isUnavailable = false;
   /** The device's latest reading lacked the field. */
@@ -94,6 +99,7 @@ export class Field {
   /** The latest value, if there is one. It is stale while the field is unavailable. */
   samples(input: Input): Sample[] {
     const { value: lastValue, quantity } = this;
+    if (this.isEvent) return [idle(this.name)];
     if (isBatteryLow(input)) {
       const value = this.gauge?.charge(lastValue ?? '');
       return value === undefined ? [] : [{ metric: this.name, value, reported: lastValue ?? '' }];
@@ -153,7 +159,9 @@ export class Field {
   }
 
   get isMissing(): boolean {
-    return this.isExpected && !this.isOnlyGauge && (this.isUnavailable || this.probe.fault !== undefined);
+    return (
+      this.isExpected && !this.isEvent && !this.isOnlyGauge && (this.isUnavailable || this.probe.fault !== undefined)
+    );
   }
 }
 
@@ -270,13 +278,16 @@ export class Watched {
     const notes = { ...entry, metrics, batteries, units: { ...this.#shape?.units, ...entry?.units } };
     if (notes[STATED]) notes[STATED] = { ...notes[STATED], units: { ...this.#shape?.units, ...notes[STATED].units } };
     const known = new Map(this.fields.map((field) => [field.name, field]));
-    this.#recheckMs = hasQuantities ? this.newestMs + RECHECK_MS : Infinity;
+    // A text may turn out to be an event, since the role that a reading declares is saved later.
+    this.#recheckMs = hasQuantities || this.#shape?.kinds.includes('string') ? this.newestMs + RECHECK_MS : Infinity;
     const fields = [...new Set([...known.keys(), ...names])].flatMap((name) => {
       const quantity = hasQuantities ? quantityOf(name, notes) : undefined;
       const groups = thresholds.filter(({ input }) => readsField(input, name, notes));
       if (groups.length === 0 && !known.has(name)) return [];
       const field = known.get(name) ?? new Field(this.device, name, this.#options);
       field.probe.describe(notes);
+      field.isEvent = isEvent(notes, name);
+      if (field.isEvent) this.#options.onEvent();
       field.gauge = groups.some(({ input }) => isBatteryLow(input)) ? gaugeOf(name, notes) : undefined;
       field.scales = (field.gauge || quantity?.name === 'battery') && mayBeBattery(name) ? batteries : undefined;
       field.isOnlyGauge = field.gauge !== undefined && groups.every(({ input }) => isBatteryLow(input));

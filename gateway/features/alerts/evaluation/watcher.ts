@@ -3,6 +3,7 @@ import { isProbe, isSameText, type MetricValue, TIME_QUALITIES } from '../../../
 import type { Detector } from '../../../analytics/anomalies/index.ts';
 import type { DeviceLimits } from '../../../devices/live-state/index.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
+import { isOccurrence } from '../../../devices/registry/quantity.ts';
 import type { IsDeleted } from '../../../edits/index.ts';
 import {
   CACHED_DEVICES_MAX,
@@ -16,8 +17,15 @@ import {
   type Values,
   type Waiting,
 } from '../../../latest/index.ts';
-import { correctedMsOf, type DeviceRow, FLAGS, type ReadingBatch, type Shape } from '../../../series/index.ts';
-import { refersTo } from '../core/coverage.ts';
+import {
+  correctedMsOf,
+  type DeviceRow,
+  FLAGS,
+  type ReadingBatch,
+  type Shape,
+  takenMsOf,
+} from '../../../series/index.ts';
+import { readsSelected, refersTo } from '../core/coverage.ts';
 import { crossesLimit, isFarBreach } from '../core/flapping.ts';
 import {
   alertVerdictOf,
@@ -29,6 +37,7 @@ import {
   hysteresisOf,
   type Input,
   isBatteryLow,
+  isEvent,
   isOptional,
   isSelected,
   keyOf,
@@ -75,6 +84,20 @@ const DESCRIBED_MS = 15_000;
 /** How long a gateway may take to notice a rename, or that it is cut off from the KV store. */
 const NOTICE_MS = 15_000;
 
+/** An older event is taken for imported history. */
+const EVENT_AGE_MS_MAX = 7 * 86_400_000;
+/** Limit on the readings with events that wait for the rules to be read. Further ones are dropped, and counted. */
+const EARLY_EVENTS_MAX = 10_000;
+
+/** The events of one reading. */
+interface Occurrence {
+  device: string;
+  id: string;
+  atMs: number;
+  metrics: Values['metrics'];
+  events: string[];
+}
+
 type Moment = Pick<Observation, 'atMs' | 'isLate'>;
 
 export interface WatcherOptions
@@ -91,6 +114,7 @@ export interface WatcherOptions
   labels: { isKnown: boolean; isLoaded: boolean };
   overflow: Overflow;
   reporting: ReportingStore;
+  devices: { lastSeen(site: string): Iterable<readonly [string, unknown]> };
   detector: () => Pick<Detector, 'anomalyOf'> | undefined;
 }
 
@@ -115,6 +139,9 @@ export class Watcher {
   /** The other devices' values with which each rule was last evaluated. */
   readonly #remoteValues = new WeakMap<Rule, string>();
   readonly #reporting: ReportingLog;
+  readonly #earlyEvents: Occurrence[] = [];
+  /** Whether any rule has been found to read an event. */
+  #hasEvents = false;
   #index = new RuleIndex([]);
   #rulesVersion = 0;
   /** The time at the last tick, cached to avoid a clock call for each reading. */
@@ -146,6 +173,9 @@ export class Watcher {
       probes: options.probes,
       recheckMs: () => this.#devices.size * RECHECK_MS_PER_DEVICE,
       onNewFields: (device) => this.#undescribed.set(device, this.#nowMs),
+      onEvent: () => {
+        this.#hasEvents = true;
+      },
     };
   }
 
@@ -305,6 +335,70 @@ export class Watcher {
     this.#rulesVersion = -1;
   }
 
+  /** Call when a device has described itself again, since a metric may have become an event. */
+  redescribe(device: string): void {
+    this.#devices.get(device)?.assign([]);
+  }
+
+  /**
+   * Reports each event that meets a rule. Call it with the readings that are no retries. The feed of latest values would not do, since it
+   * skips all but the newest reading of a backlog.
+   */
+  noteEvents(batch: ReadingBatch, from: number, to: number): void {
+    const rules = this.#rules();
+    for (let index = from; index < to && rules !== 'none'; index++) {
+      // The feed has shown which fields are events, unless the reading is history or the rules were unknown.
+      const isUnseen = rules === 'unread' || batch.has(index, FLAGS.history);
+      if (!(this.#hasEvents || isUnseen) || batch.has(index, FLAGS.known | FLAGS.removed | FLAGS.unheard)) continue;
+      const { device: row, series } = batch.shapes[index] as Shape;
+      const { device, site } = row;
+      const known = isUnseen ? undefined : this.#devices.get(device)?.fields;
+      if (site !== this.#options.site || known?.some(({ isEvent }) => isEvent) === false) continue;
+      const entry = this.#entryOf(device);
+      if (!series.some(({ name }) => isEvent(entry, name))) continue;
+      const metrics = metricsOf(batch, index);
+      const events = Object.keys(metrics).filter((name) => isEvent(entry, name) && isOccurrence(metrics[name] ?? null));
+      const atMs = Math.min(takenMsOf(batch, index), batch.receivedMs[index] as number);
+      const id = `${batch.tsMs[index]} ${batch.tieBreak[index]} ${batch.seq[index]}`;
+      if (rules !== 'unread') this.#occur({ device, id, atMs, metrics, events });
+      else if (this.#earlyEvents.length >= EARLY_EVENTS_MAX) this.#options.writer.discarded++;
+      else this.#earlyEvents.push({ device, id, atMs, metrics, events });
+    }
+  }
+
+  #occur({ device, id, atMs, metrics, events }: Occurrence): void {
+    const { site, directory, devices, writer } = this.#options;
+    if (this.#nowMs - atMs > EVENT_AGE_MS_MAX) return;
+    const entry = this.#entryOf(device) ?? {};
+    const reads = (input: Input): string | undefined => events.find((name) => readsField(input, name, entry));
+    const groups = this.#watched(device).rules.thresholds.filter(({ input }) => reads(input));
+    for (const rule of new Set(groups.flatMap(({ rules }) => rules))) {
+      // Allows for a device's clock that is a little slow.
+      if (atMs < rule.createdAtMs - POLICY.lateMs) continue;
+      const isOfOthers = refersTo(rule, device) && readsSelected(rule);
+      const names = isOfOthers ? Array.from(devices.lastSeen(site), ([name]) => name) : [];
+      for (const subject of isOfOthers
+        ? names.filter((name) => isSelected(rule.selector, name, directory))
+        : [device]) {
+        const own = conditionFor(rule.condition as Threshold, subject, directory);
+        if (own === undefined) continue;
+        const { until: _, ...condition } = own;
+        const latest: Latest = (input) => {
+          const metric = (input.device ?? subject) === device ? reads(input) : undefined;
+          if (metric !== undefined) return [{ metric, value: metrics[metric] as MetricValue }];
+          const isSent = input.device === undefined && subject === device;
+          const sent = isSent ? samplesIn({ ...entry, metrics }, input) : [];
+          return sent.length > 0 ? sent : this.#latest(this.#watched(subject), input);
+        };
+        const verdict = alertVerdictOf(condition, hysteresisOf(rule), latest, 'clear');
+        const causes = verdict.causes.filter(({ samples }) => samples.some(({ metric }) => events.includes(metric)));
+        if (verdict.level !== 'breach' || causes.length === 0) continue;
+        const seen = this.#valuesOf(condition, subject, subject, latest, verdict);
+        writer.add(rule, { device: subject, level: 'breach', atMs, occurrence: id, ...seen });
+      }
+    }
+  }
+
   /** Passes the readings to the anomaly detector one at a time, so that the rules see an anomaly that ends within the batch. */
   noteAnomalies(batch: ReadingBatch, from: number, to: number, detector: Pick<Detector, 'noteBatch'>): void {
     for (let index = from; index < to; index++) {
@@ -373,6 +467,7 @@ export class Watcher {
     this.#nowMs = nowMs;
     this.#tickedRulesVersion = this.#options.mirror.rulesVersion;
     this.#entries.clear();
+    if (this.#rules() !== 'unread') for (const each of this.#earlyEvents.splice(0)) this.#occur(each);
     if (this.#options.mirror.revision === 0 || !this.isCaughtUp) return;
     for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     this.#checkNewBatteries();

@@ -26,6 +26,7 @@ import {
   conditionFor,
   isAboutDevices,
   isBatteryLow,
+  isEvent,
   isSelected,
   keyOf,
   NO_DEVICE,
@@ -418,6 +419,7 @@ export class NoData {
     const isOver = (): boolean => scan.isOff(name) && Math.abs(scan.nowMs - lastMs) > SILENCE_MS.least;
     if (away !== undefined && (noData || end || rule.condition.kind === 'silent' || isOver()))
       return { level: 'gone', reason: 'away' };
+    if (!noData && !end && this.#readsOnlyEvents(rule, name)) return { level: 'clear' };
     const device = noData && scan.deviceOf(name);
     const dropped = { level: 'gone', reason: 'unwatched' } as const;
     if (noData?.cause === 'absent') {
@@ -480,6 +482,14 @@ export class NoData {
       entry === undefined ||
       this.#read(rule, entry, isSelected(namesOnly(rule.selector), name, this.#options.directory)).length === 0
     );
+  }
+
+  /** An alert that such a rule has began before the metric was an event, and no reading may ever end it. */
+  #readsOnlyEvents({ condition }: Rule, name: string): boolean {
+    const inputs = condition.kind === 'threshold' ? condition.inputs : [];
+    const isPlainEvent = ({ metric, device = name }: (typeof inputs)[number]): boolean =>
+      isEvent(this.#options.directory.entryOf(device), metric);
+    return inputs.length > 0 && inputs.every(isPlainEvent);
   }
 
   /** Whether the rule selects a device that lacks a number in one of the attributes that it reads. */

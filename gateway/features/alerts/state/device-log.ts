@@ -64,7 +64,8 @@ export function deviceLog(rules: Past['rules'], events: Archived[]): LogEntry[] 
     .sort((a, b) => a.sequence - b.sequence)
     .map(({ notification, isSilenced, copiedMs }) => {
       const { rule, devices, count, state, ack, atMs } = notification;
-      const event = ack ? 'acknowledged' : state !== 'firing' ? 'ended' : isSilenced ? 'began while silenced' : 'began';
+      const began = `${notification.isEvent ? 'occurred' : 'began'}${isSilenced ? ' while silenced' : ''}`;
+      const event = ack ? 'acknowledged' : state !== 'firing' ? 'ended' : began;
       const doubt =
         devices.length > 0 ? '' : ` for ${copiedMs ? 'several' : count} devices, which may include this one`;
       const text = `“${versionAt(rules, rule, atMs)?.label ?? rule}” ${notification.isMissing ? '(no data) ' : ''}${event}${doubt}${ack?.comment ? `: ${ack.comment}` : ''}`;

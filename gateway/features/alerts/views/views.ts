@@ -145,6 +145,7 @@ export function historyOf(
         metric,
         isMissing,
         isFlapping,
+        isEvent: sent.isEvent,
         count,
         summary,
         ack,

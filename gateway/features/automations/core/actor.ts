@@ -116,6 +116,7 @@ export class Actor {
         nowMs,
         levels,
         unknown,
+        events: fresh.filter(({ occurrence, isIdle }) => occurrence ?? isIdle),
         time: rule && this.timeOf(rule, now),
         reported: report?.isOn,
         isSettled: !hasActionsLeft && (target === undefined || (this.#relays.get(key)?.relay.isSettled ?? false)),

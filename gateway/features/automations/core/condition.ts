@@ -4,6 +4,7 @@ import type { DeviceLimits } from '../../../devices/live-state/limits.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
 import {
   type Input,
+  idle,
   type Level,
   parseCondition,
   readsField,
@@ -98,6 +99,8 @@ export function evaluate(rule: Rule, { fresh, stale }: Samples, directory: Direc
       const notes = (input.isQuantity && directory.entry(device)) || {};
       const isDead = (sample: Sample): boolean => sample.device === device && readsField(input, sample.metric, notes);
       if (needsEveryField(threshold, input) && stale.some(isDead)) return [];
+      const resting = byDevice.get(device)?.find((each) => each.isIdle && readsField(input, each.metric, notes));
+      if (resting) return [idle(resting.metric)];
       const metrics = Object.fromEntries((byDevice.get(device) ?? []).map(({ metric, value }) => [metric, value]));
       return samplesIn({ ...notes, metrics }, input);
     });

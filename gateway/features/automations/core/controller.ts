@@ -3,7 +3,7 @@ import type { AutomationReason, Obstacle } from '../../../../core/protocol/autom
 import { finalState, runsOf } from '../../../../core/protocol/automations/automation-runs.ts';
 import { type Alert, detect, type Observation } from '../../alerts/core/index.ts';
 import { type Evaluation, fewInputs, thresholdOf } from './condition.ts';
-import type { Action, Rule, Target } from './rule.ts';
+import type { Action, Rule, Sample, Target } from './rule.ts';
 
 /*
  * Decides the state of one output, as a pure function. In order of precedence:
@@ -47,6 +47,8 @@ export interface Control {
   run?: { startWallMs: number; untilMs: number } | undefined;
   /** How long the switch had been on when a gateway that was losing control turned it off. It counts towards the maximum run time. */
   ranMs?: number | undefined;
+  /** The last event that met the condition. */
+  occurrence?: string | undefined;
   isLockedOut: boolean;
   isStopped: boolean;
   /** The times at which the rule switched the output within the last LOOP.withinMs, for detecting a loop. */
@@ -60,6 +62,8 @@ export interface Situation extends Evaluation {
   /** The wall time and the schedule's state; undefined while the time is unknown. Of overlapping cron runs, it has the last to end. */
   time: { wallMs: number; isInWindow: boolean; startWallMs: number | undefined; endWallMs: number } | undefined;
   reported: boolean | undefined;
+  /** The inputs that are events, whether or not they are occurring. */
+  events?: Sample[];
   /** Whether the switch has taken the last command, and no action is left to run. */
   isSettled: boolean;
   /** Why the gateway is about to lose control of the switch, which must therefore be in its safe state. */
@@ -85,7 +89,8 @@ export const NEW_CONTROL: Control = {
   isStopped: false,
   changesMs: [],
 };
-export const LOOP = { changes: 20, withinMs: 60_000 };
+/** A person can press a button far more often than a sensor crosses a limit, so a rule on events has a limit of its own. */
+export const LOOP = { changes: 20, occurrences: 60, withinMs: 60_000 };
 /** How long a last command is repeated. A late `off` is harmless, unlike a late `on`. */
 const LEAVE_MS = { on: 10_000, off: 3_600_000 };
 /** A switch may stay on after a run or an override. Its own timer lasts this much longer, so that the next command arrives in time. */
@@ -94,7 +99,7 @@ const HANDOVER_MS = 1_000;
 const SET_BACK_MS_MAX = 86_400_000;
 
 export function step(before: Control, situation: Situation): { control: Control; actions: Action[] } {
-  const { rule, override, nowMs, suspension } = situation;
+  const { rule, override, nowMs, suspension, levels, events = [] } = situation;
   const control = { ...before, rule: rule ?? before.rule, target: rule?.target ?? override?.target ?? before.target };
   const active = rule?.isPaused === false ? rule : undefined;
   if (rule === undefined || rule.resumeId !== before.rule?.resumeId)
@@ -113,6 +118,10 @@ export function step(before: Control, situation: Situation): { control: Control;
   if (active === undefined) control.ranMs = undefined;
   control.breaches = keptBreaches(before, active);
   const demand = active && demandOf(control, active, situation);
+  const isMet = [...levels.values()].includes('breach');
+  const occurring = events.filter(({ occurrence }) => isMet && occurrence).sort((a, b) => b.atMs - a.atMs);
+  control.occurrence = occurring[0]?.occurrence ?? before.occurrence;
+  const hasOccurred = control.occurrence !== before.occurrence;
   const command = (isOn: boolean, reason: AutomationReason): void => {
     // The first `off` command does not start the minimum off time, unless the switch has reported that it is on.
     const isNoChange = control.isOn === undefined && !isOn && situation.reported !== true;
@@ -138,9 +147,10 @@ export function step(before: Control, situation: Situation): { control: Control;
     const { isOn, reason } = limited(control, active, demand, nowMs);
     // Losing and regaining control is not the rule's doing, so it is no sign of a loop.
     const isByRule = suspension === undefined && before.reasonFact.kind !== 'suspended';
-    if (isOn !== control.isOn && isByRule)
+    const isByEvent = events.length > 0 && (hasOccurred || !isOn);
+    if (isByEvent ? hasOccurred && isOn : isOn !== control.isOn && isByRule)
       control.changesMs = [...control.changesMs.filter(isWithinLoop(nowMs)), nowMs];
-    control.isStopped ||= control.changesMs.length >= LOOP.changes;
+    control.isStopped ||= control.changesMs.length >= (events.length > 0 ? LOOP.occurrences : LOOP.changes);
     command(isOn, reason);
   } else if (manual?.isOn !== undefined && manual.serial !== before.serial) {
     leave(manual.isOn, { kind: 'manual', by: manual.by }, manual.untilMs);
@@ -152,7 +162,8 @@ export function step(before: Control, situation: Situation): { control: Control;
     [control.mode, control.rule] = ['idle', rule];
   }
   control.isEntered = active !== undefined && (control.mode === 'rule' ? control.isOn === true : before.isEntered);
-  return { control, actions: control.isEntered === before.isEntered ? [] : actionsOf(control) };
+  const isAgain = hasOccurred && control.isEntered && control.mode === 'rule';
+  return { control, actions: isAgain || control.isEntered !== before.isEntered ? actionsOf(control) : [] };
 }
 
 /** The actions that belong to the present state. */
@@ -202,7 +213,7 @@ function demandOf(control: Control, rule: Rule, { levels, unknown, time, nowMs, 
   // The run may have begun before a power cut of unknown length.
   if (time === undefined) control.run = undefined;
   const safe = (reason: AutomationReason, isOn = isLeftOn(rule)): Demand => ({ isOn, reason, isSafe: true });
-  if (control.isStopped) return safe({ kind: 'loop', changes: LOOP.changes });
+  if (control.isStopped) return safe({ kind: 'loop', changes: Math.max(LOOP.changes, control.changesMs.length) });
   if (rule.cron !== undefined || rule.between.length > 0) {
     if (time === undefined) return safe({ kind: 'noTime' });
     const { wallMs, startWallMs, endWallMs, isInWindow } = time;

@@ -1,7 +1,7 @@
 import { limitForGapMs } from '../../../../core/protocol/liveness/limit.ts';
 import { isKnownLimit } from '../../../../core/protocol/liveness/words.ts';
 import type { DeviceEntry } from '../../../devices/registry/index.ts';
-import { isEvent } from '../../../devices/registry/quantity.ts';
+import { isEvent, soundsLikeEvent } from '../../../devices/registry/quantity.ts';
 import { isHeldState, levelOf, own, readsField } from '../../alerts/core/index.ts';
 import {
   type Directory,
@@ -24,6 +24,8 @@ const RANKS = { breach: 0, band: 1, clear: 2, unknown: 3 };
 const RECENT_MS = 30_000;
 /** A switch must not stay on for longer on a dead sensor, unless the owner chooses that. */
 const STALE_MS_MAX = 4 * 3_600_000;
+/** How long an event's condition holds, unless the rule sets a stale time. */
+const EVENT_MS = 2_000;
 /** How long a sample's default stale time is reused, since looking it up is slow. */
 const LIMIT_CACHE_MS = 5_000;
 
@@ -102,6 +104,12 @@ export class Inputs {
         const staleMs = Math.min(...limits.map((ms) => ms ?? this.#staleMs(rule, sample, now, entry)));
         // Fast path: a fresh number above 1 is no on/off state, so it is used without the cost of building the device's directory entry.
         const isFreshNumber = typeof sample.value === 'number' && sample.value > 1 && now.nowMs - sample.atMs < staleMs;
+        if (sample.occurrence !== undefined || (!isFreshNumber && isEvent(entry(), sample.metric))) {
+          const holdMs = Math.min(...limits.map((ms) => ms ?? (rule.hasDefaultStale ? EVENT_MS : rule.staleMs)));
+          const isOccurring = sample.occurrence !== undefined && now.nowMs - sample.atMs < holdMs;
+          samples.fresh.push(isOccurring ? sample : { ...sample, value: '', occurrence: undefined, isIdle: true });
+          continue;
+        }
         const mayHold = rule.holdsStates && !isFreshNumber && limits.every((ms) => ms === undefined);
         const value = presentValue(sample, staleMs, mayHold ? entry() : undefined, now);
         if (value !== null) samples.fresh.push({ ...sample, value });
@@ -182,7 +190,7 @@ export class Inputs {
 /** How long a sensor's value counts for a rule: the rule's own time, or else the sensor's silence limit. */
 export function staleMsOf(rule: Rule, entry: DeviceEntry | undefined, metric: string, directory: Directory): number {
   // An event, such as a button's, must not last for hours because its device reports rarely.
-  const limits = entry && rule.hasDefaultStale && !isEvent(metric) ? directory.limitsOf?.(entry) : undefined;
+  const limits = entry && rule.hasDefaultStale && !soundsLikeEvent(metric) ? directory.limitsOf?.(entry) : undefined;
   const silence = limits?.device([metric]);
   if (!entry || !limits || !isKnownLimit(silence)) return rule.staleMs;
   // A state already holds while its device is online, and its changes say little about how often it reports.

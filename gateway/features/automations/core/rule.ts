@@ -75,6 +75,10 @@ export interface Sample {
   value: MetricValue | null;
   /** The device answered a command that it has no such switch. */
   isAbsent?: true;
+  /** Identifies the reading in which an event occurred. */
+  occurrence?: string | undefined;
+  /** Set by `samplesFor` for an event that is not occurring. */
+  isIdle?: true;
   atMs: number;
 }
 

@@ -38,6 +38,23 @@ describe('a definition', () => {
 });
 
 describe('a running device', () => {
+  it('sends each event in a reading of its own, once, and refuses other metrics and values', async () => {
+    let [emit, reports] = [undefined, 0];
+    const start = (context) => {
+      ({ emit } = context);
+      return { read: () => ({ level: 1 }) };
+    };
+    const { device, clock } = await run({ metrics: { level: {}, press: { kind: 'event' } }, start }, () => reports++);
+    expect(device.description.metrics).toMatchObject({ press: { kind: 'event' } });
+    emit('press', 'single');
+    emit('press');
+    expect([reports, device.read()]).toEqual([2, { level: 1, press: 'single' }]);
+    clock.advance(1);
+    expect([reports, device.read(), device.read()]).toEqual([3, { level: 1, press: true }, { level: 1 }]);
+    expect(() => emit('level', 1)).toThrow("kind: 'event'");
+    for (const value of ['', null, Number.NaN, {}]) expect(() => emit('press', value)).toThrow('needs a number');
+  });
+
   it('rounds, converts to the standard unit, and describes the other units', async () => {
     const metrics = { temperature: { unit: '°F', decimals: 0 }, water: { unit: 'L', kind: 'counter' }, a: {}, b: {} };
     const { device } = await run({

@@ -220,6 +220,7 @@ export class Site {
     registry.noteBatch(batch, 0, 1);
     this.#freshness.set(device, freshnessOf(registry.find('home', device)!, this.#saved(device)));
     latest.note(batch, 0);
+    service.engine.watcher.noteEvents(batch, 0, 1);
     service.engine.excursions.note(batch, 0, 1);
     service.engine.watcher.noteAnomalies(batch, 0, 1, detector);
     this.#savedMs.set(device, lastSeenMs);

@@ -197,14 +197,18 @@ function History({ rule: name }: { rule?: string }) {
               { label: 'Time', cell: ({ atMs }) => <Time atMs={atMs} /> },
               {
                 label: 'Event',
-                cell: ({ state, isSilenced, ack, escalatedTo }) =>
+                cell: ({ state, isSilenced, ack, escalatedTo, isEvent }) =>
                   ack || escalatedTo ? (
                     <Badge tone={ack ? 'idle' : 'warn'}>
                       {ack ? 'Acknowledged' : `Escalated to ${escalatedTo?.join(', ')}`}
                     </Badge>
                   ) : (
                     <>
-                      {state === 'firing' ? <Badge tone="bad">Fired</Badge> : <Badge tone="ok">Resolved</Badge>}{' '}
+                      {state === 'firing' ? (
+                        <Badge tone="bad">{isEvent ? 'Happened' : 'Fired'}</Badge>
+                      ) : (
+                        <Badge tone="ok">Resolved</Badge>
+                      )}{' '}
                       {isSilenced && <Badge>Silenced</Badge>}
                     </>
                   ),

@@ -164,6 +164,7 @@ export function Sentence({ when, devices, duration, rows, onChange }: Props) {
 
 function currentOf(row: DeviceRow, metric: string): string | undefined {
   if (!Object.hasOwn(row.values, metric)) return row.lastSeenMs === null ? 'No reading yet' : undefined;
+  if (row.roles?.[metric] === 'event') return 'An event: you are notified each time that it happens';
   const isFresh = row.state === 'online' && !row.older?.includes(metric);
   return `${isFresh ? 'Now' : 'Last known:'} ${withUnit(metric, row.values[metric]!, unitIn(row, metric), statesIn(row, metric))}`;
 }

@@ -61,7 +61,9 @@ export function DevicePage({ site, name, tab: part }: { site: string; name: stri
   // The gateway lists no role for a gauge, even if its name suggests a counter.
   const gauges = Object.fromEntries(Object.keys(entry?.metrics ?? {}).map((metric) => [metric, 'gauge' as const]));
   // Also reads each metric's kind from its settings, since the gateway returns no `entry` for a device that has only imported history.
-  const set = (views.data ?? []).flatMap(({ metric, settings }) => (settings.kind ? [[metric, settings.kind]] : []));
+  const set = (views.data ?? []).flatMap(({ metric, settings }) =>
+    settings.kind && settings.kind !== 'event' ? [[metric, settings.kind]] : [],
+  );
   const kinds: Record<string, NumberKind> = { ...entry?.kinds, ...Object.fromEntries(set) };
   const lastSeenMs = row?.lastSeenMs ?? entry?.lastSeenMs ?? null;
   // The entry is reloaded after a change to the metric settings, whereas the row follows with the next reading.

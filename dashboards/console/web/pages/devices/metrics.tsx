@@ -32,6 +32,7 @@ const KINDS = [
   ['net', 'Meter that also runs backwards'],
   ['amount', 'Amount used in each interval'],
   ['measurement', 'Measurement, without consumption'],
+  ['event', 'Event, such as a button press'],
 ] as const;
 const ACTIONS = ['Adjust', 'Edit', 'Remove'] as const;
 type Option = (typeof FIELDS)[number][0];
@@ -174,6 +175,7 @@ export function MetricsCard({ params, name, metrics, states, imported, onSaved }
 }
 
 function valueText(view: MetricView, states?: string): string {
+  if (view.isEvent) return 'An event';
   const [{ metric, value }, { field, symbol }] = [view, displayOf(view)];
   const guess = view.isUnitAssumed ? ` (${view.unit ? `${view.unit} is guessed from the name` : 'unit unknown'})` : '';
   return typeof value === 'number' ? `${field(value)} ${symbol}${guess}` : withUnit(metric, value, '', states);
@@ -185,7 +187,7 @@ function valueText(view: MetricView, states?: string): string {
  */
 function rawText(view: MetricView): string {
   const hasUnit = displayOf(view).show(1) !== 1 && view.settings.scale === undefined;
-  return view.raw === null ? '–' : `${view.raw}${hasUnit ? ` ${view.unit}` : ''}`;
+  return view.raw === null || view.isEvent ? '–' : `${view.raw}${hasUnit ? ` ${view.unit}` : ''}`;
 }
 
 /** The conversion between stored and displayed units for the metric setting `option`. Undefined for a setting without a unit. */
@@ -213,6 +215,7 @@ function AdjustDialog(props: {
 }) {
   const { metric, value, unit, settings } = props.view;
   const [edited, setEdited] = useState<Partial<Record<Option, string>>>({});
+  const isNumber = typeof (value ?? 0) === 'number';
   const [kind, setKind] = useState<(typeof KINDS)[number][0]>();
   const isShown = (option: Option): boolean => {
     if (props.isImported && !['label', 'unit', 'states'].includes(option)) return false;
@@ -270,15 +273,15 @@ function AdjustDialog(props: {
           onInput={(text) => setEdited((old) => ({ ...old, [option]: text }))}
         />
       ))}
-      {typeof (value ?? 0) === 'number' && (
-        <SelectField
-          label="Kind of number"
-          hint="Decides how consumption is worked out, also for past readings."
-          options={KINDS}
-          value={kind ?? statedKindOf(metric, settings) ?? ''}
-          onChange={setKind}
-        />
-      )}
+      <SelectField
+        label={isNumber ? 'Kind of number' : 'Kind'}
+        hint={
+          isNumber ? 'Decides how consumption is worked out, also for past readings.' : 'An event notifies each time.'
+        }
+        options={KINDS.filter(([each]) => isNumber || each === '' || each === 'event' || each === settings.kind)}
+        value={kind ?? settings.kind ?? statedKindOf(metric, settings) ?? ''}
+        onChange={setKind}
+      />
       <UsedBy devices={String(props.params.device)} metric={metric} />
     </FormDialog>
   );

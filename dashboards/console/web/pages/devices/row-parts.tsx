@@ -1,6 +1,7 @@
 import { orderMetrics } from '../../../model/metric-order.ts';
 import type { DeviceRow } from '../../../model/types.ts';
 import { Ago, Badge, Value } from '../../components/index.ts';
+import { metricLabel } from '../../format.ts';
 import { unitIn } from '../../units.ts';
 
 const STATES = { online: ['ok', 'Online'], silent: ['warn', 'Silent'], offline: ['bad', 'Offline'] } as const;
@@ -33,6 +34,7 @@ type Metrics = Pick<DeviceRow, 'values' | 'roles' | 'units' | 'markedUnits' | 'l
 
 export function RowValue({ row, metric }: { row: Metrics; metric: string }) {
   const [label, states] = [unitOf(row.labels, metric), unitOf(row.states, metric)];
+  if (row.roles?.[metric] === 'event') return <span class="hint">{label ?? metricLabel(metric)}: an event</span>;
   return (
     <Value
       metric={metric}
@@ -45,7 +47,7 @@ export function RowValue({ row, metric }: { row: Metrics; metric: string }) {
 }
 
 export function Values({ max = Number.POSITIVE_INFINITY, ...row }: Metrics & { max?: number }) {
-  const metrics = orderMetrics(row);
+  const metrics = orderMetrics(row).filter(({ kind }) => kind !== 'event');
   return (
     <div class="values">
       {metrics.slice(0, max).map(({ metric }) => (

@@ -48,7 +48,7 @@ const isPower = ({ unit = '' }: Choice): boolean => KW_PER_UNIT.has(unit);
 /** A device's metrics that look like meters. */
 function candidatesOf(row: DeviceRow): Choice[] {
   return orderMetrics(row).flatMap(({ metric, kind, group }) => {
-    if (kind === 'text' || kind === 'state' || group === 'diagnostic') return [];
+    if (kind === 'text' || kind === 'state' || kind === 'event' || group === 'diagnostic') return [];
     const { symbol: unit } = displayUnit('metric', metric, unitIn(row, metric));
     const suggested = suggestedRole(
       `${row.id} ${row.name}`,
