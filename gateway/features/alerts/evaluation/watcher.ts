@@ -196,6 +196,11 @@ export class Watcher {
     return index.isEmpty ? 'none' : index.hasTerms && !this.#options.labels.isKnown ? 'unread' : 'current';
   }
 
+  /** A gateway that has been cut off since its first start has an empty copy of the rules. */
+  get #lacksRules(): boolean {
+    return this.#rules() === 'unread' || (this.#rules() === 'unconfirmed' && this.#currentIndex().isEmpty);
+  }
+
   #track({ batch, index, device, isReceived, isOld, atMs, takenMs }: Reading): Interest {
     const watched = this.#watched(device);
     // Readings without a timestamp count in order of arrival, since those from a bridge's backlog are dated by another site's clock.
@@ -345,10 +350,11 @@ export class Watcher {
    * skips all but the newest reading of a backlog.
    */
   noteEvents(batch: ReadingBatch, from: number, to: number): void {
-    const rules = this.#rules();
-    for (let index = from; index < to && rules !== 'none'; index++) {
+    if (this.#rules() === 'none') return;
+    const lacksRules = this.#lacksRules;
+    for (let index = from; index < to; index++) {
       // The feed has shown which fields are events, unless the reading is history or the rules were unknown.
-      const isUnseen = rules === 'unread' || batch.has(index, FLAGS.history);
+      const isUnseen = lacksRules || batch.has(index, FLAGS.history);
       if (!(this.#hasEvents || isUnseen) || batch.has(index, FLAGS.known | FLAGS.removed | FLAGS.unheard)) continue;
       const { device: row, series } = batch.shapes[index] as Shape;
       const { device, site } = row;
@@ -360,7 +366,7 @@ export class Watcher {
       const events = Object.keys(metrics).filter((name) => isEvent(entry, name) && isOccurrence(metrics[name] ?? null));
       const atMs = Math.min(takenMsOf(batch, index), batch.receivedMs[index] as number);
       const id = `${batch.tsMs[index]} ${batch.tieBreak[index]} ${batch.seq[index]}`;
-      if (rules !== 'unread') this.#occur({ device, id, atMs, metrics, events });
+      if (!lacksRules) this.#occur({ device, id, atMs, metrics, events });
       else if (this.#earlyEvents.length >= EARLY_EVENTS_MAX) this.#options.writer.discarded++;
       else this.#earlyEvents.push({ device, id, atMs, metrics, events });
     }
@@ -467,7 +473,7 @@ export class Watcher {
     this.#nowMs = nowMs;
     this.#tickedRulesVersion = this.#options.mirror.rulesVersion;
     this.#entries.clear();
-    if (this.#rules() !== 'unread') for (const each of this.#earlyEvents.splice(0)) this.#occur(each);
+    if (!this.#lacksRules) for (const each of this.#earlyEvents.splice(0)) this.#occur(each);
     if (this.#options.mirror.revision === 0 || !this.isCaughtUp) return;
     for (const rule of this.#currentIndex().remote) this.#followRemote(rule);
     this.#checkNewBatteries();
