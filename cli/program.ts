@@ -13,6 +13,7 @@ import { addCaCommands } from './commands/ca.ts';
 import { addChaosCommand } from './commands/chaos/command.ts';
 import { addCompletionCommand } from './commands/completion.ts';
 import { addConsoleCommand } from './commands/console.ts';
+import { addConsumerCommands } from './commands/consumer/command.ts';
 import { addCredentialsCommand } from './commands/credentials.ts';
 import { addDataCommands } from './commands/data/command.ts';
 import { addDeadLetterCommands } from './commands/dead-letter/command.ts';
@@ -116,6 +117,7 @@ export function createProgram(entry: string): Command {
   program.commandsGroup('Data:');
   addDataCommands(program);
   addNoteCommands(program);
+  addConsumerCommands(program);
   addEnergyCommand(program);
   addQueryCommand(program);
   addStoreCommands(program);

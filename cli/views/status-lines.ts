@@ -1,4 +1,5 @@
-import { bytes, count, duration, oneLine } from '../../core/base/command/output.ts';
+import { bytes, count, duration, oneLine, table } from '../../core/base/command/output.ts';
+import type { Consumer } from '../../core/operations/consumers.ts';
 import type { BrokerHealth, GatewayStatus, ReadingAccount } from '../../core/protocol/index.ts';
 import { copyFault } from '../../core/protocol/verdict.ts';
 
@@ -97,4 +98,11 @@ export function retainedLines(brokers: readonly BrokerHealth[]): string[] {
   });
   if (lines.length === 0) return [];
   return [...lines, 'Delete retained messages, or raise limits.retainedBytesMax or limits.retainedMessagesMax.'];
+}
+
+export function consumersTable(consumers: readonly Consumer[]): string {
+  const lagOf = (lagMs?: number): string =>
+    lagMs === undefined ? 'unknown' : lagMs < 1_000 ? 'none' : duration(lagMs);
+  const rows = consumers.map(({ name, owner, lagMs }) => [name, owner, lagOf(lagMs)]);
+  return table(['CONSUMER', 'ACCOUNT', 'LAG'], rows);
 }

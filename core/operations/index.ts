@@ -5,6 +5,7 @@ import { AUTOMATIONS } from './automations.ts';
 import { BACKUPS } from './backups.ts';
 import { BOARDS } from './boards.ts';
 import { CLIENTS } from './clients.ts';
+import { CONSUMERS } from './consumers.ts';
 import { DELIVERY } from './delivery.ts';
 import { FLEET, SHADOWS } from './desired-state.ts';
 import { DEVICE_BATCHES } from './device-batches.ts';
@@ -53,6 +54,7 @@ const AREAS = [
   FLEET,
   DELIVERY,
   EXPORT,
+  CONSUMERS,
   REPORTS,
   ALERTS,
   AUTOMATIONS,

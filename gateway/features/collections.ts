@@ -4,6 +4,7 @@ import { SITE_SETTINGS } from '../settings/index.ts';
 import { ALERT_RULES, AWAY, HEARTBEAT } from './alerts/collection.ts';
 import { AUTOMATION_RULES } from './automations/collection.ts';
 import { BOARD_RECORDS } from './boards/boards.ts';
+import { CONSUMER_RECORDS } from './consumers/position.ts';
 import { METER_LIST } from './energy/collection.ts';
 import { FLEET_TOKENS, PI_REQUESTS } from './enrolment/collection.ts';
 import { MEMBERS } from './hub/collection.ts';
@@ -35,6 +36,7 @@ export const COLLECTIONS: readonly Declaration[] = [
   METER_LIST,
   CONFIRMED_UNITS,
   MAIL_LIST,
+  CONSUMER_RECORDS,
   SIGN_ON,
   SESSIONS,
   INVITATIONS,

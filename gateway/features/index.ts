@@ -8,6 +8,7 @@ import { bridgedNames } from './bridged-names/feature.ts';
 import { certificates } from './certificates/feature.ts';
 import { checklist } from './checklist/feature.ts';
 import { clients } from './clients/feature.ts';
+import { consumers } from './consumers/feature.ts';
 import { consumption } from './consumption/feature.ts';
 import { devices } from './devices/feature.ts';
 import { edits } from './edits/feature.ts';
@@ -76,6 +77,7 @@ export const FEATURES: readonly Feature[] = [
   certificates,
   prices,
   dataExport,
+  consumers,
   energy,
   report,
   reportMails,

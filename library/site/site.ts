@@ -1,5 +1,6 @@
 import { type Account, callGateways } from '../../core/clients/gateway-client/index.ts';
 import { SITE } from '../../core/operations/site.ts';
+import { consumeWith } from './consume.ts';
 import { Link } from './link.ts';
 
 export type Site = ReturnType<typeof siteOf>;
@@ -15,6 +16,8 @@ function siteOf(link: Link) {
     name: link.site,
 
     // Named consumers.
+    /** Yields every stored reading at least once, in batches, and resumes where the consumer `name` last committed. */
+    consume: consumeWith(link),
 
     // Coordination and shared state.
 

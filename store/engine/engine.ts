@@ -1,9 +1,13 @@
+import { randomBytes } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { release } from '../../core/base/bytes/index.ts';
 import { LatticeError } from '../../core/base/errors/index.ts';
 import type { Clock } from '../../core/base/time/index.ts';
 import type { SegmentedLog } from '../../core/base/wal/index.ts';
 import type {
+  ChangeList,
+  ChangePage,
+  ChangesRequest,
   RollupOutcome,
   RollupRequest,
   WatchRequest,
@@ -12,22 +16,25 @@ import type {
 import type { EraseRequest, MoveStep, MoveStepRequest } from '../../core/history/index.ts';
 import { compareBytes } from '../../core/inputs/line-protocol/index.ts';
 import { MEASUREMENTS } from '../../core/protocol/index.ts';
-import type { DatabaseRecord } from './catalogue/index.ts';
+import { type DatabaseRecord, HISTORY_TAGS } from './catalogue/index.ts';
+import { listChanges, readChanges } from './changes.ts';
 import type { Compactor } from './compactor.ts';
 import { type Damage, seekOldLosses } from './damage/index.ts';
 import { DaySummaries, daysPath } from './days/index.ts';
 import { planErasure } from './erasure.ts';
 import { dropExpiredSeries } from './expired-series.ts';
 import type { ExpiryClock } from './expiry-clock.ts';
+import { keepMsOf } from './horizon.ts';
 import type { IngestResult } from './ingest/index.ts';
 import { type Change, encodeChange, encodeWrite } from './journal/record.ts';
 import type { JobResult } from './maintenance/index.ts';
 import { planMove } from './move.ts';
+import { ALL_TIME } from './rollup-backlog.ts';
 import { type IsRedundant, Roller, redundantIn } from './rollups/index.ts';
 import type { Sealer } from './sealer.ts';
 import { snapshotSource } from './snapshot/source.ts';
 import type { Space } from './space.ts';
-import type { StoreState } from './state.ts';
+import { findPolicy, type StoreState } from './state.ts';
 import type {
   Database,
   Engine,
@@ -275,6 +282,30 @@ export class ColumnarEngine implements Engine {
       nowNs: this.#view.nowNs,
       change: (change) => this.#change(change),
     });
+  }
+
+  async changes(request: ChangesRequest): Promise<ChangeList | ChangePage | undefined> {
+    const { action, database } = request;
+    this.#assertDatabase(database);
+    const { catalogue, points } = this.#state;
+    const record = catalogue.databases.get(database) as DatabaseRecord;
+    const tags = HISTORY_TAGS;
+    if (action === 'forget') return void (await this.#change({ type: 'watched', database, tags }));
+    if (action === 'list' && record.watches.history === undefined) {
+      const state = JSON.stringify({ id: randomBytes(6).toString('base64url') });
+      await this.#change({ type: 'watched', database, tags, saved: { tags, changed: [], state } });
+    }
+    const { history } = record.watches;
+    if (history === undefined || (action === 'read' && request.until[history.id] === undefined))
+      throw new LatticeError('STORE_BUSY', 'The store has started a new write history.');
+    const readings = this.database(database)?.defaultPolicy?.measurement(MEASUREMENTS.reading);
+    if (action === 'read') return readChanges(history, readings, request);
+    const policy = findPolicy(record, undefined);
+    const keptFromMs = policy ? Number(this.#view.nowNs(policy) / 1_000_000n) - keepMsOf(policy) : ALL_TIME[0];
+    const list = { ...listChanges(history, readings, request), keptFromMs: Math.max(ALL_TIME[0], keptFromMs) };
+    // A crash must not take back the writes that the cursor covers, since other writes could then get their stamps.
+    await Promise.allSettled([...points.frozen, points.active].flatMap(({ appends }) => [...appends]));
+    return list;
   }
 
   async compact(): Promise<Maintenance> {

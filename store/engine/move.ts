@@ -141,6 +141,10 @@ export function applyMove(
     const target = keyed(source, key);
     pairs[measurement.policy.isDefault ? 'unshift' : 'push']([source, target]);
     if (!hasPoints([source, span])) continue;
+    if (measurement.policy.isDefault) {
+      database.watches.history?.begin(0);
+      database.watches.history?.note(key, ...span);
+    }
     if (isRekeyed) {
       copies.push({ source, key, runs: [...runsOf(points, [target, ALWAYS])] });
       catalogue.removeSeries(target);

@@ -170,6 +170,8 @@ function load(state: StoreState, places: Places, log: SegmentedLog, { dataDir, o
   if (position <= log.nextPosition) return { position, seenMs, logLoss };
   // The log is shorter than the catalogue expects. A different log (after restoring a backup) is replayed in full. A truncated
   // log is skipped: the files already hold its records, and replaying a deletion would remove later writes.
+  // Consumers may have read what this store no longer has, so their cursors must not match.
+  for (const { watches } of state.catalogue.databases.values()) watches.history = undefined;
   const from = log.isTailCut ? log.nextPosition : log.firstPosition;
   changeCatalogue(places.catalogue, [['putState', 'log_position', from]]);
   return { position: from, seenMs, logLoss };

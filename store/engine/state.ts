@@ -109,6 +109,7 @@ export class StoreState {
     const policy = database === undefined ? undefined : findPolicy(database, request.policy);
     // The database or policy was dropped after the request arrived, so its points are dropped too.
     if (policy === undefined) return nothingOf(request);
+    policy.database.watches.history?.begin(nowMs);
     return ingest(request.body, {
       catalogue: this.catalogue,
       policy,

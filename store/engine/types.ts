@@ -1,5 +1,8 @@
 import type { Span } from '../../core/base/time/index.ts';
 import type {
+  ChangeList,
+  ChangePage,
+  ChangesRequest,
   RollupOutcome,
   RollupRequest,
   SettledLosses,
@@ -277,6 +280,8 @@ export interface Engine {
   write(request: WriteRequest): Promise<WriteOutcome>;
   /** Reads or updates the list of time ranges in which a meter's readings have changed, in this store's own data. */
   watch(request: WatchRequest): Promise<WatchResponse>;
+  /** Lists or reads the readings that were written after a consumer's cursor, in this store's own data. */
+  changes(request: ChangesRequest): Promise<ChangeList | ChangePage | undefined>;
   /** Removes expired files and returns the number of points removed. Queries hide expired points even before that. */
   expire(): Promise<number>;
   /** Updates the rollups of this store's own readings, and advances the database's expiry time. */

@@ -1,6 +1,7 @@
 import { LatticeError } from '../../core/base/errors/index.ts';
 import { minus } from '../../core/base/time/index.ts';
 import type {
+  ChangesRequest,
   RollupOutcome,
   RollupRequest,
   WatchRequest,
@@ -138,6 +139,10 @@ export class GroupEngine implements Engine {
 
   watch(request: WatchRequest): Promise<WatchResponse> {
     return this.#own.watch(request);
+  }
+
+  changes(request: ChangesRequest): ReturnType<Engine['changes']> {
+    return this.#own.changes(request);
   }
 
   compact(): Promise<Maintenance> {

@@ -136,6 +136,8 @@ export const REMOTE_COMMANDS: RemoteCommand[] = [
   ['energy', /No meter has a role/],
   ['meter list', /No meter has a role/],
   ['meter remove nobody:energy', /has no role/, 2],
+  ['consumer list', /No consumers/],
+  ['consumer remove nobody', /no consumer named nobody/, 2],
   ['note add nobody hello', /No live device matches nobody/, 2],
   ['note list nobody', /No notes/],
   ['note remove 0', /does not exist/, 2],

@@ -4,6 +4,7 @@ export const UNAUDITED: Record<string, string[]> = {
     'POST /alerts/preview',
     'POST /artifacts/lacking',
     'POST /automations/preview',
+    'POST /consumers/:name/read',
     'POST /data/export',
     'POST /decode',
     'POST /device-rows/read',
@@ -36,6 +37,7 @@ export const UNAUDITED: Record<string, string[]> = {
     'POST /api/account/sessions/end',
     'POST /boards/:id/links/:hash/opened',
   ],
+  "save the progress of the caller's own consumer": ['POST /consumers/:name/commit'],
   'write the audit log itself': ['POST /v1/admin/authors', 'POST /v1/coordination/ledger'],
   'store chunks, which no device gets before an audited release names them': [
     'PUT /artifacts/chunks/:chunk',
@@ -63,6 +65,7 @@ export const UNAUDITED: Record<string, string[]> = {
     ),
   ],
   "maintain a store's files, and keep its readings": [
+    'POST /store/changes',
     'POST /store/check',
     'POST /store/compact',
     'POST /store/damage/accept',

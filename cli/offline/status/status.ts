@@ -14,6 +14,7 @@ import {
   quoteIdentifier,
   type Series,
 } from '../../../core/clients/store-client/index.ts';
+import { CONSUMERS, type Consumer } from '../../../core/operations/consumers.ts';
 import { DELIVERY } from '../../../core/operations/delivery.ts';
 import { ENROLMENT } from '../../../core/operations/enrolment.ts';
 import {
@@ -55,6 +56,7 @@ import { linksTable } from '../../views/links-table.ts';
 import { pollCountLines } from '../../views/polling.ts';
 import { refusalLines } from '../../views/refusal-lines.ts';
 import {
+  consumersTable,
   hubLines,
   intakeLines,
   limitLines,
@@ -115,6 +117,8 @@ export interface MeshStatus {
   inputs?: Unread;
   /** Pis from a fleet image that wait for approval. Absent if none, or if the user may not approve them. */
   waitingPis?: number;
+  /** The named consumers that the user may see. Absent if none. */
+  consumers?: Consumer[];
   /** Describes the fault if no node, or more than one, holds the site's floating IP address. */
   floatingFault?: string | undefined;
   storeError?: string | undefined;
@@ -152,11 +156,13 @@ export async function fullStatus(dataDir: string): Promise<MeshStatus> {
   parts.floatingFault = fault;
   if (endpoints.isTrial) parts.isTrial = true;
   const gateways = endpoints.gateways.filter(({ id }) => parts.gateways.some((up) => up.id === id));
-  const [inputs, waiting] = await Promise.all([
+  const [inputs, waiting, consumers] = await Promise.all([
     inputsIfKnown({ ...endpoints, gateways }),
     gateways[0] && callGateways(endpoints, ENROLMENT.list, { at: gateways[0], timeoutMs: 1_000 }).catch(() => []),
+    gateways[0] && callGateways(endpoints, CONSUMERS.list, { at: gateways[0], timeoutMs: 7_000 }).catch(() => []),
   ]);
   if (waiting?.length) parts.waitingPis = waiting.length;
+  if (consumers?.length) parts.consumers = consumers;
   const { unread: all = [], omitted = 0 } = inputs ?? {};
   // An entry with `keys` is a topic that discovery decodes, apart from those payload keys. That is normal, so `status` omits the entry;
   // `input list` and `device show` list it.
@@ -406,6 +412,7 @@ export function statusText(mesh: MeshStatus): string {
     ...(stores === undefined ? [] : [stores, ...repairLines(mesh.gateways), '']),
     ...(clocks === undefined ? [] : [clocks, '']),
     ...(agreement === undefined ? [] : [agreement, ...consensusWarnings(mesh.gateways), '']),
+    ...(mesh.consumers ? [consumersTable(mesh.consumers), ''] : []),
     ...stateLines(mesh.gateways),
     ...(mesh.delivery === undefined ? [] : deviceLines(mesh.delivery)),
     `Readings ${deliveryLine(mesh.delivery)}`,

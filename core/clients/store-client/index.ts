@@ -1,4 +1,14 @@
 export type { StoreCount } from './answers.ts';
+export {
+  CHANGES_PATH,
+  type ChangedRow,
+  type ChangeList,
+  type ChangePage,
+  type ChangesRequest,
+  type Cursors,
+  changesRequestSchema,
+  cursorsSchema,
+} from './changes.ts';
 export { LOST_HOURS_PATH, lostHoursSchema, readStoreDamage, type SettledLosses, storeDamageSchema } from './damage.ts';
 export { agreedDays, DAYS_PATH, type DaySummary, type Days, equalSpans, readDays, type StoreDays } from './days.ts';
 export { withDeadline } from './deadline.ts';

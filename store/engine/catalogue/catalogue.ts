@@ -96,7 +96,7 @@ export class Catalogue {
       // its watches, which track the time ranges in which a meter's readings have changed.
       const database = databases.get(measurementId);
       database?.backlog.restore(JSON.parse(pending));
-      if (database) for (const watch of JSON.parse(verified)) database.watches.put(watch);
+      if (database) for (const watch of JSON.parse(verified)) database.watches.load(watch);
       const home = measurements.get(measurementId);
       if (home?.rollup === undefined) continue;
       home.rollup = new RollupState(home.rollup.bucketMs, {

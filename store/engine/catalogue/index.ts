@@ -17,4 +17,5 @@ export {
   SeriesRecord,
 } from './records.ts';
 export { byKey, cachedFold } from './series-list.ts';
-export { changesOf, storedOf, type Watch } from './watches.ts';
+export { changesOf, HISTORY_TAGS, storedOf, type Watch } from './watches.ts';
+export { EVERY_SERIES, type WriteHistory } from './write-history.ts';

@@ -6,12 +6,13 @@ import { ERA_S } from '../era.ts';
 import type { Change } from '../journal/record.ts';
 import { ALL_TIME, type RollupBacklog } from '../rollup-backlog.ts';
 import type { StoredWatch } from '../types.ts';
+import { WriteHistory } from './write-history.ts';
 
 interface WrittenSeries {
   readonly key: string;
   readonly measurement: {
     readonly name: string;
-    readonly policy: { readonly database: { readonly backlog: RollupBacklog } };
+    readonly policy: { readonly isDefault: boolean; readonly database: { readonly backlog: RollupBacklog } };
   };
 }
 
@@ -20,6 +21,9 @@ type Tags = WatchRequest['tags'];
 const NS_PER_MS = 1_000_000;
 /** The most days in a watch's `written` map. Beyond this, the map is merged into the watch's `changed` time ranges and cleared. */
 const DAYS_MAX = 1_024;
+
+/** The write history is logged and saved as a watch with these tags, which no site can have. */
+export const HISTORY_TAGS: Tags = { site: '$consumers' };
 
 export interface Watch extends StoredWatch {
   /** The changed time ranges that a client has fetched with a `take` request and is still processing. `token` identifies that request. */
@@ -38,6 +42,8 @@ const deviceKeyOf = (site?: string, device?: string): string => JSON.stringify([
 export class Watches {
   /** The JSON of the last `snapshot()` that the catalogue queued for saving, so that unchanged watches are not saved again. */
   stored: string | undefined;
+  /** Exists while the site has consumers. */
+  history: WriteHistory | undefined;
   readonly #byDevice = new Map<string, Watch[]>();
   #bySeries = new WeakMap<WrittenSeries, Watch[]>();
 
@@ -58,7 +64,14 @@ export class Watches {
     return watch;
   }
 
+  /** Loads what `snapshot` returned, or a logged change has. */
+  load(stored: StoredWatch): void {
+    if (stored.tags.site === HISTORY_TAGS.site) this.history = new WriteHistory(stored.state as string);
+    else this.put(stored);
+  }
+
   forget(tags: Tags): void {
+    if (tags.site === HISTORY_TAGS.site) this.history = undefined;
     const [key, gone] = [deviceKeyOf(tags.site, tags.device), this.find(tags)];
     const left = this.#of(tags.site, tags.device).filter((watch) => watch !== gone);
     if (left.length > 0) this.#byDevice.set(key, left);
@@ -68,10 +81,12 @@ export class Watches {
 
   /** Records a written reading as a change; this is a hot path. Rollups that the store writes itself are ignored. */
   noteWrite(series: WrittenSeries, era: number, offsetNs: number): void {
-    if (this.#byDevice.size === 0) return;
+    if (this.#byDevice.size === 0 && this.history === undefined) return;
     const { name, policy } = series.measurement;
     if (name !== MEASUREMENTS.reading || policy.database.backlog.isWriting) return;
     const atMs = era * ERA_S * 1_000 + (offsetNs - (offsetNs % NS_PER_MS)) / NS_PER_MS;
+    if (policy.isDefault) this.history?.note(series.key, atMs);
+    if (this.#byDevice.size === 0) return;
     const day = Math.floor(atMs / DAY_MS);
     for (const watch of this.#bySeries.get(series) ?? this.#lookUp(series)) {
       const span = watch.written.get(day);
@@ -83,7 +98,7 @@ export class Watches {
   }
 
   noteChange(change: Change): void {
-    if (change.type === 'watched' && change.saved) this.put(change.saved);
+    if (change.type === 'watched' && change.saved) this.load(change.saved);
     else if (change.type === 'watched') this.forget(change.tags);
     if (change.type === 'moveHours')
       for (const device of [undefined, change.from, change.to])
@@ -113,7 +128,8 @@ export class Watches {
   }
 
   snapshot(): StoredWatch[] {
-    return this.all.map((watch) => storedOf(watch, watch.taken));
+    const history = this.history ? [{ tags: HISTORY_TAGS, changed: [], state: this.history.save() }] : [];
+    return [...this.all.map((watch) => storedOf(watch, watch.taken)), ...history];
   }
 
   #of(site?: string, device?: string): Watch[] {

@@ -111,6 +111,11 @@ POST /devices/:site/:device/rename operator console device.rename
 POST /devices/:site/:device/merge operator console device.merge
 GET /data/edits reader console
 GET /data/edits/log operator
+GET /consumers reader
+PUT /consumers/:name reader consumer.add
+POST /consumers/:name/read reader
+POST /consumers/:name/commit reader
+DELETE /consumers/:name reader consumer.remove
 GET /notes reader console
 POST /notes operator console note.add
 DELETE /notes/:id operator console note.remove

@@ -1,5 +1,10 @@
 import { z } from 'zod';
-import { scanRequestSchema, storeDamageSchema, watchRequestSchema } from '../../../core/clients/store-client/index.ts';
+import {
+  changesRequestSchema,
+  scanRequestSchema,
+  storeDamageSchema,
+  watchRequestSchema,
+} from '../../../core/clients/store-client/index.ts';
 import { rollupRequestSchema } from '../../../core/clients/store-client/rollups.ts';
 import { eraseRequestSchema, moveStepRequestSchema } from '../../../core/history/index.ts';
 import type { MetricAlerts } from '../../../core/operations/alerts.ts';
@@ -126,6 +131,7 @@ const STORE: Api = {
     'GET /store/days': internal("Counts and hashes of this store's past days."),
     'GET /store/size': internal("This store's share of the rows of readings, from its index."),
     'POST /store/watch': internal("Read or clear the record of a meter's changes.", watchRequestSchema),
+    'POST /store/changes': internal('List or read the readings that a consumer lacks.', changesRequestSchema),
     'GET /store/space': internal("The free space on this store's disk."),
     'POST /store/space': internal('Release a part of the reserve if the disk is full.'),
     'POST /store/erase': internal("Delete a part of a device's readings from this store.", eraseRequestSchema),

@@ -1,0 +1,161 @@
+import type { FastifyRequest } from 'fastify';
+import { seesSite } from '../../../core/auth/index.ts';
+import { LatticeError, phrase } from '../../../core/base/errors/index.ts';
+import type { ChangedRow, ChangeList } from '../../../core/clients/store-client/index.ts';
+import { ALL_TIME, timeMsOf } from '../../../core/history/index.ts';
+import { parseSeriesKey, type SeriesKey } from '../../../core/inputs/line-protocol/index.ts';
+import { CONSUMERS, type ConsumerBatch, type ConsumerEvent } from '../../../core/operations/consumers.ts';
+import { matchesWhere } from '../../../core/protocol/devices/selector.ts';
+import { matchesPattern } from '../../../core/protocol/index.ts';
+import { actorOf, type Route, router } from '../../api/index.ts';
+import type { Edit } from '../../edits/index.ts';
+import { defineFeature, type Needs } from '../../wiring/index.ts';
+import { CONSUMER_RECORDS, decodePosition, encodePosition } from './position.ts';
+import { Readers } from './readers.ts';
+import type { Block } from './round.ts';
+
+const CONSUMERS_MAX = { site: 100, account: 20 };
+
+const NEEDS = ['broker', 'collections', 'connected', 'devices', 'fleet', 'owns', 'settings'] as const;
+type Given = Needs<(typeof NEEDS)[number]>;
+
+/** Named consumers, which get every stored reading. See docs/design/consumers.md. */
+export const consumers = defineFeature({
+  name: 'consumers',
+  needs: NEEDS,
+  start(site) {
+    const readers = new Readers(site);
+    return {
+      routes: (app) => serve(router(app), site, readers),
+      observe: (batch, from, to) => readers.observe(batch, from, to),
+      stop: () => readers.stop(),
+    };
+  },
+});
+
+const mayUse = ({ identity }: FastifyRequest, { owner }: { owner: string }): boolean =>
+  identity?.role === 'operator' || identity?.username === owner;
+
+/** Throws USAGE or OPERATOR_REQUIRED. */
+function usable<T extends { owner: string }>(request: FastifyRequest, name: string, record: T | undefined): T {
+  if (record === undefined) throw new LatticeError('USAGE', `There is no consumer named ${name}.`);
+  if (mayUse(request, record)) return record;
+  throw new LatticeError('OPERATOR_REQUIRED', `The consumer ${name} belongs to another account.`);
+}
+
+function serve(route: Route, site: Given, readers: Readers): void {
+  const { clock, config, devices, fleet, settings } = site;
+  const records = site.collections.of(CONSUMER_RECORDS);
+  const local = { consistency: 'serializable' } as const;
+
+  route(CONSUMERS.list, async (_input, request) => {
+    const own = [...(await records.read({ timeoutMs: 1_000 }).catch(() => records.read(local))).records].filter(
+      ([, one]) => mayUse(request, one),
+    );
+    const lagMsOf = async (position: string, createdAtMs: number): Promise<number> => {
+      const { cursors } = decodePosition(position);
+      const lists = await readers.stores.ask<ChangeList>({ action: 'list', cursors, fromKey: '', limit: 0 });
+      const times = [...lists.values()].flatMap(({ isKnown, sinceMs }) => (isKnown ? (sinceMs ?? Infinity) : []));
+      return Math.max(0, Math.round(clock.wallMs() - (times.length > 0 ? Math.min(...times) : createdAtMs)));
+    };
+    return Promise.all(
+      own.map(async ([name, { owner, position, createdAtMs, committedAtMs }]) => {
+        const lagMs = await lagMsOf(position, committedAtMs ?? createdAtMs).catch(() => undefined);
+        return { name, owner, committedAtMs, lagMs };
+      }),
+    );
+  });
+
+  route(CONSUMERS.open, async ({ params: { name }, body: { from }, user }, request) => {
+    void readers.stores;
+    const nowMs = Math.floor(clock.wallMs());
+    const given = from === undefined ? from : timeMsOf(phrase`from`, from, settings.current.timeZone, nowMs);
+    const act = { act: CONSUMERS.open.audit, details: { name, ...actorOf(request) } };
+    const { position } = await records.change(name, act, async (known, draft) => {
+      if (known !== undefined) return usable(request, name, known);
+      const all = [...(await draft.all()).values()];
+      const own = request.identity?.role === 'operator' ? [] : all.filter(({ owner }) => owner === user);
+      if (all.length >= CONSUMERS_MAX.site || own.length >= CONSUMERS_MAX.account) {
+        const detail = `A site can have ${CONSUMERS_MAX.site} consumers, and a reader ${CONSUMERS_MAX.account}.`;
+        throw new LatticeError('USAGE', detail, { remedy: 'Remove one with `lattice consumer remove`.' });
+      }
+      const edit = fleet.edits.edits.findLast(({ id }) => fleet.edits.statusOf(id).state !== 'running')?.id ?? '';
+      const start = { fromMs: given ?? ALL_TIME.fromMs, keptFromMs: given, cursors: {}, sent: [], edit };
+      return { owner: user, position: encodePosition(start), createdAtMs: nowMs };
+    });
+    return { position };
+  });
+
+  route(CONSUMERS.read, async ({ params: { name }, body: { position: given, where }, sees }, request) => {
+    usable(request, name, (await records.get(name, local)) ?? (await records.get(name)));
+    const position = decodePosition(given);
+    if (where?.length) await devices.labels.load();
+    const scope = request.identity?.scope;
+    const wants = (of: string, device: string): boolean =>
+      of === config.site
+        ? sees?.(device) !== false && (!where?.length || matchesWhere(where, device, devices.factsOf(device)))
+        : (!scope || (seesSite(scope, of, config.site) && site.connected()?.has(of) === true)) &&
+          matchesWhere(where, device);
+    const isFiltered = Boolean(scope || where?.length);
+
+    const { edits } = fleet.edits;
+    const edit = edits.find(({ id }) => id > position.edit);
+    // An edit is reported once it is applied, so that no deleted reading follows its event.
+    if (edit && fleet.edits.statusOf(edit.id).state !== 'running') {
+      const events = eventsOf(edit, site, isFiltered ? (device) => wants(config.site, device) : undefined);
+      return { series: [], events, position: encodePosition({ ...position, edit: edit.id }) };
+    }
+
+    const reader = Object.assign(readers.of(name), { wants });
+    const isWanted = (key: string): boolean => !isFiltered || wants(namesOf(key).site, namesOf(key).device);
+    const page = await reader.read(position, isWanted);
+    const series = page.blocks.flatMap(({ key, fields, rows }) => {
+      if (rows.length === 0) return [];
+      const names = namesOf(key);
+      const isSeen = (field: string): boolean => names.site !== config.site || sees?.(names.device, field) !== false;
+      return { ...names, ...onlyFields({ fields, rows }, isSeen) };
+    });
+    return { series, events: page.events, position: encodePosition(page.position) };
+  });
+
+  route(CONSUMERS.commit, async ({ params: { name }, body: { position } }, request) => {
+    decodePosition(position);
+    const committedAtMs = Math.floor(clock.wallMs());
+    await records.change(name, undefined, (known) => ({ ...usable(request, name, known), position, committedAtMs }));
+  });
+
+  route(CONSUMERS.remove, async ({ params: { name } }, request) => {
+    const act = { act: CONSUMERS.remove.audit, details: { name, ...actorOf(request) } };
+    await records.change(name, act, (known) => void usable(request, name, known));
+    // A store that is down keeps its write history, which is small.
+    const forget = async () => readers.stores.ask({ action: 'forget', cursors: {} });
+    if ((await records.read()).records.size === 0) await forget().catch(() => {});
+  });
+}
+
+function namesOf(key: string): Pick<ConsumerBatch['series'][number], 'id' | 'site' | 'device'> {
+  const { site = '', device = '', ...others } = Object.fromEntries((parseSeriesKey(key) as SeriesKey).tags);
+  const parts = [site, device, ...Object.entries(others).flat()];
+  return { id: parts.map(encodeURIComponent).join('/'), site, device };
+}
+
+function onlyFields({ fields, rows }: Omit<Block, 'key'>, isKept: (field: string) => boolean): Omit<Block, 'key'> {
+  if (fields.every(isKept)) return { fields, rows };
+  const kept = rows.map((row) => row.filter((_, at) => at < 2 || isKept(fields[at - 2] as string)) as ChangedRow);
+  return { fields: fields.filter(isKept), rows: kept };
+}
+
+/** `wants` is given for a consumer that gets only some devices. */
+function eventsOf(edit: Edit, site: Given, wants?: (device: string) => boolean): ConsumerEvent[] {
+  if (edit.kind !== 'delete') {
+    const { from, to } = edit;
+    const message = `${from} is now ${to}. Its readings are delivered again under that name, with new keys.`;
+    return wants?.(to) === false ? [] : [{ type: 'renamed', message, from, to }];
+  }
+  const { fromMs, toMs, metrics, value, above, below } = edit;
+  const expand = (pattern: string): string[] =>
+    pattern.includes('*') ? [...site.devices.everyName().filter((name) => matchesPattern(pattern, name))] : [pattern];
+  const devices = wants ? edit.devices.flatMap(expand).filter(wants) : edit.devices;
+  const message = `Readings of ${devices.slice(0, 3).join(', ')}${devices.length > 3 ? ' and more' : ''} were deleted.`;
+  return devices.length > 0 ? [{ type: 'deleted', message, devices, fromMs, toMs, metrics, value, above, below }] : [];
+}
